@@ -15,7 +15,7 @@ from ..errors import UsageError
 from ..pki import backup_key
 from ..pki.backup_key import Signer
 from ..pki.reading import root_of
-from ..plan.journal import beside, lines, saved
+from ..plan.entries import beside, lines, saved
 from .manifest import Manifest
 
 

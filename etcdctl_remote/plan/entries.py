@@ -8,6 +8,7 @@ from __future__ import annotations
 import json
 import os
 from collections.abc import Callable, Iterable, Iterator, Mapping
+from dataclasses import dataclass
 from datetime import datetime
 from pathlib import Path
 from typing import Any
@@ -42,6 +43,52 @@ SHOWN = 60
 """Characters of a damaged line that are shown, so that the user can find it."""
 BLOCK = 1 << 16
 """Bytes that are read at once."""
+
+
+@dataclass(frozen=True)
+class Baseline:
+    """A revision that `attach` or a backup has seen. Under this cluster ID, a lower one means that data was lost."""
+
+    cluster_id: int
+    revision: int
+    name: str = ""
+    """The backup; empty for `attach`."""
+    accepted: bool = False
+    """Whether it replaces the earlier baselines, as a sound backup does. Any other can only raise them."""
+    fell_from: int = 0
+    """As in the backup's manifest."""
+
+
+def beside(inventory: Path) -> Path:
+    """The journal that belongs to an inventory file."""
+    return inventory.with_suffix(".journal.jsonl")
+
+
+def lines(path: Path) -> Iterator[str]:
+    """Read a journal line by line; none if nothing was ever done. UsageError if it cannot be read."""
+    try:
+        if path.exists():
+            with path.open(encoding="utf-8", errors="replace") as file:
+                yield from (line.rstrip("\n") for line in file)
+    except OSError as error:
+        raise UsageError(
+            f"{path} cannot be read: {error.strerror}", "make it readable for your user, or move it away"
+        ) from error
+
+
+def saved(lines: Iterable[str]) -> tuple[tuple[str, ...], frozenset[str]]:
+    """Return the names of the backups taken from here, in order, and the checksums of all recorded manifests.
+
+    An entry of `backup.verify` adds only a checksum: it does not show when that backup was taken.
+    """
+    runs, made, sums = set[str](), list[str](), set[str]()
+    for entry in entries(line for line in lines if '"backup"' in line):
+        if entry["event"] == "start" and entry.get("task") == "backup":
+            runs.add(entry["run"])
+        elif entry["event"] == "backup":
+            sums.add(entry["manifest"])
+            made += [entry.get("name") or ""] if entry["run"] in runs else []
+    return tuple(made), frozenset(sums)
 
 
 def quiet(line: str) -> None:
@@ -86,8 +133,8 @@ def backwards(path: Path) -> Iterator[str]:
             while at:
                 size = min(at, max(BLOCK, len(rest)))
                 at = file.seek(at - size)
-                rest, *lines = (file.read(size) + rest).split(b"\n")
-                yield from (line.decode("utf-8", "replace") for line in reversed(lines))
+                rest, *whole_lines = (file.read(size) + rest).split(b"\n")
+                yield from (line.decode("utf-8", "replace") for line in reversed(whole_lines))
             yield rest.decode("utf-8", "replace")
     except OSError as error:
         raise UsageError(

@@ -6,6 +6,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from .canary import CanaryReport
+from .entries import Baseline as Baseline
 from .step import StageKind
 
 
@@ -115,20 +116,6 @@ class BackedUp:
     """The checksum of the stored file, in hex."""
     manifest: str
     """The checksum of the manifest's contents."""
-
-
-@dataclass(frozen=True)
-class Baseline:
-    """A revision that `attach` or a backup has seen. Under this cluster ID, a lower one means that data was lost."""
-
-    cluster_id: int
-    revision: int
-    name: str = ""
-    """The backup; empty for `attach`."""
-    accepted: bool = False
-    """Whether it replaces the earlier baselines, as a sound backup does. Any other can only raise them."""
-    fell_from: int = 0
-    """As in the backup's manifest."""
 
 
 Event = (

@@ -17,7 +17,7 @@ import secrets
 import socket
 import threading
 import time
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable
 from dataclasses import asdict
 from datetime import UTC, datetime
 from pathlib import Path
@@ -28,44 +28,13 @@ from ..local import durable
 from ..observed.state import clock
 from ..values.secret import redacted_all
 from . import events
-from .entries import entries
+from .entries import Baseline
+from .entries import beside as beside
 from .events import Event
 from .step import Plan
 
 PATIENCE = 5.0
 """Seconds to wait for another run to write its line, which includes a flush to disk."""
-
-
-def beside(inventory: Path) -> Path:
-    """The journal that belongs to an inventory file."""
-    return inventory.with_suffix(".journal.jsonl")
-
-
-def lines(path: Path) -> Iterator[str]:
-    """Read a journal line by line; none if nothing was ever done. UsageError if it cannot be read."""
-    try:
-        if path.exists():
-            with path.open(encoding="utf-8", errors="replace") as file:
-                yield from (line.rstrip("\n") for line in file)
-    except OSError as error:
-        raise UsageError(
-            f"{path} cannot be read: {error.strerror}", "make it readable for your user, or move it away"
-        ) from error
-
-
-def saved(lines: Iterable[str]) -> tuple[tuple[str, ...], frozenset[str]]:
-    """Return the names of the backups taken from here, in order, and the checksums of all recorded manifests.
-
-    An entry of `backup.verify` adds only a checksum: it does not show when that backup was taken.
-    """
-    runs, made, sums = set[str](), list[str](), set[str]()
-    for entry in entries(line for line in lines if '"backup"' in line):
-        if entry["event"] == "start" and entry.get("task") == "backup":
-            runs.add(entry["run"])
-        elif entry["event"] == "backup":
-            sums.add(entry["manifest"])
-            made += [entry.get("name") or ""] if entry["run"] in runs else []
-    return tuple(made), frozenset(sums)
 
 
 class Journal:
@@ -148,7 +117,7 @@ class Journal:
                 self._write("revision", cluster_id=f"{cluster_id:x}", revision=revision)
             case events.BackedUp():
                 self._write("backup", **asdict(event))
-            case events.Baseline(cluster_id):
+            case Baseline(cluster_id):
                 self._write("baseline", **{**asdict(event), "cluster_id": f"{cluster_id:x}"})
 
     def end(self, status: int, message: str = "", code: str = "") -> None:

@@ -244,8 +244,7 @@ def audit(context: Context, inventory: str = "", output: str = "text", run: str 
     Example: `etcdctl-remote audit --last 5`
     """
     from ..console.views import audit as history
-    from ..plan.entries import backwards
-    from ..plan.journal import beside
+    from ..plan.entries import backwards, beside
 
     if last and run:
         raise UsageError("--last cannot be used with --run", "use --last to list runs, or --run to show one")

@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 from heapq import merge
 from operator import itemgetter
+from typing import TYPE_CHECKING
 
 from ...backups.agreement import Confirmation
 from ...backups.folder import folder_of
@@ -25,12 +26,12 @@ from ...desired.inventory.places import is_address
 from ...errors import Problem, UsageError
 from ...local.background import result_within, started
 from ...observed.member.member_state import Endpoint
-from ...observed.state import ClusterState
-from ...plan.entries import entries
-from ...plan.events import Baseline
-from ...plan.journal import beside, lines
+from ...plan.entries import Baseline, beside, entries, lines
 from ...values.codes import Coded
 from ...values.untrusted import HEX
+
+if TYPE_CHECKING:
+    from ...observed.state import ClusterState
 
 FOLDER_SECONDS = 10.0
 """For reading the local folders. One may be on a share that hangs; the journal is then used alone."""

@@ -16,8 +16,7 @@ from ...errors import Problem, Refused
 from ...observed.state import ClusterState
 from ...pki.generation import Generation
 from ...pki.profiles import Kind
-from ...plan.entries import entries
-from ...plan.journal import beside, lines
+from ...plan.entries import beside, entries, lines
 from ..session.session import Session
 from .desired_state import DesiredState
 

@@ -22,8 +22,9 @@ if TYPE_CHECKING:
     from ...observed.member.links import LinkTrial, PeerLink
     from ...observed.state import ClusterState, HostState
     from ...plan.confirmed import ConfirmedPlan
+    from ...plan.entries import beside, lines
     from ...plan.events import Event
-    from ...plan.journal import Journal, beside, lines
+    from ...plan.journal import Journal
     from ...plan.step import Plan, Stage
     from .observer import Observer
 

@@ -77,7 +77,8 @@ def _run(
     cluster: ClusterSpec, task: str, arguments: Mapping[str, object], ui: UserInterface
 ) -> Iterator[Journal]:
     """Write the start of a run into the journal, and how it ended, whatever ended it."""
-    from ...plan.journal import Journal, beside
+    from ...plan.entries import beside
+    from ...plan.journal import Journal
 
     journal = Journal(beside(cluster.source), warn=ui.tell)
     try:

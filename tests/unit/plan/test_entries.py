@@ -12,8 +12,7 @@ import pytest
 from etcdctl_remote.operations.session.user_interface import UserInterface
 from etcdctl_remote.operations.upkeep import defrag_time, revision_times
 from etcdctl_remote.plan import entries as module
-from etcdctl_remote.plan.entries import Entry, backwards, entries
-from etcdctl_remote.plan.journal import beside, saved
+from etcdctl_remote.plan.entries import Entry, backwards, beside, entries, saved
 from tests.simulation.fake_hosts import cluster_spec, fake_session
 
 SOUND: list[Entry] = [
