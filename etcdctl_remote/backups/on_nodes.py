@@ -16,8 +16,8 @@ from ..desired.host import schedule
 from ..desired.host.schedule import SERVICE, TIMER, Schedule
 from ..desired.inventory.model import ClusterSpec
 from ..errors import Failed
-from ..observed.host.answer import sections
 from ..remote.host import Command, Host
+from ..scripts import sections
 from ..values.untrusted import digits, line
 from .manifest import Manifest
 

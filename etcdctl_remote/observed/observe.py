@@ -13,10 +13,11 @@ from .. import scripts
 from ..desired.inventory.model import ClusterSpec, NodeSpec
 from ..errors import Failed
 from ..remote.host import Command, Host
+from ..scripts import sections
 from ..values import untrusted
 from .diagnosis.overrides import find_overrides
 from .diagnosis.start_sources import read_sources
-from .host.answer import parse, sections
+from .host.answer import parse
 from .state import HostState, clock
 
 ETCDCTL_TIMEOUT = 1.0

@@ -9,12 +9,13 @@ from dataclasses import dataclass, field, replace
 
 from ..desired.inventory.model import ClusterSpec, NodeSpec
 from ..desired.layout import Layout
-from ..observed.host.answer import basics, sections
+from ..observed.host.answer import basics
 from ..observed.host.file_state import PathState
 from ..observed.host.unit_state import UnitState
 from ..observed.state import Data
 from ..remote.host import Host
 from ..remote.sudo_log import Recording, recording
+from ..scripts import sections
 from ..values import untrusted
 from .facts_command import FIREWALLS, command
 from .firewall import Rules

@@ -12,9 +12,10 @@ from dataclasses import dataclass
 from .. import scripts
 from ..desired.inventory.model import Version
 from ..errors import UsageError
-from ..observed.host.answer import BUILD, sections
+from ..observed.host.answer import BUILD
 from ..remote.fleet import Fleet
 from ..remote.host import Command, Host
+from ..scripts import sections
 from ..values import untrusted
 from .acquire import Archive
 

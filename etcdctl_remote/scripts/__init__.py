@@ -42,6 +42,22 @@ def joined(first: Script, then: Script) -> Script:
     return Script(first + then)
 
 
+def sections(output: str) -> dict[str, list[str]]:
+    """Split a script's output into the sections of `lib/section.sh`, without empty lines.
+
+    If two sections have the same name, the first counts: the script prints each only once.
+    """
+    by_name: dict[str, list[str]] = {}
+    lines: list[str] = []
+    for line in output.split("\n"):
+        if line.startswith("@@"):
+            lines = []
+            by_name.setdefault(line[2:], lines)
+        elif line:
+            lines.append(line)
+    return by_name
+
+
 def _expand(name: str, included: set[str]) -> str:
     def resolve(reference: re.Match[str]) -> str:
         if reference["quoted"]:

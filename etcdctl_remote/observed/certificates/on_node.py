@@ -19,8 +19,8 @@ from ...pki.generation import Generation
 from ...pki.inspect import Leaf
 from ...pki.profiles import Kind
 from ...remote.host import Command, Host
+from ...scripts import sections
 from ...values import untrusted
-from ..host.answer import sections
 from ..member.member_state import Served, Wire
 from ..observe import END
 from . import wire

@@ -14,8 +14,8 @@ from ...desired.host.spec import FileSpec
 from ...desired.inventory.model import ClientSpec
 from ...errors import Failed, Refused
 from ...remote.host import Command, Host
+from ...scripts import sections
 from ...values import untrusted
-from ..host.answer import sections
 from ..host.file_state import PathState
 
 _TEXTS = (SOURCE, ENDPOINTS, CA, CERTIFICATE)

@@ -11,7 +11,7 @@ from collections.abc import Collection, Mapping
 
 from ... import scripts
 from ...remote.host import Command, Host
-from ..host.answer import sections
+from ...scripts import sections
 from .connections import own_ends, read_connections, read_sockets
 
 SECONDS = 11

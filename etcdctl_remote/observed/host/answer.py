@@ -16,6 +16,7 @@ from ...desired.etcd.release import arch_of
 from ...desired.host import identity
 from ...desired.inventory import words
 from ...desired.layout import Layout
+from ...scripts import sections as sections
 from ...values import untrusted
 from ..data.directory import log_ids, read_contents
 from ..data.location import DataLocation, former, found, places
@@ -100,22 +101,6 @@ def basics(node: str, said: Mapping[str, list[str]]) -> HostState:
         written_by=log_ids(said.get("data", [])),
         marker=_marker("\n".join(said.get("marker", []))),
     )
-
-
-def sections(output: str) -> dict[str, list[str]]:
-    """Split a script's output into its `@@` sections, without empty lines.
-
-    If two sections have the same name, the first counts: the script prints each only once.
-    """
-    said: dict[str, list[str]] = {}
-    lines: list[str] = []
-    for line in output.split("\n"):
-        if line.startswith("@@"):
-            lines = []
-            said.setdefault(line[2:], lines)
-        elif line:
-            lines.append(line)
-    return said
 
 
 def _number(text: str) -> int:

@@ -16,8 +16,8 @@ from ...desired.inventory.summary import RECIPIENT
 from ...desired.layout import Layout
 from ...pki.history import Stamp
 from ...remote.host import Command, Host
+from ...scripts import sections
 from ...values import untrusted
-from .answer import sections
 
 Text = Annotated[str, AfterValidator(lambda text: untrusted.clean(text, 20_000).replace("`", "'"))]
 Word = Annotated[str, Field(pattern=r"^[A-Za-z0-9_][A-Za-z0-9._:-]{0,199}$")]

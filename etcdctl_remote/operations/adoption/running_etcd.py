@@ -18,11 +18,12 @@ from ...desired.inventory.model import Version
 from ...desired.layout import Layout
 from ...errors import Refused
 from ...etcd_api.denial import DENIAL
-from ...observed.host.answer import BUILD, said_values, sections, with_answers
+from ...observed.host.answer import BUILD, said_values, with_answers
 from ...observed.host.unit_state import UnitState
 from ...observed.state import HostState
 from ...remote.host import Command, Host
 from ...remote.runners import Unit
+from ...scripts import sections
 from ...values import untrusted
 from ...values.codes import Coded
 from ...values.secret import Login

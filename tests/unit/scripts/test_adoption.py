@@ -11,8 +11,9 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.observed.clients import plain_clients
-from etcdctl_remote.observed.host.answer import said_values, sections
+from etcdctl_remote.observed.host.answer import said_values
 from etcdctl_remote.releases.distribution import read_offer
+from etcdctl_remote.scripts import sections
 from tests.shells import runs
 
 OURS = "Environment=ETCDCTL_REMOTE_DIGEST=1\n"

@@ -19,8 +19,9 @@ import yaml
 
 from ....observed.diagnosis.start_sources import SourceKind, StartSource, launch
 from ....observed.host.addresses import Addresses, HostNetwork, read_network
-from ....observed.host.answer import said_values, sections
+from ....observed.host.answer import said_values
 from ....remote.runners import KUBEADM_ETCD, Container, Runner, StaticPod, Unit
+from ....scripts import sections
 from ....values import untrusted
 from . import config
 

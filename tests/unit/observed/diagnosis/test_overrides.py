@@ -11,8 +11,8 @@ from etcdctl_remote.desired.host.spec import Platform
 from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.observed.diagnosis.overrides import find_overrides
 from etcdctl_remote.observed.diagnosis.start_sources import read_sources
-from etcdctl_remote.observed.host.answer import sections
 from etcdctl_remote.observed.observe import Question, command
+from etcdctl_remote.scripts import sections
 from tests.shells import runs, sh
 from tests.unit.observed.host_states import RUNNING, UNIT_CONFIG, cluster_spec, serving_host
 
