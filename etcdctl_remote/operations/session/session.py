@@ -158,6 +158,10 @@ class Session:
         unreachable = {**self.unreachable, **left_out}
         return replace(self, fleet=replace(self.fleet, hosts=hosts), unreachable=unreachable)
 
+    def with_proven_store(self) -> Session:
+        """Return the session after a host has proved that it belongs to the cluster of our certificates."""
+        return replace(self, access=replace(self.access, proven=True))
+
     def among(self, names: Collection[str]) -> Session:
         """Return the session as if the inventory had only these nodes."""
         cluster = replace(

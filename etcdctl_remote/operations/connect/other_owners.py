@@ -1,0 +1,97 @@
+"""Observe hosts that did not simply show our token, and refuse those of another cluster or installation."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import replace
+
+from ...desired.layout import Layout
+from ...errors import NotOurs, answered
+from ...local.installed import page
+from ...observed.host.answer import parse
+from ...observed.observe import Question, command
+from ...observed.state import ClusterState, HostState
+from ...remote.host import Host
+from ..rollout import lost_certificates
+from ..rollout.checks.identity import look_command, refuse_adoption
+from ..session import ownership
+from ..session.duties import Duties
+from ..session.session import Session
+from ..unfinished.traces import has_traces, trace_paths
+
+UNUSED = f'{page("docs/troubleshooting.md")}, "An etcd package is installed"'
+LEAVE = (
+    "to take that cluster over, run {}. Otherwise leave that etcd as it is; no other task changes it. "
+    "For a new cluster, put other hosts in `nodes` (or choose another "
+    "`paths.data`, if only its data is left). To copy its data to a new cluster on other hosts, save a snapshot with "
+    "its own etcdctl, then run `restore --from FILE --foreign`. If it came with a package and was never used, "
+    f"see {UNUSED}"
+)
+OTHER = (
+    "to manage another cluster, use its own inventory (`-i FILE`) and certs folder; "
+    "for a new cluster, put other hosts in `nodes`"
+)
+
+
+def judge_owners(session: Session, duties: Duties, token: str | None, *, timeout: float) -> Session:
+    """Return the session with the hosts that are ours, or raise NotOurs. Without a `token`, the name decides."""
+    cluster = session.cluster
+    held = session.certs.readable()
+    seen = _looked(session, timeout)
+    if has_traces(cluster, ClusterState(seen)):
+        session = replace(session, found_unfinished=True)
+    installed = {
+        name: what
+        for name, host in seen.items()
+        if not duties.adopts and (what := ownership.other_installation_reason(cluster, host))
+    }
+    if duties.mode == "change" and not duties.adopts and (installed or not duties.during_adoption):
+        refuse_adoption(seen)
+    reasons = {name: ownership.other_cluster_reason(cluster, host, token) for name, host in seen.items()}
+    others = {name: what for name, what in reasons.items() if what} | installed
+    if held and any(ownership.matches_store(held, host) for host in seen.values()):
+        session = session.with_proven_store()
+    if not others:
+        return session
+    if ownership.store_is_wrong(cluster, token, seen.values()):
+        raise NotOurs(
+            f"{cluster.name} was not deployed with the certificates in certs/{cluster.name}; nothing was changed",
+            f"{lost_certificates.advise_restore(cluster)}. A restore moves the current folder aside. If these hosts "
+            "belong to another cluster with the same name, put the right hosts in `nodes` instead",
+        )
+    if cluster.paths.config == Layout.ADOPTED_CONFIG and installed.keys() == seen.keys():
+        raise NotOurs(
+            f"{cluster.name} is not adopted yet; nothing was changed",
+            "run `adopt` to take it over",
+            installed,
+        )
+    adopt = "`adopt`" if cluster.paths.config == Layout.ADOPTED_CONFIG else look_command(cluster)
+    hints = [LEAVE.replace("{}", adopt, 1)] if installed else []
+    if others.keys() != installed.keys():
+        hints.append(OTHER)
+    hint = "; ".join(hints)
+    if not duties.needs_all_hosts and others.keys() != seen.keys():
+        return session.without({name: NotOurs(f"{name}: {what}", hint) for name, what in others.items()})
+    rest = {
+        name: what
+        for name, host in seen.items()
+        if (what := ownership.foreign_data_reason(cluster, host, token or host.token or ""))
+    }
+    raise NotOurs(
+        f"{cluster.source} lists hosts that do not belong to the cluster {cluster.name}; nothing was changed",
+        hint,
+        dict(sorted((rest | others).items())),
+    )
+
+
+def _looked(session: Session, timeout: float) -> Mapping[str, HostState]:
+    """Look at every host that answers in time."""
+
+    def look(host: Host) -> HostState:
+        node = session.cluster.node(host.name)
+        question = Question(
+            node, (session.cluster.paths.identity, *trace_paths(session.cluster)), etcdctl=False
+        )
+        return parse(host.name, host.run(replace(command(session.cluster, question), timeout=timeout)).text)
+
+    return answered(session.fleet.spread(session.fleet.hosts, look), "observe")[0]
