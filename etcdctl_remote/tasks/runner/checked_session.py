@@ -1,6 +1,7 @@
 """What follows the logins of a task: check whose the hosts are, lock them, and compare this folder with them.
 
-`open_session` loads this module, and all that it needs, while the logins wait for the network.
+`open_session` loads this module while the logins wait for the network. A duty that only some tasks have is imported
+where it begins.
 """
 
 from __future__ import annotations
@@ -13,20 +14,16 @@ from pathlib import Path
 
 from ...desired.inventory import reader
 from ...desired.inventory.model import ClusterSpec
-from ...errors import Failed, Problem, Refused, UsageError, gather
+from ...errors import Problem, Refused
 from ...local.background import started
 from ...observed.member.answers import MemberConnections
-from ...operations.connect import git_secrets, interface_addresses, name_addresses, unreachable_hosts
 from ...operations.connect.ownership_checks import refuse_others
 from ...operations.session.duties import Duties, Mode, StoreUse
 from ...operations.session.records import Records
 from ...operations.session.session import Session
 from ...operations.session.user_interface import UserInterface
-from ...operations.team.store_check import judged, read_records
 from ...operations.unfinished.at_end import reporting_unfinished
-from ...plan.journal import operator
 from ...remote.fleet import Fleet
-from ...remote.lock import hold, hold_most
 
 
 @contextmanager
@@ -44,8 +41,7 @@ def _attached(session: Session, duties: Duties) -> Iterator[Session]:
     """There is no store to judge, and the hosts get no record."""
     from ...operations.installation.attached.session import attached
 
-    if duties.mode != "read":
-        git_secrets.guard(session.cluster, session.ui)
+    _guard_secrets(session, duties)
     session = attached(session)
     with _locked(session, duties) if duties.mode == "change" else nullcontext(session) as ready:
         yield ready
@@ -56,9 +52,10 @@ def _managed(session: Session, duties: Duties) -> Iterator[Session]:
     """After a change, complete the hosts' record of it."""
     cluster, ui, changes = session.cluster, session.ui, duties.mode == "change"
     if session.unreachable and duties.needs_all_hosts:
+        from ...operations.connect import unreachable_hosts
+
         raise unreachable_hosts.problem(session)
-    if duties.mode != "read":
-        git_secrets.guard(cluster, ui)
+    _guard_secrets(session, duties)
     records = _first_records(session, duties)
     session = refuse_others(session, duties)
     connections = MemberConnections(session.certs.tls_context, session.certs.login)
@@ -72,8 +69,13 @@ def _managed(session: Session, duties: Duties) -> Iterator[Session]:
             connections.open_ahead(cluster, session.fleet.hosts)
             session = stack.enter_context(_locked(session, duties))
             session.guards.unedited()
-        session = _addressed(session, duties)
+        if any(node.interface or node.dns_name for node in cluster.nodes):
+            from ...operations.connect.addresses import with_addresses
+
+            session = with_addresses(session, duties)
         if duties.store is not StoreUse.UNCHECKED:
+            from ...operations.team.store_check import judged, read_records
+
             session = judged(session, duties, read_records(session, duties) if changes else records())
         if changes and session.journal:
             from ...operations.team.recorder import Recorder
@@ -85,17 +87,27 @@ def _managed(session: Session, duties: Duties) -> Iterator[Session]:
             yield session
 
 
+def _guard_secrets(session: Session, duties: Duties) -> None:
+    if duties.mode != "read":
+        from ...operations.connect import git_secrets
+
+        git_secrets.guard(session.cluster, session.ui)
+
+
 def _first_records(session: Session, duties: Duties) -> Callable[[], Records]:
     """Start reading the hosts' records where they are needed before the lock, and catch up with a shared store."""
-    if session.cluster.pki.shared and duties.store is not StoreUse.REPLACES:
-        from ...operations.team.shared_store import catch_up
-
-        found = read_records(session, duties)
-        catch_up(session, duties, found)
-        return lambda: found
-    if duties.mode == "change" or duties.store is StoreUse.UNCHECKED:
+    catches_up = session.cluster.pki.shared and duties.store is not StoreUse.REPLACES
+    if not catches_up and (duties.mode == "change" or duties.store is StoreUse.UNCHECKED):
         return Records
-    return started(read_records, session, duties).result
+    from ...operations.team.store_check import read_records
+
+    if not catches_up:
+        return started(read_records, session, duties).result
+    from ...operations.team.shared_store import catch_up
+
+    records = read_records(session, duties)
+    catch_up(session, duties, records)
+    return lambda: records
 
 
 @contextmanager
@@ -131,6 +143,9 @@ def _refuse_edited(path: Path, cluster: ClusterSpec) -> None:
 @contextmanager
 def _locked(session: Session, duties: Duties) -> Iterator[Session]:
     """Take the lock on every host. Unless the task needs them all, leave out hosts that cannot be locked."""
+    from ...plan.journal import operator
+    from ...remote.lock import hold, hold_most
+
     fleet, tell = session.fleet, session.ui.tell
     if duties.needs_all_hosts:
         holding = hold(fleet, operator(), duties.task, tell=tell)
@@ -144,21 +159,3 @@ def _locked(session: Session, duties: Duties) -> Iterator[Session]:
             lock_again=lambda name: lock.take_again(fleet.hosts[name]),
         )
         yield replace(session, fleet=lock.fenced(fleet), unreachable=unreachable, guards=guards)
-
-
-def _addressed(session: Session, duties: Duties) -> Session:
-    """Fill in the addresses that only the hosts know. A host that reports none is left out if the task allows that."""
-    cluster, former = session.cluster, name_addresses.certified(session)
-    found, problems = interface_addresses.read(cluster, session.fleet)
-    resolved, unresolved = name_addresses.read(session, former)
-    found |= resolved
-    problems |= unresolved | interface_addresses.taken(cluster.with_addresses(found), found)
-    if problems and duties.needs_all_hosts:
-        raise gather(problems, "find the nodes' addresses")
-    addresses = former | {name: address for name, address in found.items() if name not in problems}
-    # An interface that is down does not make the task's arguments wrong.
-    left_out = {
-        name: Failed(each.message, each.hint) if isinstance(each, UsageError) else each
-        for name, each in problems.items()
-    }
-    return replace(session.without(left_out), cluster=cluster.with_addresses(addresses))
