@@ -5,6 +5,9 @@ from __future__ import annotations
 import re
 from dataclasses import dataclass
 
+PAUSE_RECORD = "/etcdctl-remote/paused"
+"""The prefix of the keys in etcd with which a task records that it has paused Patroni."""
+
 
 @dataclass(frozen=True)
 class Layout:

@@ -6,6 +6,7 @@ import json
 from collections.abc import Collection
 from dataclasses import dataclass
 
+from ...desired.layout import PAUSE_RECORD
 from ...etcd_api.gateway import MemberApi
 from ...observed.clients.patroni import CONFIG, LEADER, PatroniScope, document, position
 from ...observed.data import keys
@@ -13,7 +14,7 @@ from ...observed.data.keys import KeyValue, Selection
 
 OUR_PAUSE = "on"
 """Patroni reads it as true. `patronictl` writes `true`, so an operator's pause is never taken for ours."""
-RECORD = b"/etcdctl-remote/paused"
+RECORD = PAUSE_RECORD.encode()
 """Followed by a scope's prefix, the key that lists its members until the pause has ended."""
 _PRIMARY = RECORD + b"-primary"
 """Followed by a scope's prefix, the key that names its leader. Versions before 0.5.0 neither write nor read it."""

@@ -93,6 +93,11 @@ class Observer:
         now = self._with_markers(case_matched(self.cluster, ClusterState(hosts, lost, began, fixes, theirs)))
         return now if held is None else self._links_tried(held, now)
 
+    @property
+    def last_seen(self) -> ClusterState:
+        """Each host as this task last observed it."""
+        return ClusterState(dict(self.contact.listening))
+
     def refreshed(self, seen: ClusterState) -> ClusterState | None:
         """Ask the members again through etcd's API, and keep what was seen of their hosts' files and disks.
 

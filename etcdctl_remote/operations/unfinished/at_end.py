@@ -7,11 +7,9 @@ from contextlib import contextmanager, suppress
 
 from ...errors import Problem
 from ...local.background import result_within, started
-from ...observed.state import ClusterState
 from ...values.codes import Coded
 from ..session.session import Session
 from .our_pause import has_our_pause
-from .traces import has_traces, trace_paths
 
 SECONDS = 8.0
 """How long the end of a task waits for a host that hangs."""
@@ -44,26 +42,25 @@ def reporting_unfinished(session: Session) -> Iterator[None]:
 
 def _saw_traces(session: Session) -> bool:
     held = session.certs.readable()
-    return bool(
-        session.found_unfinished
-        or (held and held.rotation)
-        or has_traces(session.cluster, _last_seen(session))
-    )
+    if session.found_unfinished or (held and held.rotation):
+        return True
+    if not session.contact.listening:
+        return False
+    from .traces import has_traces  # noqa: PLC0415 (only for a task that has observed the hosts)
+
+    return has_traces(session.cluster, session.observer.last_seen)
 
 
 def _unfinished_in_time(session: Session) -> list[Coded]:
     """If a host hangs, judge by what the task has last seen. The task's own result matters more than this list."""
     from .changes import unfinished_changes  # noqa: PLC0415 (slow to load)
+    from .traces import trace_paths  # noqa: PLC0415
 
     paths = dict.fromkeys(session.fleet.hosts, trace_paths(session.cluster))
     with suppress(Problem):
-        state = result_within(SECONDS, started(session.observe, paths)) or _last_seen(session)
+        state = result_within(SECONDS, started(session.observe, paths)) or session.observer.last_seen
         changes = result_within(SECONDS, started(unfinished_changes, session, state))
         if changes is not None:
             return changes
     session.ui.warn("the hosts could not be checked for unfinished changes: see `status`")
     return []
-
-
-def _last_seen(session: Session) -> ClusterState:
-    return ClusterState(dict(session.contact.listening))

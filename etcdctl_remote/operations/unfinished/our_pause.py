@@ -4,10 +4,9 @@ from __future__ import annotations
 
 from contextlib import closing, suppress
 
-from ...etcd_api.gateway import ERRORS
-from ...observed.data import keys
+from ...desired.layout import PAUSE_RECORD
+from ...etcd_api.gateway import ERRORS, encoded
 from ...observed.member.answers import TIMEOUT
-from ..patroni.record import RECORD
 from ..session.session import Session
 
 
@@ -16,7 +15,11 @@ def has_our_pause(session: Session) -> bool:
     connections = session.contact.connections
     if connections is None:
         return False
-    request = {"key": keys.text(RECORD + b"/"), "range_end": keys.text(RECORD + b"0"), "serializable": True}
+    request = {
+        "key": encoded(f"{PAUSE_RECORD}/"),
+        "range_end": encoded(f"{PAUSE_RECORD}0"),
+        "serializable": True,
+    }
     for name, host in session.fleet.hosts.items():
         with suppress(*ERRORS):
             address = session.cluster.node(name).bind
