@@ -34,8 +34,6 @@ class Group:
 def refuse(text: str, data: object, path: Path) -> None:
     """Raise UsageError with the way to convert it, if this text, which YAML read as `data`, is Ansible's."""
     groups: dict[str, Group] = {}
-    if "version" in _map(data):
-        return
     _read_yaml(_map(data), groups)
     if not any(group.hosts for group in groups.values()):
         groups = _read_ini(text)

@@ -19,7 +19,7 @@ from ...local.installed import page
 from ...values.secret import redacted_quotes
 from ..etcd import settings
 from ..etcd.owned import OWNED
-from . import ansible, checks, node_forms, paste_errors, schema, yamltree
+from . import checks, node_forms, paste_errors, schema, yamltree
 from .encoding import decoded, whole
 from .model import ClusterSpec, Version
 from .specs import cluster_spec
@@ -82,7 +82,10 @@ def _undecoded(error: UnicodeDecodeError) -> str:
 def parse(text: str, path: Path) -> ClusterSpec:
     """Read the text of an inventory; `path` names it in messages and anchors relative paths."""
     tree = read_tree(text)
-    ansible.refuse(text, tree.data, path)
+    if not isinstance(tree.data, dict) or "version" not in tree.data:
+        from . import ansible  # noqa: PLC0415 (its advice needs the code that writes inventories)
+
+        ansible.refuse(text, tree.data, path)
     if not isinstance(tree.data, dict):
         if not tree.mistakes:
             tree.mistakes.append(Mistake(1, 1, "not an inventory; expected `cluster`, `version` and `nodes`"))
