@@ -183,6 +183,10 @@ class EndpointHealth:
         )
 
 
+HealthAnswer = tuple[EndpointHealth, Endpoint | None]
+"""A read through one member, and its status if it gave one."""
+
+
 @dataclass(frozen=True)
 class HealthReport:
     """The health of every endpoint of the inventory."""

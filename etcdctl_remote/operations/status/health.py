@@ -13,24 +13,19 @@ from ...desired.inventory.abilities import has_programs
 from ...desired.inventory.model import NodeSpec
 from ...errors import Problem, Unreachable, answered, bare, in_full, none_reached
 from ...etcd_api.gateway import ERRORS
-from ...observed.diagnosis.split import describe_split, serves_alone
-from ...observed.health import EndpointHealth, HealthReport
+from ...observed.health import EndpointHealth, HealthAnswer, HealthReport
 from ...observed.member import answers, etcdctl
 from ...observed.member.etcdctl import argv
 from ...observed.member.member_state import Endpoint
-from ...observed.state import ClusterState
 from ...remote.host import Command, Host
 from ...values.codes import Coded
 from ..backups.baselines import local_baselines, reported_fall
 from ..session.session import Session
-from .former_addresses import address_faults
-from .write_trial import write_faults
 
 TIMEOUT = 5
 """Seconds: etcdctl's own default for one command."""
 _NOT_INSTALLED = 127
 _STATUS = "\n@@status\n"
-_Answer = tuple[EndpointHealth, Endpoint | None]
 
 
 def health(session: Session) -> HealthReport:
@@ -47,44 +42,25 @@ def health(session: Session) -> HealthReport:
         raise Unreachable("the health check could not run on any host", none.hint, none.hosts)
     said = {name: status for name, (_, status) in asked.items() if status}
     proven = by_etcdctl and all(_proves_writes(*answer) for answer in asked.values())
-    reached = session.without(silent)
-    state = ClusterState({}) if proven else reached.observe()
     different = _clusters(said)
-    if not by_etcdctl:
-        different = different or describe_split(state)
-        asked = _with_former_addresses(reached, state, asked)
+    faults: dict[str, Coded] = {}
+    if not proven:
+        from .health_faults import find_faults  # noqa: PLC0415 (only a doubt needs the diagnosis)
+
+        observed = find_faults(session.without(silent), asked)
+        asked = observed.answers
+        different = different or observed.split
+        faults = observed.by_node
     endpoints = tuple(
         asked[node.name][0].with_status(said.get(node.name), different or _twice(said, node.name))
         if node.name in asked
         else _lost(session, node, lost.get(node.name))
         for node in session.cluster.nodes
     )
-    faults = {fault.node: fault.advice for fault in write_faults(reached, state)}
-    faults |= {
-        name: Coded("serves-alone", f"{host.endpoint_error}: see `status`")
-        for name, host in state.hosts.items()
-        if serves_alone(host)
-    }
     serving = {each.node: said[each.node] for each in endpoints if each.healthy and each.node in said}
     if fall := reported_fall(baselines, serving.values()):
         faults |= dict.fromkeys(serving, fall.advice(session.cluster.name))
     return HealthReport(session.cluster.name, tuple(_with_fault(each, faults) for each in endpoints))
-
-
-def _with_former_addresses(
-    session: Session, state: ClusterState, asked: Mapping[str, _Answer]
-) -> dict[str, _Answer]:
-    """For an attached cluster. We ask a member on its loopback and check no name, so we succeed where clients fail."""
-    found = dict(asked)
-    for fault in address_faults(session, state, session.observer.certificates()):
-        read, status = found[fault.node]
-        if fault.failing_url:
-            read = replace(read, endpoint=fault.failing_url, healthy=False, error=fault.advice)
-        else:
-            read = replace(read, endpoint=fault.present_url or read.endpoint)
-            session.ui.warn(fault.advice)
-        found[fault.node] = read, status
-    return found
 
 
 def _proves_writes(read: EndpointHealth, status: Endpoint | None) -> bool:
@@ -112,7 +88,7 @@ def _twice(said: Mapping[str, Endpoint], node: str) -> str:
     return f"{' and '.join(same)} answer as the same member; see `status`" if len(same) > 1 else ""
 
 
-def _ask(session: Session, host: Host) -> tuple[EndpointHealth, Endpoint | None]:
+def _ask(session: Session, host: Host) -> HealthAnswer:
     """Run a read and, if it succeeds, get the member's status, in one round trip."""
     node = session.cluster.node(host.name)
     args = (*argv(session.cluster, node), f"--command-timeout={TIMEOUT}s", "-w", "json", "endpoint")
@@ -129,7 +105,7 @@ def _ask(session: Session, host: Host) -> tuple[EndpointHealth, Endpoint | None]
     return replace(found, asked=result.exit != _NOT_INSTALLED), _status(status)
 
 
-def _ask_directly(session: Session, host: Host) -> tuple[EndpointHealth, Endpoint | None]:
+def _ask_directly(session: Session, host: Host) -> HealthAnswer:
     """Do the same through etcd's API, where there is no etcdctl of ours."""
     running = session.observer.running(host.name)
     address, port = running.node(host.name).bind, running.ports.client
