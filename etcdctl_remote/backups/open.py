@@ -9,9 +9,7 @@ from ..desired.inventory import places
 from ..desired.inventory.model import ClusterSpec
 from ..errors import UsageError, collecting, refuse_mistakes
 from ..values.secret import Secret
-from .cloud import Bucket
 from .folder import folder_of
-from .sftp import SftpFolder
 from .store import BackupStore
 
 Ask = Callable[[str], Secret]
@@ -40,7 +38,11 @@ def store_of(text: str, inventory: Path, ask: Ask | None = None) -> BackupStore:
     except ValueError as error:
         raise UsageError(str(error)) from None
     if place.kind == "sftp":
+        from .sftp import SftpFolder  # noqa: PLC0415 (most tasks open no remote location)
+
         return SftpFolder(text, place, ask)
+    from .cloud import Bucket  # noqa: PLC0415
+
     return Bucket(text, place)
 
 

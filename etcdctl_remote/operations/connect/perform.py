@@ -11,7 +11,6 @@ from ..backups.with_schedule import with_schedule
 from ..carry_out import Operation, Sequel
 from ..clients.with_clients import with_clients
 from ..installation.attached.record import read_restores
-from ..installation.attached.session import follow_cluster_id
 from ..patroni import patroni
 from ..patroni.with_patroni import with_patroni
 from ..rollout.restore_state import note_at_login, refuse_task
@@ -36,6 +35,8 @@ def perform(session: Session, consent: Consent, duties: Duties, operation: Opera
 
 
 def _with_new_cluster_id(operation: Operation, session: Session, consent: Consent) -> Plan:
+    from ..installation.attached.session import follow_cluster_id  # noqa: PLC0415 (only for attached clusters)
+
     todo = operation(session, consent)
     if not consent.dry_run:
         follow_cluster_id(session)
