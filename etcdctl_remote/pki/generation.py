@@ -19,10 +19,10 @@ from .authority import Authority, Credential
 from .crl import Port, Revocations
 from .inspect import Leaf
 from .profiles import Kind
-from .reasons import Change, Renewal
 
 if TYPE_CHECKING:
     from .outgoing_csr import Request
+    from .reasons import Change
 
 Slot = tuple[str, Kind]
 """A node's name and the kind of leaf."""
@@ -151,11 +151,6 @@ class Generation:
         made = {name: shared_secrets.new(name) for name in names if name not in self.shared}
         news = (f"{shared_secrets.TITLES[name]} (new)" for name in made)
         return replace(self, shared={**self.shared, **made}, issued=(*self.issued, *news))
-
-    @property
-    def renewals(self) -> tuple[Renewal, ...]:
-        """The leaves that are not saved yet."""
-        return tuple(change for change in self.issued if isinstance(change, Renewal))
 
     @property
     def news(self) -> tuple[str, ...]:

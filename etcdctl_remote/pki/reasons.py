@@ -3,9 +3,14 @@
 from __future__ import annotations
 
 import enum
+from collections.abc import Iterable
 from dataclasses import dataclass
+from datetime import datetime, timedelta
 
-from .profiles import Kind
+from . import chain
+from .authority import Authority, plain_name
+from .inspect import Leaf, adopted, lacking_names
+from .profiles import Kind, Profile
 
 
 class Trigger(enum.Enum):
@@ -70,3 +75,68 @@ class Reversal:
 
 Change = Renewal | Reversal | str
 """What is new in a generation. A plain line is only shown: no decision depends on it."""
+
+
+def renewals(changes: Iterable[Change]) -> list[Renewal]:
+    """Pick the new leaves among the changes of a generation."""
+    return [change for change in changes if isinstance(change, Renewal)]
+
+
+def why_renew(
+    leaf: Leaf, profile: Profile, ca: Authority, now: datetime, within: timedelta | None = timedelta(0)
+) -> list[Reason]:
+    """List the reasons to replace `leaf`. `within` None: the last third of its lifetime.
+
+    A leaf that expires with its CA is not renewed early: the next one would expire on the same day. A different
+    common name or lifetime is no reason, or a change of our defaults would renew every user's certificates.
+    """
+    theirs = adopted(leaf, profile) and not ca.outside
+    names = leaf.names | {*lacking_names(leaf, profile)} if theirs else profile.names
+    signed = ca.signed(leaf.certificate) if theirs else _whole(leaf, ca)
+    texts = {
+        Trigger.EXPIRED: (expired := _expired(leaf, now)),
+        Trigger.EXPIRING: "" if expired else _expiring(leaf, ca, now, within),
+        Trigger.NAMES: _changed("names", _compared(leaf.names, names, ca), names),
+        Trigger.USAGES: ""
+        if theirs
+        else _changed("usages", frozenset(leaf.usages), frozenset(profile.usages)),
+        Trigger.ISSUER: "" if signed else f"issuer changed: {leaf.issuer} → {ca.common_name}",
+        Trigger.KEY_TYPE: ""
+        if theirs or leaf.key_type == profile.key
+        else f"key type changed: {leaf.key_type} → {profile.key}",
+        Trigger.KEY_MISMATCH: "its key belongs to another certificate" if leaf.key_matches is False else "",
+    }
+    return [Reason(cause, text) for cause, text in texts.items() if text]
+
+
+def _compared(has: frozenset[str], wants: frozenset[str], ca: Authority) -> frozenset[str]:
+    """An external CA may add names of its own, so only missing names count."""
+    return has & wants if ca.outside else has
+
+
+def _whole(leaf: Leaf, ca: Authority) -> bool:
+    """Whether the CA signed the leaf, and the leaf includes the intermediates up to the root."""
+    return ca.signed(leaf.certificate, leaf.carried) and (
+        ca.outside or chain.pem(leaf.carried) == ca.intermediates
+    )
+
+
+def _expired(leaf: Leaf, now: datetime) -> str:
+    if leaf.not_after <= now:
+        return f"expired on {leaf.not_after:%Y-%m-%d}"
+    if ended := [one for one in leaf.carried if one.not_valid_after_utc <= now]:
+        return f"its intermediate CA {plain_name(ended[0].subject)} expired on {ended[0].not_valid_after_utc:%Y-%m-%d}"
+    return ""
+
+
+def _expiring(leaf: Leaf, ca: Authority, now: datetime, within: timedelta | None) -> str:
+    if within is None:
+        within = leaf.last_third
+    if leaf.not_after - now <= within and leaf.not_after < ca.not_after:
+        return f"expires in {leaf.days_left(now)} days, on {leaf.not_after:%Y-%m-%d}"
+    return ""
+
+
+def _changed(what: str, has: frozenset[str], wants: frozenset[str]) -> str:
+    parts = [f"+{name}" for name in sorted(wants - has)] + [f"-{name}" for name in sorted(has - wants)]
+    return f"{what} changed: {' '.join(parts)}" if parts else ""

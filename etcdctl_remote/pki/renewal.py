@@ -11,10 +11,10 @@ from ..errors import Refused
 from . import external_roots
 from .authority import Authority, Credential
 from .generation import EXPIRED, Authorities, Due, Generation, Slot, from_cas
-from .inspect import Leaf, read_leaf, why_renew
+from .inspect import Leaf, read_leaf
 from .outgoing_csr import Request
 from .profiles import Kind, Profile, node_profiles, split_names
-from .reasons import Reason, Renewal, Trigger
+from .reasons import Reason, Renewal, Trigger, why_renew
 
 IF_MOVING = "if you are moving the same cluster to new, empty hosts, run `restore --from latest`"
 _NEW, _ASKED = Reason(Trigger.NEW, "new"), Reason(Trigger.ASKED, "requested")

@@ -24,7 +24,7 @@ from ...local.background import started
 from ...observed.state import ClusterState, Data, HostState
 from ...pki import rotation
 from ...pki.generation import Due, Generation
-from ...pki.reasons import Reversal
+from ...pki.reasons import Reversal, renewals
 from ...plan import conditions
 from ...plan.key_uploads import refuse_recorded
 from ...plan.step import Fact, Plan, Stage
@@ -152,7 +152,7 @@ def _refuse_down(want: DesiredState, now: ClusterState, others: list[str], todo:
 
     Expired certificates anywhere may be the reason, even for a member whose own certificates are new.
     """
-    expired = any(renewal.expired for renewal in want.generation.renewals)
+    expired = any(renewal.expired for renewal in renewals(want.generation.issued))
     unhealthy = {name: conditions.why_unhealthy(now, name) for name in others if now.hosts[name].unit.running}
     if unhealthy and now.has_quorum and todo and not expired:
         raise Refused(
@@ -207,7 +207,7 @@ def _notes(want: DesiredState, now: ClusterState, broken: list[str], clock: date
     back = any(isinstance(change, Reversal) for change in want.generation.issued)
     for name, host in now.hosts.items():
         spec = want.spec(want.cluster.node(name), host, formed=True)
-        issued = back or any(renewal.node == name for renewal in want.generation.renewals)
+        issued = back or any(renewal.node == name for renewal in renewals(want.generation.issued))
         if bad := list(switch_certificates.damaged(want, spec, host)):
             yield f"{name}: {', '.join(bad)}"
         elif not issued and not switch_certificates.linked_to(want, spec, host):

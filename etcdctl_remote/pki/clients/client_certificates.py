@@ -8,8 +8,9 @@ from datetime import datetime
 
 from ...desired.inventory.model import ClientSpec, ClusterSpec
 from ..generation import Authorities, Due, Generation, State
-from ..inspect import read_leaf, why_renew
+from ..inspect import read_leaf
 from ..outgoing_csr import Request
+from ..reasons import why_renew
 from ..store import Store
 from . import issued
 from .applications import KINDS, Application, IssueOptions, application
