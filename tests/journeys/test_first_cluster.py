@@ -2,11 +2,16 @@
 
 from __future__ import annotations
 
+import re
+
 import pytest
 
 from tests.cluster import drive
 
 pytestmark = pytest.mark.cluster
+
+MOST_MODULES = 149
+"""Of ours, with packages, that `health` may load. Loading takes most of its time."""
 
 
 def test_a_new_cluster_is_healthy_gets_new_certificates_and_is_restored(lab_factory):
@@ -23,6 +28,10 @@ def test_a_new_cluster_is_healthy_gets_new_certificates_and_is_restored(lab_fact
 
     drive.put(n1, "greeting", "saved")
     assert "test restore passed" in drive.must(lab, "backup").out
+    modules = loaded_modules(lab, "health")
+    assert "etcdctl_remote.operations.status.health" in modules
+    assert len(modules) <= MOST_MODULES, modules
+
     drive.put(n1, "greeting", "overwritten")
     drive.must(lab, "restore", "--from", "latest", "--confirm", lab.name)
     assert [drive.get(node, "greeting") for node in lab.nodes] == ["saved"] * 3
@@ -31,3 +40,10 @@ def test_a_new_cluster_is_healthy_gets_new_certificates_and_is_restored(lab_fact
 
 def served_serials(lab):
     return {drive.served(node, port).serial_number for node in lab.nodes for port in (2379, 2380)}
+
+
+def loaded_modules(lab, task):
+    """Run a task in a new interpreter, and list the modules of ours that it has loaded by its end."""
+    done = drive.finish(drive.start(lab, task, program=drive.TYPED, env={"PYTHONVERBOSE": "1"}))
+    assert done.code == 0, done
+    return sorted(set(re.findall(r"import '(etcdctl_remote[\w.]*)'", done.err)))
