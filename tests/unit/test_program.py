@@ -55,6 +55,22 @@ def test_help_in_the_place_of_a_value_does_nothing_either(words: tuple[str, ...]
     assert list(tmp_path.iterdir()) == []
 
 
+@pytest.mark.parametrize(
+    ("words", "shown"),
+    [
+        (("health", "--list"), "lab.up"),
+        (("audit", "help", "--topic", "restore"), "Usage: etcdctl-remote restore"),
+    ],
+)
+def test_words_after_a_task_can_reach_other_subjects(
+    words: tuple[str, ...], shown: str, tmp_path: Path
+) -> None:
+    (tmp_path / "inventory.yaml").touch()
+    done = run(*words, folder=tmp_path)
+    assert done.returncode == 0, done.stderr
+    assert shown in done.stdout
+
+
 def test_unreadable_invoke_config_in_home_is_ignored(tmp_path: Path) -> None:
     """`sudo -u` often keeps it: what cannot be read there is not needed."""
     (tmp_path / ".invoke.yaml").mkdir()  # root may read everything but this

@@ -41,13 +41,13 @@ def _all_ours(session: Session, token: str) -> bool:
     ask = Command(scripts.load("observe/owner"), words, "observe", writes=False, timeout=SECONDS)
 
     def ours(host: Host) -> bool:
-        return _shows_owner(host.run(ask).text, cluster.name, token)
+        return shows_owner(host.run(ask).text, cluster.name, token)
 
     found, _ = answered(session.fleet.spread(session.fleet.hosts, ours), "observe")
     return bool(found) and all(found.values())
 
 
-def _shows_owner(output: str, cluster: str, token: str) -> bool:
+def shows_owner(output: str, cluster: str, token: str) -> bool:
     """Whether the marker names this cluster, and the unit's last token, which etcd would use, is this one."""
     answer = scripts.sections(output)
     marker = "\n".join(answer.get("marker", []))

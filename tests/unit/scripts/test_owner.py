@@ -4,7 +4,7 @@ import pytest
 
 from etcdctl_remote.desired.host.identity import Identity
 from etcdctl_remote.desired.layout import Layout
-from etcdctl_remote.observed.host.answer import parse
+from etcdctl_remote.operations.connect.ownership_checks import shows_owner
 from tests.shells import runs
 
 
@@ -20,20 +20,30 @@ def ask(host, tmp_path):
     (tmp_path / "restore").write_text("20260101T000000 restore done\n")
     layout = (tmp_path, tmp_path, "", "", Layout.CURRENT, "member", tmp_path / "unit", "", tmp_path)
     traces = (tmp_path / "member-change", tmp_path / "restore", tmp_path / "release")
-    return lambda: parse("n1", host.run("observe/owner", *layout, *traces)[1])
+    return lambda: host.run("observe/owner", *layout, *traces)[1]
 
 
 @runs("observe/owner")
 def test_a_member_shows_its_token_and_its_cluster(ask):
-    seen = ask()
-    assert (seen.token, seen.marker.cluster) == ("demo-1", "demo")
+    output = ask()
+    assert shows_owner(output, "demo", "demo-1")
+    assert not shows_owner(output, "demo", "old")
+    assert not shows_owner(output, "other", "demo-1")
+
+
+@runs("observe/owner")
+@pytest.mark.parametrize("file", ["unit", "member"])
+def test_a_later_token_or_a_damaged_marker_proves_nothing(ask, tmp_path, file):
+    path = tmp_path / file
+    path.write_text(f"{path.read_text()}--initial-cluster-token=other\n")
+    assert not shows_owner(ask(), "demo", "demo-1")
 
 
 @runs("observe/owner")
 @pytest.mark.parametrize("missing", ["unit", "member"])
 def test_an_incomplete_installation_shows_nothing(ask, tmp_path, missing):
     (tmp_path / missing).unlink()
-    assert (ask().token, ask().marker) == (None, None)
+    assert ask() == ""
 
 
 @runs("observe/owner")
@@ -42,4 +52,4 @@ def test_an_unfinished_change_shows_nothing(ask, tmp_path, trace):
     (tmp_path / "adoption").mkdir()
     (tmp_path / trace).unlink(missing_ok=True)
     (tmp_path / trace).write_text("20260101T000000 restore undone=1f\n")
-    assert ask().token is None
+    assert ask() == ""
