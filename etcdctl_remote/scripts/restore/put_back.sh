@@ -16,14 +16,14 @@
 . lib/stopped.sh
 
 [ -z "$3" ] || require_stopped
-hand_over "$1" && { [ -z "$2" ] || hand_over "$2"; } || exit 1
+hand_over "$1" && { [ -z "$2" ] || hand_over "$2"; } || exit
 [ -d "$1" ] || exit 0
 as_owner "$1" sh -c "$(cat restore/put_back_out.owner.sh)" sh "$@" || exit
 [ -d "$1/$4" ] || exit 0
 identity_file=$1/$4/etcdctl-remote.identity
 if [ -n "$3" ] && [ -e "$1/$4/whole" ]; then
   if [ -s "$identity_file" ]; then
-    identity=$(as_owner "$1" head -c 4096 -- "$identity_file" && echo .) || exit 1 # the dot keeps the last newline
+    identity=$(as_owner "$1" head -c 4096 -- "$identity_file" && echo .) || exit # the dot keeps the last newline
     mark_member "$3" "$6" "${identity%.}" || exit 1
   else
     durable_remove "$3" || exit 1

@@ -16,7 +16,7 @@
 . lib/stopped.sh
 
 [ -z "$3" ] || require_stopped
-hand_over "$1" && { [ -z "$2" ] || hand_over "$2"; } || exit 1
+hand_over "$1" && { [ -z "$2" ] || hand_over "$2"; } || exit
 identity=/dev/null
 [ ! -e "$3" ] || identity=$6
 as_owner "$1" sh -c "$(cat restore/swap_out.owner.sh)" sh "$@" <"$identity" || exit
