@@ -31,7 +31,7 @@ ADOPT = Duties("adopt", clients=None, keeps_schedule=False, needs_users=False, a
 @command
 @helps(
     cluster="the name for the cluster (required)",
-    host="a host with a member, as SSH reaches it; repeat the flag for each member (required)",
+    host="a host with a member, as SSH reaches it: [USER@]HOST[:PORT]; repeat the flag for each member (required)",
     user="the SSH user (default: from your OpenSSH configuration)",
     key="the SSH private key file (default: from your OpenSSH configuration)",
     known_hosts="the file of known host keys (default: from your OpenSSH configuration)",
@@ -81,7 +81,7 @@ def attach(
 @changing
 @helps(
     cluster="the name for the cluster; with --host, looks at it and writes the inventory",
-    host="a host with a member, as SSH reaches it; repeat the flag for each member",
+    host="a host with a member, as SSH reaches it: [USER@]HOST[:PORT]; repeat the flag for each member",
     user="with --host: the SSH user (default: from your OpenSSH configuration)",
     key="with --host: the SSH private key file (default: from your OpenSSH configuration)",
     known_hosts="with --host: the file of known host keys (default: from your OpenSSH configuration)",

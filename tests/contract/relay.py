@@ -14,7 +14,7 @@ RESET = struct.pack("ii", 1, 0)
 
 @dataclass
 class Relay:
-    """Carries connections to a port of loopback. Bytes are counted that go there, or with `back` those that come."""
+    """Carries connections to a port of `host`. Bytes are counted that go there, or with `back` those that come."""
 
     target: int
     cuts: list[int] = field(default_factory=list)
@@ -24,6 +24,7 @@ class Relay:
     spoils: int | None = None
     """The byte that arrives as another one."""
     back: bool = False
+    host: str = "127.0.0.1"
     count: int = 0
     _open: list[socket.socket] = field(default_factory=list)
     _lock: threading.Lock = field(default_factory=threading.Lock)
@@ -46,7 +47,7 @@ class Relay:
                 near, _ = self._listener.accept()
             except OSError:
                 return
-            far = socket.create_connection(("127.0.0.1", self.target))
+            far = socket.create_connection((self.host, self.target))
             with self._lock:
                 self._open += [near, far]
             for ends in ((near, far, not self.back), (far, near, self.back)):

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from ...desired.inventory.model import NodeSpec
+from ...desired.inventory.ssh_target import SshTarget
 from ...operations.attach.attach import Attached
 from ..terminal.tables import Cell, Table
 
@@ -35,7 +36,9 @@ def document(found: Attached) -> dict[str, object]:
 
 
 def _facts(found: Attached, node: NodeSpec) -> dict[str, str | None]:
-    host, member = found.now.hosts.get(node.host), found.members.get(node.host)
+    endpoint = SshTarget.of(node).endpoint
+    host = found.now.hosts.get(endpoint)
+    member = found.members.get(endpoint)
     state = "unknown"
     if host:
         state = "serving" if host.health.ok else "not serving" if host.unit.running else "down"

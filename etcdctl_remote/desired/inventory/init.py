@@ -14,6 +14,7 @@ from ... import errors
 from ..etcd import settings, versions
 from ..etcd.owned import OWNED
 from . import schema, words
+from .ssh_target import SshTarget
 
 TEXT = """\
 # An etcd cluster of {count} {member}.
@@ -37,7 +38,6 @@ NO_USER = """\
 EXAMPLE = (
     "for example: `init --cluster demo --node n1=10.0.0.11`; --version defaults to the newest known version"
 )
-_SSH = re.compile(r"(?P<name>[^=]+)=((?P<user>.+)@)?(?P<host>[^:@]+|\[.+\])(:(?P<port>[0-9]{1,5}))?")
 SCHEMA = "http://json-schema.org/draft-07/schema#"
 
 
@@ -103,17 +103,22 @@ def _nodes(pairs: Sequence[tuple[str, str]], ssh: Sequence[str], mistakes: list[
     """Write a line for each node: its address, or a map if --ssh names it."""
     values = {name: quoted(address) for name, address in pairs}
     for given in ssh:
-        match = _SSH.fullmatch(given)
-        if match is None or match["name"] not in values:
+        name, _, text = given.partition("=")
+        if name not in values or not text:
             mistakes.append(f"--ssh {given}: expected NAME=[USER@]HOST[:PORT], with the NAME of a --node")
             continue
-        host = _try(words.ssh_host, match["host"].strip("[]"), f"--ssh {given}", mistakes)
-        own = [f"user: {quoted(match['user'])}"] if match["user"] else []
-        own += [f"port: {int(match['port'])}"] if match["port"] else []
-        address = dict(pairs)[match["name"]]
-        parts = [f"address: {quoted(address)}", *([f"host: {quoted(host)}"] if host != address else [])]
+        try:
+            target = SshTarget.parse(text)
+        except ValueError as error:
+            mistakes.append(f"--ssh {given}: {error}")
+            continue
+        own = [f"user: {quoted(target.user)}"] if target.user else []
+        own += [f"port: {target.port}"] if target.port else []
+        address = dict(pairs)[name]
+        parts = [f"address: {quoted(address)}"]
+        parts += [f"host: {quoted(target.host)}"] if target.host != address else []
         parts += [f"ssh: {{{', '.join(own)}}}"] if own else []
-        values[match["name"]] = f"{{{', '.join(parts)}}}"
+        values[name] = f"{{{', '.join(parts)}}}"
     return [f"  {quoted(name)}: {value}" for name, value in values.items()]
 
 

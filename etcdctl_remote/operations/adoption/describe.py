@@ -17,6 +17,7 @@ from ...desired.host import service
 from ...desired.inventory import words
 from ...desired.inventory.model import KeyType, PkiSpec
 from ...desired.inventory.relations import fitting_key
+from ...desired.inventory.ssh_target import SshTarget
 from ...desired.layout import Layout
 from ...observed.member.member_state import Member
 from ...pki.profiles import Kind
@@ -186,7 +187,7 @@ def differences(each: Mapping[str, Data]) -> Iterator[str]:
             yield f"the hosts differ in `{key}`: {seen}"
 
 
-def merged(members: Mapping[str, RunningEtcd]) -> Data:
+def merged(members: Mapping[SshTarget, RunningEtcd]) -> Data:
     """Return the inventory of members without `differences`, which are given by SSH host."""
     each = {host: describe(found) for host, found in members.items()}
     common = next(iter(each.values()))
@@ -202,7 +203,7 @@ def merged(members: Mapping[str, RunningEtcd]) -> Data:
         ((name, node),) = data["nodes"].items()
         own = {key: value for key, value in data.get("settings", {}).items() if key not in shared}
         more = {
-            "host": "" if host == node["address"] else host,
+            **host.node_keys(node["address"]),
             "names": sorted(names[host] - {*everywhere}),
             "settings": own,
         }
@@ -215,11 +216,13 @@ def merged(members: Mapping[str, RunningEtcd]) -> Data:
     return {key: value for key, value in (whole | {"pki": pki, "settings": shared}).items() if value}
 
 
-def _names(members: Mapping[str, RunningEtcd], each: Mapping[str, Data]) -> dict[str, set[str]]:
+def _names(
+    members: Mapping[SshTarget, RunningEtcd], each: Mapping[SshTarget, Data]
+) -> dict[SshTarget, set[str]]:
     """List the further names in each server certificate. Clients may use them, so later certificates get them too."""
     nodes = [(name.lower(), *node.values()) for data in each.values() for name, node in data["nodes"].items()]
     known = {*LOCAL, *(word for node in nodes for word in node)}
-    found: dict[str, set[str]] = {host: set() for host in members}
+    found: dict[SshTarget, set[str]] = {host: set() for host in members}
     for host, one in members.items():
         server = one.certificates.leaves.get(Kind.SERVER)
         for name in {name.lower() for name in server.leaf.names} - known if server else ():

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import shlex
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import closing
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -14,6 +14,7 @@ import yaml
 from ...desired.inventory import editing, reader, words
 from ...desired.inventory.init import SshFlags
 from ...desired.inventory.model import ClusterSpec, NodeSpec, SshSpec, Version
+from ...desired.inventory.ssh_target import SshTarget
 from ...desired.inventory.yamltree import mapping
 from ...errors import Refused, UsageError
 from ...observed.state import ClusterState
@@ -23,7 +24,7 @@ from ...values.codes import Coded
 from ..deploy.init import anchored, refuse_existing, write_new
 from ..session.user_interface import UserInterface
 from . import obstacles
-from .describe import merged, own_entry
+from .describe import Data, merged, own_entry
 from .inventory import HEAD, inventory_text, parsed, ssh_section
 from .notes import dangers, findings
 from .survey import Found, survey
@@ -48,6 +49,11 @@ class LookRequest:
     login: SshFlags
     root_password: Passphrase
 
+    @property
+    def targets(self) -> dict[str, SshTarget]:
+        """The hosts by `HOST[:PORT]`; ValueError if one is malformed."""
+        return {target.endpoint: target for target in map(SshTarget.parse, self.hosts)}
+
 
 def look(path: Path, asked: LookRequest, ui: UserInterface, *, dry_run: bool) -> FoundCluster:
     """Write the inventory of the cluster on these hosts. An existing file is never overwritten."""
@@ -64,7 +70,8 @@ def look_attached(
 ) -> FoundCluster:
     """Turn an inventory with `managed: false` into that of an adoption. A copy of the old file stays beside it."""
     path = attached.source
-    named = replace(attached, nodes=tuple(replace(node, name=node.host) for node in attached.nodes))
+    nodes = tuple(replace(node, name=SshTarget.of(node).endpoint) for node in attached.nodes)
+    named = replace(attached, nodes=nodes)
     found = _look_at(named, LookRequest(attached.name, (), SshFlags(), root), ui)
     if {each.member.cluster_id for each in found.members.values()} != {attached.cluster_id}:
         raise Refused(
@@ -74,12 +81,9 @@ def look_attached(
     before = editing.read_document(path).text
     old, new = reader.read_tree(before).data, yaml.safe_load(found.text)
     new |= {key: old[key] for key in ("ssh", "backup", "release") if key in old and key not in new}
-    logins = {node.host: mapping(old["nodes"][node.name], "ssh") for node in attached.nodes}
-    for node in (node for node in found.cluster.nodes if logins[node.host]):
-        entry = new["nodes"][node.name]
-        new["nodes"][node.name] = (entry if isinstance(entry, dict) else {"address": entry}) | {
-            "ssh": logins[node.host]
-        }
+    logins = {SshTarget.of(node).endpoint: mapping(old["nodes"][node.name], "ssh") for node in attached.nodes}
+    for node in found.cluster.nodes:
+        new["nodes"][node.name] = _with_login(new["nodes"][node.name], logins[SshTarget.of(node).endpoint])
     text = HEAD + yaml.safe_dump(new, sort_keys=False, width=1000)
     cluster, copy = parsed(text, path), path.with_name(f"{path.name}.attached")
     if not dry_run:
@@ -88,8 +92,18 @@ def look_attached(
     return replace(found, cluster=cluster, text=text, notes=(*found.notes, back))
 
 
+def _with_login(entry: Data | str, ssh: Mapping[str, object]) -> Data | str:
+    """Give a node of the new inventory exactly the `ssh` that it had in the old one."""
+    node = dict(entry) if isinstance(entry, dict) else {"address": entry}
+    node.pop("ssh", None)
+    if ssh:
+        node["ssh"] = ssh
+    return node if len(node) > 1 else str(node["address"])
+
+
 def _look_at(named: ClusterSpec, asked: LookRequest, ui: UserInterface) -> FoundCluster:
-    hosts, path = [node.host for node in named.nodes], named.source
+    hosts = [node.name for node in named.nodes]
+    path = named.source
     fleet, _ = Fleet.connect(named, read_only=True, password=ui.password, tell=ui.tell)
     with closing(fleet):
         seen = survey(fleet, hosts, asked.root_password)
@@ -101,14 +115,16 @@ def _look_at(named: ClusterSpec, asked: LookRequest, ui: UserInterface) -> Found
             else ()
         )
         obstacles.refuse(named, fleet, seen, (*obstacles.unhealthy(now), *unnamed))
-    text = inventory_text(asked.name, merged(found), anchored(asked.login, path))
+    targets = asked.targets or {node.name: SshTarget.of(node) for node in named.nodes}
+    described = merged({targets[host]: etcd for host, etcd in found.items()})
+    text = inventory_text(asked.name, described, anchored(asked.login, path))
     members = {own_entry(each).name: each for each in found.values()}
     cluster = parsed(text, path)
     return FoundCluster(cluster, members, (*dangers(members), *findings(cluster, members)), text)
 
 
 def named_hosts(task: str, path: Path, asked: LookRequest) -> ClusterSpec:
-    """Check the flags of a task, and return a cluster that is enough to connect. Its nodes are named after the hosts."""
+    """Check the flags of a task, and return a cluster that is enough to connect. Its nodes are named `HOST[:PORT]`."""
     example = f"for example: `{task} --cluster prod --host 10.0.0.11 --host 10.0.0.12 --host 10.0.0.13`"
     login = asked.login
     if not (asked.name and asked.hosts):
@@ -118,16 +134,18 @@ def named_hosts(task: str, path: Path, asked: LookRequest) -> ClusterSpec:
     try:
         words.name(asked.name)
         words.login(login.user or "root")
-        hosts = dict.fromkeys(map(words.ssh_host, asked.hosts))
+        targets = asked.targets
     except ValueError as error:
         raise UsageError(str(error), example) from None
     key, known = (
         Path(file).expanduser().absolute() if file else None for file in (login.key, login.known_hosts)
     )
     ssh = SshSpec(login.user or None, key=key, known_hosts=known)
-    return ClusterSpec(
-        asked.name, Version(0, 0, 0), tuple(NodeSpec(host, host, ssh=ssh) for host in hosts), path
+    nodes = tuple(
+        NodeSpec(name, target.host, ssh=replace(ssh, user=target.user or ssh.user, port=target.port))
+        for name, target in targets.items()
     )
+    return ClusterSpec(asked.name, Version(0, 0, 0), nodes, path)
 
 
 def _other_members(now: ClusterState, name: str, hosts: Sequence[str], login: SshFlags) -> Iterator[str]:

@@ -17,6 +17,7 @@ import yaml
 
 from ...desired.inventory import words
 from ...desired.inventory.model import AttachSpec, ClusterSpec
+from ...desired.inventory.ssh_target import SshTarget
 from ...errors import Problem, Refused
 from ...observed.diagnosis.first_identity import keeps_first_identity, started_alone
 from ...observed.state import ClusterState
@@ -36,7 +37,7 @@ from ..session.user_interface import UserInterface
 
 HEAD = "# Another tool runs this cluster; tasks read its settings from the hosts each time. See `help attached`.\n"
 Members = Mapping[str, AttachedMember]
-"""By SSH host."""
+"""By `HOST[:PORT]`."""
 
 
 @dataclass(frozen=True)
@@ -76,7 +77,7 @@ def attach(path: Path, asked: LookRequest, endpoint: str, ui: UserInterface) -> 
         "cluster_id": f"{_cluster_id(now):x}",
         "version": str(version),
         "ssh": ssh_section(anchored(asked.login, path)),
-        "nodes": _nodes(named, members, now, peers),
+        "nodes": _nodes(asked.targets, members, now, peers),
         **_ports(members, peers),
         "attach": _given(endpoint=endpoint, root_password=password and password.source),
     }
@@ -158,21 +159,43 @@ def _peers(members: Members, now: ClusterState) -> dict[str, SplitResult]:
 
 
 def _nodes(
-    named: ClusterSpec, members: Members, now: ClusterState, peers: Mapping[str, SplitResult]
+    targets: Mapping[str, SshTarget], members: Members, now: ClusterState, peers: Mapping[str, SplitResult]
 ) -> dict[str, Any]:
-    """Name each host after its member. A silent host is matched by its address or name, or else keeps its own name."""
-    listed = {now.node_of(each): each.name for each in now.last_members}
+    """Name each host after its member. A host whose member is unknown keeps its own name."""
+    names = _member_names(targets, members, now, peers)
     nodes: dict[str, Any] = {}
-    for host in (node.host for node in named.nodes):
-        if host in members:
-            member = listed.get(host) or members[host].etcd.flags["name"]
-        else:
-            member = next((name for name, url in peers.items() if host in (name, url.hostname)), "")
-        address = (peers[member].hostname or host) if member in peers else host
+    for endpoint, target in targets.items():
+        member = names[endpoint]
+        address = (peers[member].hostname or target.host) if member in peers else target.host
         address = "127.0.0.1" if address == "localhost" else address
-        name = member if words.NAME.fullmatch(member) and member not in nodes else host.replace(":", "-")
-        nodes[name] = address if address == host else {"address": address, "host": host}
+        name = member
+        if not words.NAME.fullmatch(member) or member in nodes:
+            name = endpoint.replace(":", "-").replace("[", "").replace("]", "")
+        ssh_keys = target.node_keys(address)
+        nodes[name] = {"address": address, **ssh_keys} if ssh_keys else address
     return nodes
+
+
+def _member_names(
+    targets: Mapping[str, SshTarget], members: Members, state: ClusterState, peers: Mapping[str, SplitResult]
+) -> dict[str, str]:
+    """Find each host's member. A silent host is matched by its address or name, unless that leads to others too."""
+    listed = {state.node_of(member): member.name for member in state.last_members}
+    ports = Counter(target.host for target in targets.values())
+    names = {}
+    for endpoint, target in targets.items():
+        if endpoint in members:
+            names[endpoint] = listed.get(endpoint) or members[endpoint].etcd.flags["name"]
+        elif ports[target.host] == 1:
+            matching = (name for name, url in peers.items() if target.host in (name, url.hostname))
+            names[endpoint] = next(matching, "")
+        else:
+            raise Refused(
+                f"{endpoint} was not read, and its address does not tell which member it has; nothing was written",
+                "run the task again without that host, then add it under `nodes`",
+                {endpoint: state.why_unseen(endpoint)},
+            )
+    return names
 
 
 def _ports(members: Members, peers: Mapping[str, SplitResult]) -> dict[str, Any]:

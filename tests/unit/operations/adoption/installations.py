@@ -7,6 +7,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from etcdctl_remote.desired.inventory.init import SshFlags
+from etcdctl_remote.desired.inventory.ssh_target import SshTarget
 from etcdctl_remote.observed.member.member_state import Member
 from etcdctl_remote.observed.state import HostState
 from etcdctl_remote.operations.adoption.describe import merged
@@ -60,5 +61,5 @@ def installation(number=1, version="3.5.37", advertised="", **flags):
 
 
 def cluster_of(*found):
-    data = merged({f"10.0.0.{number}": each for number, each in enumerate(found, 1)})
+    data = merged({SshTarget(f"10.0.0.{number}"): each for number, each in enumerate(found, 1)})
     return parsed(inventory_text("prod", data, SshFlags()), Path("inventory.yaml"))

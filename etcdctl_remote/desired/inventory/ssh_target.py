@@ -1,0 +1,62 @@
+"""A host as a flag names it: `[USER@]HOST[:PORT]`. Before a port, an IPv6 address stands in brackets."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import dataclass
+
+from . import words
+from .model import NodeSpec
+
+_HOST_AND_PORT = re.compile(r"(?P<host>[^:\[\]]+|\[[^\[\]]+\])(:(?P<port>[0-9]{1,5}))?")
+
+
+@dataclass(frozen=True)
+class SshTarget:
+    """None leaves the user or the port to other settings."""
+
+    host: str
+    user: str | None = None
+    port: int | None = None
+
+    @classmethod
+    def parse(cls, text: str) -> SshTarget:
+        """Read the value of a flag; ValueError says what is wrong with it."""
+        login, at, endpoint = text.rpartition("@")
+        user = words.login(login) if at else None
+        if words.is_ip_address(endpoint):
+            return cls(words.ssh_host(endpoint), user)
+        match = _HOST_AND_PORT.fullmatch(endpoint)
+        if match is None:
+            raise ValueError(
+                f"{text!r} is not a host; expected [USER@]HOST[:PORT], such as ops@[fd00::1]:2222"
+            )
+        port = int(match["port"]) if match["port"] else None
+        if port is not None and not 0 < port < 65536:
+            raise ValueError(f"{text!r} has no valid port; expected 1 to 65535")
+        return cls(words.ssh_host(match["host"].strip("[]")), user, port)
+
+    @classmethod
+    def of(cls, node: NodeSpec) -> SshTarget:
+        return cls(node.host, node.ssh.user, node.ssh.port)
+
+    @property
+    def endpoint(self) -> str:
+        """`HOST[:PORT]`. It tells hosts apart, also if they are forwarded ports of one address."""
+        if self.port is None:
+            return self.host
+        host = f"[{self.host}]" if ":" in self.host else self.host
+        return f"{host}:{self.port}"
+
+    @property
+    def ssh_section(self) -> dict[str, str | int]:
+        """The `ssh` of its node in an inventory."""
+        return {key: value for key, value in (("user", self.user), ("port", self.port)) if value}
+
+    def node_keys(self, address: str) -> dict[str, object]:
+        """Return the keys with which SSH reaches the node at this address; none if the address is enough."""
+        keys = {"host": "" if self.host == address else self.host, "ssh": self.ssh_section}
+        return {key: value for key, value in keys.items() if value}
+
+    def __str__(self) -> str:
+        return f"{self.user}@{self.endpoint}" if self.user else self.endpoint
