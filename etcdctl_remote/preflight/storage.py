@@ -10,6 +10,7 @@ from ..desired.inventory.model import ClusterSpec
 from ..desired.layout import Layout
 from ..observed.diagnosis.data_loss import HOLDS, NOT_OURS, shared_with_others
 from ..observed.diagnosis.obstacles import chown_command
+from ..observed.diagnosis.remedies import command_for_lost_member
 from ..observed.host.findings import Finding, Grade
 from ..observed.host.foreign import STAYS
 from ..observed.state import Data
@@ -54,7 +55,7 @@ def data(host: CheckedHost) -> Iterator[Finding]:
                 )
             yield host.says("data", Grade.FAIL, text)
         elif marked and holds != "member" and path == paths.data:
-            fix = f"mount its disk, or run `replace-node --name {facts.node}`"
+            fix = f"mount its disk, or run {command_for_lost_member(facts.node, len(host.cluster.nodes))}"
             text = f"{path} {HOLDS[holds]}, but this host had a member: {fix}. Never start the member without its data"
             yield host.says("data", Grade.FAIL, text)
         elif facts.misowned and facts.user_exists and holds == "member":

@@ -80,7 +80,8 @@ def read_files(host: Host, paths: Layout, tries: int = 3) -> V2Files:
             return read_files(host, paths, tries - 1)
         raise Failed(
             f"{host.name}: the newest file {paths.data}/member/snap/*.snap cannot be read",
-            f"if that lasts, the file is damaged: run `replace-node --name {host.name}`",
+            f"if that lasts, the file is damaged: run `replace-node --name {host.name}`. If it is the only member, "
+            "run `backup`, then `restore --from latest`",
         ) from None
     return V2Files(keys, "requests" in said.get("log", []), accounts)
 

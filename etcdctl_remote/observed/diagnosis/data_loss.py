@@ -13,7 +13,7 @@ from ..host.disk import hidden_data
 from ..state import ClusterState, Data, HostState, quorum
 from .log_patterns import Topic
 from .obstacles import current_obstacle, damaged_database, just_failed, obstacles
-from .remedies import Remedy, by_hand, wording_of, wording_on
+from .remedies import RESTORE, Remedy, by_hand, wording_of
 from .split import describe_split
 
 _PAGE = page("docs/troubleshooting.md")
@@ -74,12 +74,20 @@ def runs_without_data(cluster: ClusterSpec, host: HostState) -> bool:
     return bool(host.unit.running and was_ready and host.installed and describe_missing(cluster, host))
 
 
-def runs_without_data_advice(host: HostState, what: str) -> str:
-    """Give the advice for a member that runs without its data. `what` comes from `describe_missing`."""
-    return (
-        f"is running, but {what}. Do not restart it: it will not come back. Run `backup`, then replace it now, "
-        f"while the cluster still works: {wording_on(host).say(Remedy.REPLACE, host.node)}"
-    )
+def runs_without_data_advice(cluster: ClusterSpec, state: ClusterState, host: HostState) -> str:
+    """Describe a member that runs without its data, and what to do."""
+    seen = f"is running, but {describe_missing(cluster, host)}. Do not restart it: it will not come back"
+    return f"{seen}. Run {rescue_commands(cluster, state, host.node)}"
+
+
+def rescue_commands(cluster: ClusterSpec, state: ClusterState, name: str) -> str:
+    """Name the tasks that save the keys of a member that runs without its data, and give it new data."""
+    if state.size(len(cluster.nodes)) == 1:
+        return (
+            f"`backup`, then {RESTORE}. If the backup fails, first read out the keys that older backups lack"
+        )
+    replacement = wording_of(cluster, state).say(Remedy.REPLACE, name)
+    return f"`backup`, then replace it now, while the cluster still works: {replacement}"
 
 
 def describe_loss(cluster: ClusterSpec, now: ClusterState, row: StatusRow) -> str:
@@ -145,6 +153,8 @@ def advise_replacement(cluster: ClusterSpec, now: ClusterState, name: str) -> st
     """Advise what to do about a member whose data is lost or damaged."""
     if now.has_quorum or now.denied:
         return f"replace it with {wording_of(cluster, now).say(Remedy.REPLACE, name)}"
+    if now.size(len(cluster.nodes)) == 1:
+        return advise_start(cluster, now)
     return f"get the quorum back first: {advise_start(cluster, now)}"
 
 
@@ -261,4 +271,4 @@ def advise_recovery(cluster: ClusterSpec, now: ClusterState) -> str:
     """Advise which task brings back a cluster that has permanently lost its quorum."""
     if with_data(now):
         return f"run `recover --confirm {cluster.name}` to rebuild the cluster from the data that is left"
-    return "run `restore --from latest`"
+    return f"run {RESTORE}"

@@ -19,7 +19,7 @@ from ..member import etcdctl
 from ..member.member_state import Member
 from ..state import ClusterState, HostState
 from .log_reader import Failure, find_failure
-from .remedies import Remedy, by_hand, kubelet_retries, wording_on
+from .remedies import Remedy, by_hand, command_for_lost_data, kubelet_retries, wording_on
 from .split import describe_split
 
 LINES = 400
@@ -47,7 +47,9 @@ def read_failure(seen: HostState, host: Host) -> Failure | None:
 def failure_in(seen: HostState, journal: Iterable[str]) -> Failure | None:
     """Find why a member fails, in the end of its journal."""
     settled = seen.unit.running and (seen.unit.active == "active" or (seen.unit.age or 0) >= YOUNG)
-    failure = find_failure(seen.node, journal, seen.clock if settled else 0.0)
+    failure = find_failure(
+        seen.node, journal, seen.clock if settled else 0.0, new_data=command_for_lost_data(seen)
+    )
     if failure is None:
         return None
     fix = failure.fix and wording_on(seen).say(Remedy.FIX_LOGGED, seen.node, fix=failure.fix)

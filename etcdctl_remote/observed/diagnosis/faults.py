@@ -95,9 +95,9 @@ def _data_gone(cluster: ClusterSpec, now: ClusterState, seen: Sequence[StatusRow
         for row in seen
         if row.node and (what := data_loss.describe_loss(cluster, now, row))
     ]
-    for row, host, what in found:
+    for row, host, _ in found:
         if host.unit.running:
-            fix = data_loss.runs_without_data_advice(host, what)
+            fix = data_loss.runs_without_data_advice(cluster, now, host)
             yield row, Coded("data-lost", f"{host.node} {fix}")
     for row, host, what in found:
         if fix := hidden_data(host):

@@ -26,7 +26,10 @@ class Topic(Enum):
 
 @dataclass(frozen=True)
 class Cause:
-    """A known line of a journal. The groups of `pattern`, and `{node}`, are filled into both texts."""
+    """A known line of a journal. The groups of `pattern`, and `{node}`, are filled into both texts.
+
+    `{new_data}` is the task that gives the member new data.
+    """
 
     pattern: re.Pattern[str]
     """Looked for in "msg: error" of etcd's JSON, or in the plain text of other lines."""
@@ -53,7 +56,7 @@ KNOWN: tuple[Cause, ...] = (
     _cause(
         r"(?:Assertion failed|Starting requested but asserts failed|AssertPathExists=\S+ was not met)",
         "the member's marker exists but its data directory is missing: a member must never start without its data",
-        "if its disk is just not mounted, mount it and run `start`; otherwise run `replace-node --name {node}`",
+        "if its disk is just not mounted, mount it and run `start`; otherwise run {new_data}",
     ),
     _cause(
         r"(?:Failed to execute|Failed at step EXEC spawning)(?: command)? ?(?P<path>/\S+?)?:? ?(?P<why>Exec format error)",
@@ -162,13 +165,13 @@ KNOWN: tuple[Cause, ...] = (
     _cause(
         r"member (?P<id>[0-9a-f]+) has already been bootstrapped",
         "the cluster already knows this member, but its data directory is empty: it was wiped or is not mounted",
-        "if its disk is just not mounted, mount it and run `start`; otherwise run `replace-node --name {node}`",
+        "if its disk is just not mounted, mount it and run `start`; otherwise run {new_data}",
     ),
     _cause(
         r"tocommit\((?P<index>\d+)\) is out of range \[lastIndex\((?P<last>\d+)\)\]",
         "its data directory lacks entries that this member acknowledged (it has {last} of {index}): it was wiped, or "
         "restored from an old copy",
-        "run `replace-node --name {node}`; never start this member again with its present data",
+        "run {new_data}; never start this member again with its present data",
         Topic.DATA,
     ),
     _cause(
@@ -213,12 +216,12 @@ KNOWN: tuple[Cause, ...] = (
         r"read-only file system|input/output error",
         "its disk cannot be written to",
         "see `dmesg` on {node} and repair the file system, then run `start`. If the disk is broken, mount a new one and "
-        "run `replace-node --name {node}`",
+        "run {new_data}",
     ),
     _cause(
         rf"^(?!.*(?:permission denied|already locked|too many open files|cannot allocate memory)).*{DAMAGED}",
         "its data directory is damaged",
-        "do not repair or delete it by hand; if the other members are healthy, run `replace-node --name {node}`",
+        "do not repair or delete it by hand; run {new_data}",
         Topic.DATA,
     ),
     _cause(

@@ -68,10 +68,13 @@ class Line:
         return ": ".join(str(part) for part in parts if part)
 
 
-def find_failure(node: str, journal: Iterable[str], running_at: float = 0.0) -> Failure | None:
+def find_failure(
+    node: str, journal: Iterable[str], running_at: float = 0.0, new_data: str = ""
+) -> Failure | None:
     """Explain the last start in a journal of JSON entries; None if it says nothing.
 
     `running_at` is the host's time, if its etcd is well into a start. Then earlier starts explain nothing.
+    `new_data` is the task that gives this member new data, if it is not `replace-node`.
     """
     starts = _starts(journal)
     for lines in starts[:1] if running_at else starts:
@@ -81,6 +84,7 @@ def find_failure(node: str, journal: Iterable[str], running_at: float = 0.0) -> 
         if known := _recognise(decisive):
             cause, hits = known
             values = _values(cause, hits, node)
+            values["new_data"] = new_data or f"`replace-node --name {node}`"
             means, fix = cause.means.format_map(values).rstrip(": "), cause.fix.format_map(values)
             return Failure(tuple(map(_short, hits[-SHOWN:])), means, fix, cause.kind, ended, hits[-1].at)
         fatal = [

@@ -19,7 +19,7 @@ from ..state import Data, HostState
 from .log_patterns import Topic
 from .log_reader import RECENT
 from .next_start import Limit, Obstacle
-from .remedies import Remedy, kubelet_retries, runner_on, wording_on
+from .remedies import Remedy, command_for_lost_data, kubelet_retries, runner_on, wording_on
 
 LEAST = {"MemoryMax": (32 << 20, "memory"), "LimitNOFILE": (151, "open files"), "TasksMax": (5, "threads")}
 """Below these, etcd does not run. An empty one takes 30 to 60 MiB, and reserves 150 file descriptors."""
@@ -136,7 +136,7 @@ def _disk(host: HostState) -> Iterator[Obstacle]:
             f"the disk {mount} is mounted read-only",
             "the kernel does that after disk errors, so see `dmesg` and repair the file system first. Then run "
             f"`sudo mount -o remount,rw {shlex.quote(mount)}` on {host.node}{then and ', and `start`'}. If the disk "
-            f"is broken, mount a new one there and run `replace-node --name {host.node}`",
+            f"is broken, mount a new one there and run {command_for_lost_data(host)}",
         )
     if (disk := host.disk) and full(host):
         share, at = 100 - 100 * disk.free // max(disk.size, 1), shlex.quote(disk.mount)
@@ -263,7 +263,7 @@ def damaged_database(host: HostState) -> Obstacle | None:
     if not (host.next_start.damaged and host.installed and host.marker):
         return None
     seen = f"its database {host.installed.data}/member/snap/db is damaged: the header is overwritten"
-    return Obstacle(seen, f"replace the member with `replace-node --name {host.node}`")
+    return Obstacle(seen, f"give the member new data with {command_for_lost_data(host)}")
 
 
 _CHECKS = (_unit, _disk, missing_account, _files, _permissions, _limits)

@@ -10,6 +10,7 @@ from ...remote.runners import OUR_UNIT, Runner, StaticPod, Stoppable, is_rancher
 from ..state import ClusterState, Data, HostState
 
 OWNER = "the tool that installed the cluster"
+RESTORE = "`restore --from latest`"
 
 
 @unique
@@ -114,6 +115,27 @@ def wording_on(*hosts: HostState) -> Wording:
     """Choose by the observation alone, for code that has no inventory."""
     attached = any(host.installed and host.installed.connect for host in hosts)
     return AttachedWording(hosts) if attached else OURS
+
+
+def command_for_lost_data(host: HostState) -> str:
+    """Name the task that gives a member new data, for code that sees only its host."""
+    if host.members is None:
+        return command_for_lost_member(host.node, len(host.installed.listed) if host.installed else 0)
+    if sum(not member.learner for member in host.members) == 1 and not host.health.learning:
+        return RESTORE
+    return wording_on(host).say(Remedy.REPLACE, host.node)
+
+
+def command_for_lost_member(node: str, size: int) -> str:
+    """Name the task for a member that is down without its data. `replace-node` needs a quorum of the others.
+
+    `size` is the number of members, or 0 if that is unknown.
+    """
+    if size == 1:
+        return RESTORE
+    if size == 2:
+        return "`recover`"
+    return f"{OURS.say(Remedy.REPLACE, node)}, or `recover` if there is no quorum"
 
 
 def runner_on(host: HostState) -> Runner:

@@ -7,6 +7,7 @@ import shlex
 from collections.abc import Sequence
 
 from ...values import untrusted
+from ..diagnosis.remedies import command_for_lost_data
 from ..state import HostState
 from .file_state import Disk, Mount
 
@@ -57,7 +58,7 @@ def hidden_data(host: HostState) -> str:
     places = " and ".join(mount.path for mount in host.unmounted)
     return units and (
         f"{places} is not mounted. Run `sudo systemctl start {units}` on {host.node}, then `start`. If that disk is "
-        f"lost, run `replace-node --name {host.node}`, or `recover` if there is no quorum"
+        f"lost, run {command_for_lost_data(host)}"
     )
 
 

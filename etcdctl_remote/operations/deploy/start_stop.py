@@ -182,6 +182,8 @@ def _unsafe(cluster: ClusterSpec, now: ClusterState, host: HostState, token: str
             return f"{what}, but it is in the member list: run {fix}"
         if host.marker is None and allows(cluster, "deploy"):
             return f"etcd {'was never ready' if host.installed else 'is not installed'} there, and {what}: run `deploy`"
+        if now.size(len(cluster.nodes)) == 1:
+            return f"{what}. {data_loss.NEVER_START} {data_loss.advise_recovery(cluster, now)}"
         return f"{what}: a member without its data must be replaced, never started ({data_loss.GUIDE})"
     if host.data is not Data.MEMBER:
         return f"its data directory {data_loss.HOLDS[host.data]}: check the directory, then run `start` again"
@@ -230,7 +232,6 @@ def _refuse_without_data(cluster: ClusterSpec, now: ClusterState) -> None:
     lost = f", which leaves {left} of {size} members and no quorum" if left < quorum(size) else ""
     raise Refused(
         f"{', '.join(sorted(found))} would not start again after a stop{lost}; nothing was changed",
-        f"while the cluster is still running, run `backup`, then `replace-node --name {next(iter(found))}`, one member at "
-        f"a time. {BY_HAND}",
+        f"run {data_loss.rescue_commands(cluster, now, min(found))}. {BY_HAND}",
         {name: f"is running, but {what}" for name, what in found.items()},
     )

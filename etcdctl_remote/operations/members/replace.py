@@ -23,7 +23,7 @@ from ...desired.inventory.model import ClusterSpec
 from ...desired.layout import Layout
 from ...errors import Failed, Refused
 from ...observed.data.location import other_data_dir
-from ...observed.diagnosis.data_loss import advise_start
+from ...observed.diagnosis.data_loss import advise_start, rescue_commands, runs_without_data
 from ...observed.health import MemberView
 from ...observed.state import ClusterState, Data
 from ...plan.permit import Permit, permit, planned, without_recent_boots
@@ -99,10 +99,10 @@ def refuse(hosts: MemberHosts, now: ClusterState, change: Replacement) -> None:
         return
     cluster, old, new = hosts.cluster, change.old.target.name, change.new.name
     if not change.old.others(now.voters):
-        raise Refused(
-            f"{old} is the only voter of {cluster.name}; nothing was changed",
-            f"first add another node with `add-node`, then run `remove-node --name {old}`",
-        )
+        fix = f"first add another node with `add-node`, then run `remove-node --name {old}`"
+        if old in now.hosts and runs_without_data(cluster, now.hosts[old]):
+            fix = f"run {rescue_commands(cluster, now, old)}"
+        raise Refused(f"{old} is the only voter of {cluster.name}; nothing was changed", fix)
     if not (change.same_host or change.resumed) and replaced_member.votes(cluster, now, change.new):
         raise Refused(
             f"{new} is already a voter, so {old} would be removed without a replacement; nothing was changed",

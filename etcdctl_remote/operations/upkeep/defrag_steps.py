@@ -15,8 +15,8 @@ from ...desired.inventory.abilities import allows
 from ...desired.inventory.model import Version
 from ...errors import Failed, Problem, Refused, gather
 from ...observed.data.database_copies import DatabaseCopies, look
-from ...observed.diagnosis.data_loss import describe_missing, runs_without_data, runs_without_data_advice
-from ...observed.diagnosis.remedies import Remedy, wording_of, wording_on
+from ...observed.diagnosis.data_loss import rescue_commands, runs_without_data, runs_without_data_advice
+from ...observed.diagnosis.remedies import Remedy, wording_on
 from ...observed.state import ClusterState, HostState
 from ...plan import conditions
 from ...plan.events import Defragmented, Event, StepDone, broadcast
@@ -69,14 +69,13 @@ def observe_databases(
     """
     cluster = session.cluster
     if removed := {
-        name: runs_without_data_advice(host, describe_missing(cluster, host))
+        name: runs_without_data_advice(cluster, now, host)
         for name, host in sorted(now.hosts.items())
         if name in nodes and runs_without_data(cluster, host)
     }:
-        fix = wording_of(cluster, now).say(Remedy.REPLACE, min(removed))
         raise Refused(
             f"the data of {', '.join(removed)} was removed while etcd was running; no member was defragmented",
-            f"run `backup`, then {fix}. Replace one member at a time, while the cluster still works",
+            f"run {rescue_commands(cluster, now, min(removed))}",
             removed,
         )
     asked = tuple(name for name in now.installed if now.hosts[name].health.ok and name in nodes)

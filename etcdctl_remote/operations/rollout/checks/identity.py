@@ -9,9 +9,11 @@ import shlex
 from collections.abc import Collection, Iterable, Mapping
 
 from ....desired.inventory.model import ClusterSpec
+from ....desired.inventory.ssh_target import SshTarget
 from ....errors import Refused, unchanged
 from ....observed.diagnosis import data_loss
 from ....observed.diagnosis.other_clusters import advise_other_clusters, describe_other_data
+from ....observed.diagnosis.remedies import command_for_lost_data
 from ....observed.host.disk import hidden_data
 from ....observed.member.matching import at, member_of
 from ....observed.state import ClusterState, Data, HostState
@@ -28,7 +30,9 @@ def look_command(cluster: ClusterSpec, more: Iterable[str] = ()) -> str:
     ssh = cluster.nodes[0].ssh
     login = {"--user": ssh.user, "--key": ssh.key, "--known-hosts": ssh.known_hosts}
     words = [word for flag, value in login.items() if value for word in (flag, str(value))]
-    words += [word for host in (*(node.host for node in cluster.nodes), *more) for word in ("--host", host)]
+    for target in map(SshTarget.of, cluster.nodes):
+        words += ["--host", target.endpoint if target.user == ssh.user else str(target)]
+    words += [word for host in more for word in ("--host", host)]
     target = cluster.source.with_name(f"{cluster.source.stem}-adopted.yaml")
     return f"`adopt --cluster {cluster.name} {shlex.join(words)} -i {shlex.quote(str(target))}`"
 
@@ -149,15 +153,13 @@ def wiped(want: DesiredState, now: ClusterState) -> dict[str, str]:
         member = None if host.marker else member_of(want.cluster, now, want.cluster.node(name))
         id = host.marker.member_id if host.marker else member.id if member and member.started else None
         if lost and data_loss.runs_without_data(want.cluster, host):
-            seen[name] = data_loss.runs_without_data_advice(
-                host, data_loss.describe_missing(want.cluster, host)
-            )
+            seen[name] = data_loss.runs_without_data_advice(want.cluster, now, host)
         elif lost and (fix := hidden_data(host)):
             seen[name] = f"was a member, but {fix}"
         elif lost and id is not None:
             what = " and ".join(f"{path} {data_loss.HOLDS[data]}" for path, data in lost)
-            fix = f"replace it with `replace-node --name {name}`"
-            if not (now.has_quorum or now.uncertain):
-                fix = f"get the quorum back first: {data_loss.advise_start(want.cluster, now)}"
+            fix = data_loss.advise_replacement(want.cluster, now, name)
+            if now.uncertain:
+                fix = f"replace it with {command_for_lost_data(host)}"
             seen[name] = f"was member {id:x}, but {what}. {data_loss.NEVER_START} {fix}"
     return seen

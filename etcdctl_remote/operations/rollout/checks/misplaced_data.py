@@ -15,10 +15,8 @@ from ....observed.state import ClusterState, Data, HostState
 from ....plan.step import Plan
 from ..desired_state import DesiredState
 
-BACK = (
-    "change the inventory back to match the host. To move data, see "
-    f'{page("docs/files.md")}, "Move the data to another disk"'
-)
+MOVING = f'{page("docs/files.md")}, "Move the data to another disk"'
+BACK = f"change the inventory back to match the host. To move data, see {MOVING}"
 
 
 def misplaced(want: DesiredState, now: ClusterState) -> dict[str, str]:
@@ -86,10 +84,10 @@ def _elsewhere(cluster: ClusterSpec, now: ClusterState, host: HostState) -> str:
 
 def _outdated_data(host: HostState, place: str) -> str:
     """The old data lacks the writes that the member has acknowledged since, so it must not go back to it."""
-    return (
-        f"etcd has been running with its data in {place}, so any data in other directories is out of date. Run "
-        f"`replace-node --name {host.node}` to add it as a new member that uses the inventory's directories"
-    )
+    seen = f"etcd has been running with its data in {place}, so any data in other directories is out of date"
+    if host.members and len(host.members) == 1:
+        return f"{seen}. No other member has that data: move it to the inventory's directories as in {MOVING}"
+    return f"{seen}. Run `replace-node --name {host.node}` to add it as a new member that uses the inventory's directories"
 
 
 def _some_in_place(cluster: ClusterSpec, now: ClusterState) -> bool:
