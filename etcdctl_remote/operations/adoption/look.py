@@ -94,7 +94,7 @@ def look_attached(
 
 def _with_login(entry: Data | str, ssh: Mapping[str, object]) -> Data | str:
     """Give a node of the new inventory exactly the `ssh` that it had in the old one."""
-    node = dict(entry) if isinstance(entry, dict) else {"address": entry}
+    node: Data = dict(entry) if isinstance(entry, dict) else {"address": entry}
     node.pop("ssh", None)
     if ssh:
         node["ssh"] = ssh

@@ -33,8 +33,8 @@ def look_command(cluster: ClusterSpec, more: Iterable[str] = ()) -> str:
     for target in map(SshTarget.of, cluster.nodes):
         words += ["--host", target.endpoint if target.user == ssh.user else str(target)]
     words += [word for host in more for word in ("--host", host)]
-    target = cluster.source.with_name(f"{cluster.source.stem}-adopted.yaml")
-    return f"`adopt --cluster {cluster.name} {shlex.join(words)} -i {shlex.quote(str(target))}`"
+    inventory = cluster.source.with_name(f"{cluster.source.stem}-adopted.yaml")
+    return f"`adopt --cluster {cluster.name} {shlex.join(words)} -i {shlex.quote(str(inventory))}`"
 
 
 def describe_adoption(hosts: Mapping[str, HostState]) -> Coded | None:
