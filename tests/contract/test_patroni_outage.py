@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 from contextlib import closing
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 import pytest
 
@@ -16,8 +16,10 @@ from etcdctl_remote.observed.data.keys import text
 from etcdctl_remote.operations.patroni import outage, patroni, resume
 from etcdctl_remote.operations.patroni.record import read_records
 from etcdctl_remote.operations.patroni.with_patroni import with_patroni
+from etcdctl_remote.operations.session.observer import Contact
 from etcdctl_remote.operations.session.session import Session
 from etcdctl_remote.operations.session.user_interface import UserInterface
+from etcdctl_remote.operations.unfinished.our_pause import has_our_pause
 from etcdctl_remote.plan.events import Waiting
 from etcdctl_remote.plan.permit import over
 from etcdctl_remote.plan.quorum_gate import Risk
@@ -48,7 +50,7 @@ class Cluster:
     in_outage: object = None
     """The scope when the member would have stopped."""
 
-    def connect(self):
+    def connect(self, *where):
         return Grpc(LoopbackHost().dial("127.0.0.1", self.port, PATIENCE), None, "127.0.0.1", PATIENCE)
 
     def ask(self, path, **body):
@@ -97,7 +99,7 @@ def cluster(programs, tmp_path, monkeypatch):
         cluster = Cluster(int(client.rpartition(":")[2]))
         for module in (patroni, outage):
             monkeypatch.setattr(module, "serving", lambda session: ["n1"])
-        monkeypatch.setattr(patroni.admin, "as_node", lambda *given: cluster.connect())
+        monkeypatch.setattr(patroni.admin, "as_node", cluster.connect)
         cluster.ask("lease/grant", ID=LEASE, TTL=600)
         cluster.put("config", json.dumps(CONFIG))
         cluster.put("initialize", "7")
@@ -161,3 +163,13 @@ def test_the_pause_stays_if_only_the_old_keys_of_the_primary_are_left(cluster, m
     assert cluster.run().incomplete
     assert "no answer from a" in cluster.warnings[0]
     assert cluster.scope.paused
+
+
+def test_the_end_of_any_task_finds_the_record_over_grpc(cluster):
+    session = replace(
+        cluster.session, fleet=Fleet({"n1": LoopbackHost()}), contact=Contact(connections=cluster)
+    )
+    assert not has_our_pause(session)
+    with pytest.raises(Crash):
+        cluster.run(error=Crash())
+    assert has_our_pause(session)

@@ -213,7 +213,8 @@ def plan_stop(cluster: ClusterSpec, now: ClusterState, held: Generation | None =
     refuse_obstacles(now, (name for name, host in up.items() if obstacles_to_stop(host)), anyway=BY_HAND)
     note = (
         f"every client of {cluster.name} stops working: a Kubernetes control plane becomes read-only or "
-        "unavailable, and Patroni demotes its primary. No data is lost, and `start` starts the cluster again"
+        "unavailable, and Patroni demotes its primary unless you run `patronictl pause --wait` first. No data is lost, "
+        "and `start` starts the cluster again"
     )
     return Plan(f"stop {cluster.name}", tuple(stop_all_stages(cluster, up, now)), (note,) if up else ())
 

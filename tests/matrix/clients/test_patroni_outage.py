@@ -45,7 +45,7 @@ def test_start_after_a_restore_that_was_killed_after_the_swap(lab3, programs):
 
 def test_the_only_member_is_restarted_while_attached_and_is_adopted(lab_factory, programs, tmp_path):
     installer = installers.INSTALLERS["percona"]
-    lab = lab_factory(1)
+    lab = lab_factory(1, version=installer.version)
     section = f"etcd3:\n  hosts: {lab.nodes[0].address}:2379\n"
     with (
         installers.installed(lab, installer, tmp_path),
