@@ -11,7 +11,7 @@ from .record import PauseRecord
 
 
 @dataclass(frozen=True)
-class Candidate:
+class Promotion:
     """The member that can lead without a loss of commits, or else the reason why none is asked to."""
 
     name: bytes = b""
@@ -25,26 +25,26 @@ def listed(members: Iterable[bytes]) -> str:
     return ", ".join(map(untrusted.key, sorted(members)))
 
 
-def candidate(scope: PatroniScope, record: PauseRecord) -> Candidate:
+def candidate(scope: PatroniScope, record: PauseRecord) -> Promotion:
     """Find the member to give the leader key to, once all have reported."""
     if absent := listed(set(record.members) - scope.members.keys()):
-        return Candidate(
+        return Promotion(
             doubt=f"{absent} did not report to etcd (Patroni reads new endpoints only when it starts)",
             awaits_member=True,
         )
     if scope.primaries[1:]:
-        return Candidate(doubt=f"{listed(scope.primaries)} all run as primaries")
+        return Promotion(doubt=f"{listed(scope.primaries)} all run as primaries")
     if not record.members:
-        return Candidate(doubt="the restored data lists no members, so the primary may be absent")
+        return Promotion(doubt="the restored data lists no members, so the primary may be absent")
     if scope.config.get("standby_cluster"):
-        return Candidate(scope.primaries[0]) if scope.primaries else Candidate(doubt="no standby leader runs")
+        return Promotion(scope.primaries[0]) if scope.primaries else Promotion(doubt="no standby leader runs")
     if scope.primaries:
-        return Candidate(
+        return Promotion(
             doubt=f"{listed(scope.primaries)} runs as the primary, but has not taken the leader key",
             awaits_member=True,
         )
     if silent := listed(name for name in scope.members if not _comparable(scope, name)):
-        return Candidate(
+        return Promotion(
             doubt=f"PostgreSQL on {silent} reports no WAL position, and may be stopped", awaits_member=True
         )
     return _among_replicas(scope, record)
@@ -59,25 +59,25 @@ def _comparable(scope: PatroniScope, name: bytes) -> bool:
     )
 
 
-def _among_replicas(scope: PatroniScope, record: PauseRecord) -> Candidate:
+def _among_replicas(scope: PatroniScope, record: PauseRecord) -> Promotion:
     """Choose the one member that has all the WAL and gets it from no other."""
     members = scope.members
     newest = max(map(position, members.values()))
     furthest = [name for name, report in members.items() if position(report) == newest]
     recorded_wal = document(scope.value(STATUS)).get("optime")
     if isinstance(recorded_wal, int) and newest.wal < recorded_wal:
-        return Candidate(
+        return Promotion(
             doubt=f"every member lacks at least {recorded_wal - newest.wal} bytes of the last leader's WAL"
         )
     sources = [name for name in furthest if _may_have_led(scope, name)]
     if not sources:
-        return Candidate(doubt=f"the newest WAL is on {listed(furthest)}, but came from another server")
+        return Promotion(doubt=f"the newest WAL is on {listed(furthest)}, but came from another server")
     if len(sources) == 1:
-        return Candidate(sources[0])
+        return Promotion(sources[0])
     # Patroni 3.0.2 does not report who streams, so a replica that has caught up looks like its source.
     if record.primary in sources and record.timeline == newest.timeline:
-        return Candidate(record.primary)
-    return Candidate(
+        return Promotion(record.primary)
+    return Promotion(
         doubt=f"{listed(sources)} have the same WAL position, and nothing shows which of them led"
     )
 
