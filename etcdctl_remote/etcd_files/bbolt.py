@@ -41,7 +41,7 @@ class Malformed(ValueError):
     """The file is not what bbolt writes."""
 
 
-class State(NamedTuple):
+class DatabaseState(NamedTuple):
     """What one meta page describes. bbolt keeps the last two states, and they share most of their pages."""
 
     transaction: int
@@ -57,7 +57,7 @@ class State(NamedTuple):
         return b"".join(page.ljust(self.page_size, b"\0") for page in pages)
 
 
-def read_states(file: BinaryIO) -> list[State]:
+def read_states(file: BinaryIO) -> list[DatabaseState]:
     """Return the newest first. A crash may have torn one of the two meta pages."""
     states = []
     for offset in (0, *PAGE_SIZES):
@@ -65,7 +65,7 @@ def read_states(file: BinaryIO) -> list[State]:
         magic, version, size, root, _, pages, transaction, checksum = _META.unpack(data)
         placed = size in PAGE_SIZES and offset in (0, size)
         if placed and (magic, version, checksum) == (MAGIC, VERSION, _fnv(data[:-8])):
-            states.append(State(transaction, size, root, pages))
+            states.append(DatabaseState(transaction, size, root, pages))
     if not states:
         raise Malformed("it has no valid meta page")
     return sorted(states, reverse=True)
@@ -74,7 +74,7 @@ def read_states(file: BinaryIO) -> list[State]:
 class Database:
     """One state of an open file, by default the newest. Each bucket can be read once."""
 
-    def __init__(self, file: BinaryIO, state: State | None = None) -> None:
+    def __init__(self, file: BinaryIO, state: DatabaseState | None = None) -> None:
         self._file = file.fileno()
         self.state = state or read_states(file)[0]
         if self.state.pages * self.state.page_size > os.fstat(self._file).st_size:
