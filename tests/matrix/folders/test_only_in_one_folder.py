@@ -1,0 +1,144 @@
+"""What only one folder has or knows is shared, or the task says so. Each test compares all its results at the end."""
+
+from __future__ import annotations
+
+import json
+import shutil
+
+import pyrage
+import pytest
+
+from tests.cluster import declared_clients, drive, folders, saved_cluster, secrets
+from tests.cluster.client_access import members_accept
+from tests.cluster.folders import confirmed
+from tests.lab.fixture_types import NEWEST
+
+pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled, pytest.mark.timeout(600)]
+
+
+@pytest.fixture
+def lab(lab_factory):
+    return lab_factory(1)
+
+
+@pytest.fixture
+def writes(lab, programs):
+    def with_certificate(folder, name):
+        files = f"--cacert={lab.state}/certs/{lab.name}/current/ca.crt --cert={folder}/{name}.crt --key={folder}/{name}.key"
+        return members_accept(lab, programs(NEWEST), f"etcdctl --endpoints= {files} put /a 1") == {True}
+
+    return with_certificate
+
+
+def attempt(lab, line):
+    return drive.run(lab, *line.split(), "--confirm", lab.name)
+
+
+def share(lab, place, recipients, **pki):
+    shared = {"at": f"{place}/disk/shared", "identity": f"{place}/identity", "recipients": recipients}
+    (place / "disk").mkdir(exist_ok=True)
+    drive.edit(lab, pki=json.dumps({"shared": shared, **pki}), backup=json.dumps({"encrypt": recipients}))
+
+
+def test_a_location_that_fails_and_a_destroy_that_another_folder_undoes(lab, tmp_path):
+    share(lab, tmp_path, [folders.new_identity(tmp_path)])
+    drive.deploy(lab)
+    other = folders.copy(lab, tmp_path / "other")
+    confirmed(other, "destroy")
+    confirmed(lab, "destroy", "--undo")
+    results = {"plan after the undo": drive.run(other, "plan").code}
+
+    (tmp_path / "disk").rename(tmp_path / "unmounted")
+    before = folders.installed(lab)
+    results["new CA"] = attempt(lab, "rotate-certs --ca").code
+    results["deploy without a change"] = attempt(lab, "deploy").code
+    results["hosts unchanged"] = folders.installed(lab) == before
+    results["issue"] = drive.run(lab, "certs.issue", "--name", "app").code
+    repair = attempt(lab, "rotate-certs --ca --unshared")
+    results["repair"] = (repair.code, "done; left out: the shared store" in repair.out)
+    (tmp_path / "unmounted").rename(tmp_path / "disk")
+    drive.deploy(lab)
+    drive.assert_converged(other)
+    assert results == {
+        "plan after the undo": 0,
+        "new CA": 4,
+        "deploy without a change": 0,
+        "hosts unchanged": True,
+        "issue": 1,
+        "repair": (1, True),
+    }
+
+
+def test_a_colleague_leaves_during_a_ca_replacement(lab, tmp_path, writes):
+    leaving = pyrage.x25519.Identity.generate()
+    own = folders.new_identity(tmp_path)
+    share(lab, tmp_path, [own, str(leaving.to_public())])
+    declared_clients.declare(lab, True)
+    drive.deploy(lab)
+    colleague = folders.copy(lab, tmp_path / "colleague")
+    cron = folders.copy(lab, tmp_path / "cron")
+    confirmed(colleague, "rotate-certs", "--ca", "--pause-before-drop")
+    drive.must(colleague, "certs.issue", "--name", "root", "--out", str(tmp_path / "root"))
+
+    share(lab, tmp_path, [own])
+    confirmed(lab, "deploy")
+    (lab.state / "certs" / lab.name / "backups.key").unlink()
+    assert writes(tmp_path / "root", "root")
+    finished = attempt(lab, "rotate-certs --ca")
+    if finished.code:
+        drive.assert_line(finished, "STILL HAS ACCESS", "`rotate-certs --ca`")
+        confirmed(lab, "rotate-certs", "--ca")
+    confirmed(lab, "rotate-certs", "--passwords")
+    results = {"finish": finished.code, "root writes": writes(tmp_path / "root", "root")}
+    results["backup"] = drive.run(cron, "backup", "--no-drill", "-o", "json").json()["problem_codes"]
+    (snapshot,) = cron.state.glob("backups/**/*.age")
+    results["readers"] = snapshot.read_bytes().count(b"-> X25519 ")
+
+    secrets.opened_by(pyrage.x25519.Identity.from_str((tmp_path / "identity").read_text()))
+    protection = {"protect": "age", "recipients": [own], "identity": f"{tmp_path}/identity"}
+    share(lab, tmp_path, [own], ca_key=protection)
+    drive.must(lab, "certs.init")
+    results["plain keys"] = len(list(lab.state.glob("certs/*/ca/*/*.key")))
+    assert results == {
+        "finish": 1,
+        "root writes": False,
+        "backup": ["inventory-outdated"],
+        "readers": 1,
+        "plain keys": 0,
+    }
+
+
+def test_catching_up_without_a_shared_store(lab, tmp_path, writes):
+    declared_clients.declare(lab, app={"hosts": ["n1"], "reload": "true"})
+    drive.deploy(lab)
+    drive.must(lab, "certs.issue", "--name", "billing")
+    other = folders.copy(lab, tmp_path / "other")
+    drive.must(lab, "certs.issue", "--name", "billing", "--out", str(tmp_path / "second"))
+    revoked = confirmed(other, "certs.revoke", "--name", "billing")
+    results = {"limit is said": "another folder has issued" in revoked.err}
+    copy = str(tmp_path / "store.age")
+    drive.must(other, "certs.backup", "--out", copy, "--recipient", folders.new_identity(tmp_path))
+    restored = drive.must(lab, "certs.restore", "--from", copy, "--identity", str(tmp_path / "identity"))
+    results["advised"] = "`certs.revoke --serial" in restored.out
+    assert writes(tmp_path / "second", "billing")
+    confirmed(lab, "certs.revoke", "--name", "billing")
+    results["second writes"] = writes(tmp_path / "second", "billing")
+
+    shutil.rmtree(other.state / "certs")
+    drive.must(other, "certs.restore", "--from-hosts")
+    attempt(other, "deploy")
+    replaced = attempt(other, "rotate-certs --ca")
+    results["new CA"] = (replaced.code, "left out" in replaced.err)
+    assert declared_clients.ask(lab, lab.nodes[0], "app", "put", "/a", "1") == "OK"
+    assert results == {"limit is said": True, "advised": True, "second writes": False, "new CA": (0, False)}
+
+
+def test_stop_and_destroy_name_a_member_that_the_inventory_lacks(lab3, tmp_path):
+    saved_cluster.restore(lab3)
+    old = folders.copy(lab3, tmp_path / "old")
+    drive.name_only(old, "n1", "n2")
+    runs = [attempt(old, "destroy --dry-run"), attempt(old, "stop")]
+    confirmed(lab3, "stop")
+    runs += [attempt(old, "stop"), attempt(old, "destroy"), attempt(old, "destroy --outdated")]
+    assert [(done.code, "n3" in done.err) for done in runs] == [(code, True) for code in (4, 4, 1, 4, 1)]
+    assert "left out: n3" in runs[-1].out
