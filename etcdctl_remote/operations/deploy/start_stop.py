@@ -34,6 +34,7 @@ from ..session.consent import Consent
 from ..session.ownership import may_change, refuse_foreign, refuse_other_store
 from ..session.session import Session
 from .end_restore import ended_by, refuse_half_swapped
+from .unlisted_members import refuse_unlisted, unlisted_members, with_unlisted
 
 UP = ("active", "activating")
 """systemd's states for a unit that is running, or that keeps being restarted."""
@@ -209,6 +210,9 @@ def plan_stop(cluster: ClusterSpec, now: ClusterState, held: Generation | None =
         if not may_change(cluster, host, token)
     }
     refuse_foreign(foreign)
+    unlisted = unlisted_members(cluster, now)
+    if now.has_quorum:  # without one, a lost member cannot be removed
+        refuse_unlisted(unlisted, "If a host is lost for good, run `remove-node --name NAME` first")
     _refuse_without_data(cluster, now)
     refuse_obstacles(now, (name for name, host in up.items() if obstacles_to_stop(host)), anyway=BY_HAND)
     note = (
@@ -216,7 +220,8 @@ def plan_stop(cluster: ClusterSpec, now: ClusterState, held: Generation | None =
         "unavailable, and Patroni demotes its primary unless you run `patronictl pause --wait` first. No data is lost, "
         "and `start` starts the cluster again"
     )
-    return Plan(f"stop {cluster.name}", tuple(stop_all_stages(cluster, up, now)), (note,) if up else ())
+    plan = Plan(f"stop {cluster.name}", tuple(stop_all_stages(cluster, up, now)), (note,) if up else ())
+    return with_unlisted(plan, unlisted, "it may still run. Add it to `nodes`, then run `stop` again")
 
 
 def _refuse_without_data(cluster: ClusterSpec, now: ClusterState) -> None:
