@@ -1,4 +1,4 @@
-"""Measure: `python -m bench [--rounds N] [--part PART] [--json FILE] [--padded MIB] [--program 'COMMAND']`."""
+"""Measure: `python -m bench [--rounds N] [--part PART] [--sizes SIZE …] [--json FILE] …`."""
 
 from __future__ import annotations
 
@@ -11,14 +11,17 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
+from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.errors import Problem
 from etcdctl_remote.lab import nodes as labs
 from etcdctl_remote.lab import releases
 from tests.lab import owners
 
 from . import table
+from .floor import Floor
 from .program import CHECKOUT, Program
 from .rounds import Bench, Samples, floor_of
+from .sizes import KEYS, measure_sizes
 from .timing import Stopwatch
 
 NAME = "bench"
@@ -28,8 +31,11 @@ VERSION = releases.FOR_TESTS[0]
 def arguments(argv: list[str] | None = None) -> argparse.Namespace:
     """Read the command line."""
     parser = argparse.ArgumentParser(prog="python -m bench", description=__doc__)
-    parser.add_argument("--rounds", type=int, default=5, help="how often everything is measured")
-    parser.add_argument("--part", choices=("first-deploy", "daily", "near", "far"), help="measure only that")
+    parser.add_argument("--rounds", type=int, default=5, help="how often all but the sizes is measured")
+    parser.add_argument(
+        "--part", choices=("first-deploy", "daily", "near", "far", "sizes"), help="measure only that"
+    )
+    parser.add_argument("--sizes", nargs="+", choices=KEYS, default=list(KEYS), help="of the large databases")
     parser.add_argument("--json", type=Path, help="write all samples to this file")
     parser.add_argument("--padded", type=int, default=300, help="MiB of the big archive; 0: without it")
     parser.add_argument("--program", default="", help="measure this command instead of this checkout's")
@@ -46,10 +52,12 @@ def measure(wanted: argparse.Namespace) -> dict[str, table.Samples]:
 
     archive, near, far = releases.ensure(VERSION, say=say), Samples(), Samples()
     owners.sweep(say)
-    for number in range(1, wanted.rounds + 1):
+    command = tuple(shlex.split(wanted.program)) or CHECKOUT
+    rounds = 0 if wanted.part == "sizes" else wanted.rounds
+    for number in range(1, rounds + 1):
         say(f"round {number} of {wanted.rounds}")
         with _new_lab(say) as watch:
-            program = Program(tuple(shlex.split(wanted.program)) or CHECKOUT, watch.lab.inventory)
+            program = Program(command, watch.lab.inventory)
             bench = Bench(watch, program, floor_of(watch, archive), say, near, far)
             if wanted.part == "first-deploy":
                 bench.first_deploy()
@@ -61,7 +69,13 @@ def measure(wanted: argparse.Namespace) -> dict[str, table.Samples]:
                 bench.far_round()
             if wanted.padded and wanted.part in (None, "near") and number == wanted.rounds:
                 bench.big_archive(watch.folder, wanted.padded << 20)
-    return {"near": near.by_name, "far": far.by_name}
+    sizes = Samples()
+    if wanted.part in (None, "sizes"):
+        with _new_lab(say) as watch:
+            program = Program(command, watch.lab.inventory)
+            floor = Floor(watch.lab, reader.load(watch.lab.inventory), archive, watch.folder)
+            measure_sizes(Bench(watch, program, floor, say, sizes), wanted.sizes)
+    return {"near": near.by_name, "far": far.by_name, "sizes": sizes.by_name}
 
 
 @contextmanager

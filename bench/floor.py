@@ -15,11 +15,15 @@ from pathlib import Path
 
 from etcdctl_remote.desired.host.spec import HostSpec
 from etcdctl_remote.desired.inventory.model import ClusterSpec
+from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.lab.model import Lab, LabNode
 from etcdctl_remote.observed.member import etcdctl
 
 Script = tuple[str, ...]
 """A program with its arguments."""
+CIPHER = "aes256-gcm@openssh.com"
+"""The program's own choice. ssh's default is slower."""
+SNAPSHOT = "/root/snapshot.db"
 
 
 @dataclass(frozen=True)
@@ -58,11 +62,38 @@ class Floor:
         copy = self._ssh(self.lab.nodes[0], f"sudo head -c {size} {self.cluster.paths.data}/member/snap/db")
         return ("bash", "-c", f"{copy} >{shlex.quote(str(self.small / 'copy.db'))}")
 
+    def backup(self) -> Script:
+        """Save a snapshot on one node, and copy it here."""
+        node = self.lab.nodes[0]
+        script = f"{self._etcdctl(node)} snapshot save {SNAPSHOT} >&2 && cat {SNAPSHOT} && rm {SNAPSHOT}"
+        return ("bash", "-c", f"{self._as_root(node, script)} >{shlex.quote(str(self.small / 'copy.db'))}")
+
+    def restore(self, snapshot: Path) -> Script:
+        """Copy a snapshot to all nodes at once, restore it, and start. The token of a new cluster keeps its IDs."""
+        source = shlex.quote(str(snapshot))
+        return self._parallel(lambda node: f"{self._as_root(node, self._restored(node))} <{source}")
+
+    def _restored(self, node: LabNode) -> str:
+        """The member is killed: a leader that is stopped waits for seconds to hand over to another that stops."""
+        data = self.cluster.paths.data
+        members = ",".join(f"{peer.name}=https://{peer.address}:2380" for peer in self.lab.nodes)
+        commands = (
+            "token=$(systemctl cat etcd | grep -o -e '--initial-cluster-token=[[:alnum:]_.-]*')",
+            "systemctl kill -s KILL etcd; systemctl stop etcd",
+            f"cat >{SNAPSHOT}",
+            f"{Layout.release(self.cluster.version)}/etcdutl snapshot restore {SNAPSHOT} --data-dir={data}/new $token "
+            f"--name={node.name} --initial-cluster={members} --initial-advertise-peer-urls=https://{node.address}:2380",
+            f"rm -r {SNAPSHOT} {data}/member",
+            f"mv {data}/new/member {data}",
+            f"rmdir {data}/new",
+            f"chown -R {self.cluster.user}: {data}",
+            self._restarted(node),
+        )
+        return " && ".join(commands)
+
     def restart(self) -> Script:
         """Restart one member after the other, and ask each for its health until it has any."""
-        lines = [
-            self._ssh(node, f"sudo sh -c {shlex.quote(self._restarted(node))}") for node in self.lab.nodes
-        ]
+        lines = [self._as_root(node, self._restarted(node)) for node in self.lab.nodes]
         return ("bash", "-c", " && ".join(lines))
 
     def _restarted(self, node: LabNode) -> str:
@@ -75,17 +106,23 @@ class Floor:
             f"chgrp -R {user} {self.cluster.paths.config} && systemctl enable --now etcd && {self._health(node)}"
         )
         tar = shlex.quote(str(self.small / f"{node.name}.tar.gz"))
-        return self._ssh(node, f"sudo sh -c {shlex.quote(script)}") + f" <{tar}"
+        return self._as_root(node, script) + f" <{tar}"
 
     def _health(self, node: LabNode) -> str:
-        return shlex.join((*etcdctl.argv(self.cluster, self.cluster.node(node.name)), "endpoint", "health"))
+        return f"{self._etcdctl(node)} endpoint health"
+
+    def _etcdctl(self, node: LabNode) -> str:
+        return shlex.join(etcdctl.argv(self.cluster, self.cluster.node(node.name)))
+
+    def _as_root(self, node: LabNode, script: str) -> str:
+        return self._ssh(node, f"sudo sh -c {shlex.quote(script)}")
 
     def _ssh(self, node: LabNode, command: str) -> str:
         options = ("-F", "none", "-o", "BatchMode=yes", "-o", f"UserKnownHostsFile={self.lab.known_hosts}")
         where = (
             ("-p", str(self.ports[node.name]), "ops@127.0.0.1") if self.ports else (f"ops@{node.address}",)
         )
-        argv = ("ssh", *options, "-i", str(self.lab.key), *where, command)
+        argv = ("ssh", *options, "-c", CIPHER, "-i", str(self.lab.key), *where, command)
         return shlex.join(argv)
 
     def _parallel(self, do: Callable[[LabNode], str]) -> Script:

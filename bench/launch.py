@@ -8,6 +8,7 @@ the peak of what it becomes, and the bench itself is bigger than some things it 
 
 import json
 import os
+import select
 import sys
 import time
 
@@ -18,17 +19,29 @@ def started() -> int:
         return next(int(line.split()[1]) for line in file if line.startswith("processes "))
 
 
+def watch_memory(pid: int) -> int:
+    """Wait until a process ends, and return its peak memory. The figure of `wait4` includes its children."""
+    ended = os.pidfd_open(pid)
+    peak = 0
+    while not select.select([ended], [], [], 0.05)[0]:
+        with open(f"/proc/{pid}/status", encoding="ascii") as file:  # noqa: PTH123 (pathlib would cost memory)
+            peak = next((int(line.split()[1]) * 1024 for line in file if line.startswith("VmHWM:")), peak)
+    return peak
+
+
 def main(result: str, argv: list[str]) -> None:
     """Run `argv` to its end; its output stays where ours goes."""
     before, began = started(), time.monotonic()
     # A user's Python compiles a module once, whatever this shell says.
     env = {name: value for name, value in os.environ.items() if name != "PYTHONDONTWRITEBYTECODE"}
     pid = os.posix_spawnp(argv[0], argv, env)
+    own_peak = watch_memory(pid)
     _, status, used = os.wait4(pid, 0)
     found = {
         "seconds": time.monotonic() - began,
         "cpu": used.ru_utime + used.ru_stime,
         "peak": used.ru_maxrss * 1024,
+        "own_peak": own_peak,
         "started": started() - before,
         "exit": os.waitstatus_to_exitcode(status),
     }

@@ -55,6 +55,9 @@ class Program:
     def backup(self, *flags: str) -> tuple[str, ...]:
         return (*self.argv, "backup", *flags, "-i", str(self.inventory))
 
+    def compare(self) -> tuple[str, ...]:
+        return (*self.argv, "compare", "-i", str(self.inventory))
+
     def restore(self) -> tuple[str, ...]:
         name = inventory.load(self.inventory).name
         return (*self.argv, "restore", "--from", "latest", "--confirm", name, "-i", str(self.inventory))

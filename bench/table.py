@@ -7,12 +7,15 @@ from dataclasses import asdict, dataclass
 from statistics import median
 from typing import Any
 
+from .sizes import KEYS
 from .timing import Sample
 
 Samples = Mapping[str, Sequence[Sample]]
 UNITS = {
     "s": ("seconds", 1.0),
     "MiB": ("peak", 2**20),
+    "MiB of our own": ("own_peak", 2**20),
+    "failed writes": ("failed_writes", 1),
     "MB up": ("up", 1e6),
     "MB down": ("down", 1e6),
     "started": ("started", 1),
@@ -26,11 +29,13 @@ class Target:
     task: str
     most: float
     of: str
+    compared: str = "seconds"
+    """The field of the samples that is compared with the other task's."""
 
     def value(self, samples: Samples) -> float:
         """Of memory, the worst run counts."""
         if self.of not in UNITS:
-            return middle(samples[self.task], "seconds") / middle(samples[self.of], "seconds")
+            return middle(samples[self.task], self.compared) / middle(samples[self.of], self.compared)
         key, unit = UNITS[self.of]
         return (
             float((max if key == "peak" else median)([getattr(one, key) for one in samples[self.task]]))
@@ -38,7 +43,22 @@ class Target:
         )
 
 
+def _size_targets(size: str) -> Iterator[Target]:
+    yield Target(f"backup, {size}", 2.5, f"ssh backup, {size}")
+    yield Target(f"backup, {size}", 1.1, f"ssh backup, {size}", compared="down")
+    yield Target(f"restore, {size}", 2, f"ssh restore, {size}")
+    for task in ("backup", "encrypted backup", "restore"):
+        yield Target(f"{task}, {size}", 150, "MiB of our own")
+    for task in ("compare", "encrypted backup"):
+        yield Target(f"{task}, {size}", 0, "failed writes")
+
+
 TARGETS = {
+    "sizes": (
+        *(target for size in KEYS for target in _size_targets(size)),
+        Target("backup, 1GiB", 10.7, "backup, 100MB"),
+        Target("restore, 1GiB", 10.7, "restore, 100MB"),
+    ),
     "near": (
         Target("health", 100, "started"),
         Target("status", 200, "started"),
@@ -91,18 +111,35 @@ def judged(samples: Mapping[str, Samples]) -> Iterator[tuple[str, Target, float]
 
 def text(samples: Mapping[str, Samples]) -> str:
     """Lay out the medians, and below them the targets."""
-    near, far = samples["near"], samples["far"]
-    lines = [f"{'':30}  near s  CPU here  on nodes  started |   far s   MB up  MB down  round trips"]
+    lines = [*_task_rows(samples["near"], samples["far"]), *_size_rows(samples["sizes"])]
+    for where, target, value in judged(samples):
+        unit = target.of if target.of in UNITS else f"× {target.of} ({target.compared})"
+        missed = "   MISSED" if value > target.most else ""
+        lines.append(f"{where:6}{target.task:30}{value:7.2f} {unit}, target {target.most:g}{missed}")
+    return "\n".join(lines)
+
+
+def _task_rows(near: Samples, far: Samples) -> Iterator[str]:
+    if not (near or far):
+        return
+    yield f"{'':30}  near s  CPU here  on nodes  started |   far s   MB up  MB down  round trips"
     for name in {**near, **far}:
         left = _near(near[name]) if name in near else ""
         right = _far(far[name]) if name in far else ""
-        lines.append(f"{name:30}{left:37} |{right}")
-    lines.append("")
-    for where, target, value in judged(samples):
-        unit = target.of if target.of in UNITS else f"× {target.of}"
-        missed = "   MISSED" if value > target.most else ""
-        lines.append(f"{where:5}{target.task:30}{value:7.2f} {unit}, target {target.most:g}{missed}")
-    return "\n".join(lines)
+        yield f"{name:30}{left:37} |{right}"
+    yield ""
+
+
+def _size_rows(samples: Samples) -> Iterator[str]:
+    if not samples:
+        return
+    yield f"{'':30}       s  CPU here  on nodes  started   MB up  MB down  own MiB"
+    for name, (run,) in samples.items():
+        row = f"{name:30}{_near([run])}{run.up / 1e6:8.0f}{run.down / 1e6:9.0f}{run.own_peak / 2**20:9.0f}"
+        if run.writes:
+            row += f"  {run.failed_writes} of {run.writes} writes failed, longest gap {run.longest_gap:.1f} s"
+        yield row
+    yield ""
 
 
 def _near(found: Sequence[Sample]) -> str:

@@ -30,9 +30,15 @@ class Sample:
     up: int = 0
     down: int = 0
     round_trips: int = 0
-    """These three are counted only on the slow line."""
+    """These three are counted on the slow line; the bytes also for large databases."""
     started: int = 0
     """Processes and threads that were started on this computer and on all nodes."""
+    own_peak: int = 0
+    """Largest resident memory of the program itself, without the temporary etcd of a drill."""
+    writes: int = 0
+    failed_writes: int = 0
+    longest_gap: float = 0.0
+    """These three are what clients saw, if some were writing."""
 
 
 @dataclass(frozen=True)
@@ -62,7 +68,12 @@ class Stopwatch:
             tail = "\n".join(said.read_text("utf-8", "replace").splitlines()[-20:])
             raise Failed(f"{' '.join(argv)[:200]}: exit {found['exit']}\n{tail}")
         sample = Sample(
-            found["seconds"], found["cpu"], self._burnt() - before, found["peak"], started=found["started"]
+            found["seconds"],
+            found["cpu"],
+            self._burnt() - before,
+            found["peak"],
+            started=found["started"],
+            own_peak=found["own_peak"],
         )
         if self.line is None:
             return sample

@@ -1,0 +1,99 @@
+"""Measure `backup` and `restore` of large databases beside plain ssh, and what clients see during a comparison."""
+
+from __future__ import annotations
+
+import shutil
+import time
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+
+import pyrage
+
+from etcdctl_remote.backups.programs import local
+from etcdctl_remote.errors import Failed
+from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.lab.model import each
+from etcdctl_remote.operations.session.cache import cache_dir
+from tests.cluster import drive
+from tests.lab import faults, writer
+
+from .rounds import Bench
+from .snapshots import snapshot_with
+from .timing import Sample
+
+KEYS = {"100MB": 48_000, "310MB": 150_000, "1GiB": 520_000}
+"""The keys in a database of each size."""
+WRITE_TIMEOUT = 5.0
+"""Seconds after which a write has failed, as for etcdctl. It is not tried again."""
+TRAFFIC = "cat /sys/class/net/eth0/statistics/rx_bytes /sys/class/net/eth0/statistics/tx_bytes"
+
+
+def measure_sizes(bench: Bench, sizes: Sequence[str]) -> None:
+    """Measure each size on a new cluster. The last one also gets clients that write, and an encrypted backup."""
+    for size in sizes:
+        database = _Database(bench, size)
+        database.deploy()
+        database.restore_by_ssh()
+        database.measure("ssh backup", bench.floor.backup())
+        database.measure("backup", bench.program.backup())
+        database.measure("restore", bench.program.restore())
+        if size == sizes[-1]:
+            database.measure_under_writes("compare", bench.program.compare())
+            recipient = pyrage.x25519.Identity.generate().to_public()
+            drive.edit(bench.watch.lab, backup=f"{{encrypt: [{recipient}]}}")
+            database.measure_under_writes("encrypted backup", bench.program.backup())
+
+
+@dataclass(frozen=True)
+class _Database:
+    bench: Bench
+    size: str
+
+    def deploy(self) -> None:
+        program = self.bench.program
+        faults.reset(self.bench.watch.lab)
+        program.forget()
+        shutil.rmtree(program.inventory.with_name("backups"), ignore_errors=True)
+        self.bench.watch.run(program.deploy())
+
+    def restore_by_ssh(self) -> None:
+        """Measure the plain restore, which also gives the cluster its data."""
+        floor = self.bench.floor
+        programs = local(floor.cluster.release, floor.cluster.version, cache_dir())
+        if programs is None:
+            raise Failed(f"this computer cannot run etcd {floor.cluster.version}")
+        self.measure("ssh restore", floor.restore(snapshot_with(KEYS[self.size], programs)))
+
+    def measure(self, task: str, argv: Sequence[str]) -> None:
+        self._record(task, self._run(argv))
+
+    def measure_under_writes(self, task: str, argv: Sequence[str]) -> None:
+        """Measure while two clients write to each member in turn."""
+        watch = self.bench.watch
+        folder = watch.folder / task
+        writer.equip(watch.lab, folder)
+        with writer.writing(watch.lab, folder, wait=WRITE_TIMEOUT, pause=0.05) as clients:
+            sample = self._run(argv)
+            time.sleep(1)
+        failed = sum(len(client.failed) for client in clients.values())
+        acknowledged = sum(len(client.acked) for client in clients.values())
+        gap = max(client.longest_gap for client in clients.values())
+        self._record(
+            task, replace(sample, writes=acknowledged + failed, failed_writes=failed, longest_gap=gap)
+        )
+
+    def _run(self, argv: Sequence[str]) -> Sample:
+        received_before, sent_before = self._traffic()
+        sample = self.bench.watch.run(argv)
+        received, sent = self._traffic()
+        return replace(sample, up=received - received_before, down=sent - sent_before)
+
+    def _traffic(self) -> tuple[int, int]:
+        """Return the bytes that all nodes have received and sent, including the few between members."""
+        counters = each(self.bench.watch.lab.nodes, lambda node: execute(node, TRAFFIC).split())
+        return sum(int(received) for received, _ in counters), sum(int(sent) for _, sent in counters)
+
+    def _record(self, task: str, sample: Sample) -> None:
+        name = f"{task}, {self.size}"
+        self.bench.samples.add(name, sample)
+        self.bench.say(f"{name}: {sample.seconds:.2f} s")
