@@ -58,6 +58,25 @@ class CloseSafeTransport(paramiko.Transport):
         _preferred_kex = (CURVE, *paramiko.Transport._preferred_kex)  # type: ignore[attr-defined]
         _kex_info: ClassVar = {**paramiko.Transport._kex_info, CURVE: KexCurve25519}  # type: ignore[attr-defined]
 
+    def __init__(self, sock: Any, **options: Any) -> None:
+        super().__init__(sock, **options)
+        self._postponed: list[paramiko.Message] = []
+
+    def _send_user_message(self, data: paramiko.Message) -> None:
+        """Postpone the reading thread's own answers, such as a close, during the key exchange after each 512 MiB.
+
+        paramiko would let that thread wait for the end of the exchange, which only that thread can read.
+        """
+        if threading.current_thread() is self and not self.clear_to_send.is_set():
+            self._postponed.append(data)
+        else:
+            super()._send_user_message(data)  # type: ignore[misc]
+
+    def _parse_newkeys(self, m: paramiko.Message) -> None:
+        super()._parse_newkeys(m)  # type: ignore[misc]
+        while self._postponed:
+            super()._send_user_message(self._postponed.pop(0))  # type: ignore[misc]
+
     def _parse_kex_init(self, m: paramiko.Message) -> None:
         """Check the server's offer ourselves: paramiko's error does not say what was offered."""
         offer = self._really_parse_kex_init(paramiko.Message(m.asbytes()))  # type: ignore[attr-defined]

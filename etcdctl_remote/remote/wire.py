@@ -6,8 +6,7 @@ import os
 import signal
 import socket
 import subprocess
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from collections.abc import Callable
 from dataclasses import dataclass
 from functools import partial
 from typing import Any
@@ -54,26 +53,26 @@ class CountingSocket:
         self.close = sock.close
 
     def recv(self, size: int) -> bytes:
-        with self._noting_failure():
+        try:
             data: bytes = self.sock.recv(size)
+        except (OSError, EOFError) as error:
+            self._note_failure(error)
+            raise
         self.seen += len(data)
         if not data:
             self.ended = True
         return data
 
     def send(self, data: bytes) -> int:
-        with self._noting_failure():
-            return int(self.sock.send(data))
-
-    @contextmanager
-    def _noting_failure(self) -> Iterator[None]:
         try:
-            yield
-        except (TimeoutError, BlockingIOError):  # paramiko tries again
+            return int(self.sock.send(data))
+        except (OSError, EOFError) as error:
+            self._note_failure(error)
             raise
-        except (OSError, EOFError):
+
+    def _note_failure(self, error: Exception) -> None:
+        if not isinstance(error, TimeoutError | BlockingIOError):  # after these, paramiko tries again
             self.ended = True
-            raise
 
     def getpeername(self) -> Any:
         return self.sock.getpeername()

@@ -1,0 +1,21 @@
+"""A connection gets new keys after each 512 MiB, which large snapshots reach."""
+
+from __future__ import annotations
+
+import pytest
+
+from etcdctl_remote import scripts
+from etcdctl_remote.remote.host import Command
+
+pytestmark = pytest.mark.contract
+
+
+def test_commands_end_during_a_key_exchange(host):
+    transport = host.link.transport
+    first_exchange = transport.H
+    command = Command(scripts.load("transfer/probe_down"), ("100",), root=False)
+    for packets in range(4, 16):
+        transport.packetizer.REKEY_PACKETS = packets
+        assert host.run(command).text == "\0" * 100
+    assert host.link.alive
+    assert first_exchange != transport.H
