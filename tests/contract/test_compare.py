@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import os
+import re
 import shlex
 import subprocess
 from contextlib import ExitStack
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 import pytest
@@ -18,10 +19,11 @@ from etcdctl_remote.lab.releases import FOR_TESTS
 from etcdctl_remote.observed.member import etcdctl
 from etcdctl_remote.observed.state import ClusterState, Data, HostState
 from etcdctl_remote.operations.backups.surviving_logs import Survivor, without_odd
-from etcdctl_remote.operations.compare import hashes
-from etcdctl_remote.operations.compare.compare import compare
+from etcdctl_remote.operations.compare import stall
+from etcdctl_remote.operations.compare.compare import compare, compare_for_backup
 from etcdctl_remote.operations.compare.refusals import refuse_different
 from etcdctl_remote.operations.recovery.other_sides import find_sides
+from etcdctl_remote.operations.session.user_interface import UserInterface
 from etcdctl_remote.plan.steps import snapshot
 from tests.contract.plain_member import running_etcd, wait_for_leader
 from tests.lab.fixture_types import NEWEST
@@ -121,7 +123,8 @@ def test_member_that_lost_its_last_write_differs(members):
 
 
 def test_large_databases_are_compared_by_snapshots_of_different_moments(members, monkeypatch):
-    monkeypatch.setattr(hashes, "LARGEST", 0)
+    monkeypatch.setattr(stall, "SMALL", 0)
+    monkeypatch.setattr(stall, "LONGEST_STALL", 0)
     write(members, "put kept GOOD", "put a 1", "put a 2", "put gone 1", "del gone")
     write(members[1:2], "compact --physical 6")
     later = ("put a 3", "compact --physical 7")
@@ -131,6 +134,45 @@ def test_large_databases_are_compared_by_snapshots_of_different_moments(members,
     members[0].overwrite(b"GOOD", b"EVIL")
     found = compared(members)
     assert (found.odd, found.keys) == (("n1",), {"n1": (Difference(b"kept", 2),)})
+
+
+def compared_for_backup(members, spared):
+    """Compare with a snapshot of n3, and name the other databases that were downloaded. n1 counts as the leader."""
+    session, state = observed(members)
+    for name in spared:
+        too_large = replace(state.endpoints[name], db_in_use=1 << 40)
+        state = ClusterState({**state.hosts, name: replace(state.hosts[name], endpoint=too_large)})
+    saved = Path(f"{members[2].data}.snapshot")
+    members[2].ask("snapshot", "save", str(saved))
+    messages: list[str] = []
+    comparison = compare_for_backup(
+        replace(session, ui=UserInterface(tell=messages.append)), state, "n3", saved
+    )
+    assert saved.exists()
+    return (
+        comparison.majority,
+        comparison.odd,
+        re.findall(r"downloading the database of (\w+)", "\n".join(messages)),
+    )
+
+
+def test_backup_downloads_databases_only_until_a_majority_agrees(members, monkeypatch):
+    monkeypatch.setattr(stall, "SMALL", 0)
+    everyone = ("n1", "n2", "n3")
+    write(members, "put a GOOD", f"put b {'x' * 2000}")
+    assert compared_for_backup(members, spared=()) == (everyone, (), [])
+    assert compared_for_backup(members, spared=["n1"]) == (("n2", "n3"), (), [])
+    assert compared_for_backup(members, spared=everyone) == (("n2", "n3"), (), ["n2"])
+    members[2].overwrite(b"GOOD", b"EVIL")
+    assert compared_for_backup(members, spared=["n3"]) == (("n1", "n2"), ("n3",), ["n2"])
+    assert compared_for_backup(members, spared=["n1"]) == (("n1", "n2"), ("n3",), ["n2", "n1"])
+    assert compared_for_backup(members, spared=everyone) == (("n1", "n2"), ("n3",), ["n2", "n1"])
+
+
+def test_backup_reads_a_member_whose_hash_fails_although_a_majority_agrees(members):
+    write(members, "put a 1")
+    write(members[1:], "put b 2")
+    assert compared_for_backup(members, spared=()) == (("n2", "n3"), ("n1",), ["n1"])
 
 
 def test_key_that_is_missing_below_the_compaction_is_found(members):

@@ -143,7 +143,11 @@ class DatabaseHost:
             case ["compute", "the", "hash", *_]:
                 reply = {"header": {"revision": REVISION}, "hash": zlib.crc32(database.holds.encode())}
                 return command_result(json.dumps([{"HashKV": reply}]))
-            case ["read", _]:
+            case ["read", "the", "limits", *_]:
+                return command_result(f"{1 << 40} 100")
+            case ["read", "the", "database", *_]:
+                return command_result("")
+            case ["read", _] | ["count", "the", "keys"]:
                 return self._read(command.args)
         raise AssertionError(command.about)
 

@@ -19,7 +19,7 @@ from ...desired.layout import Layout
 from ...errors import Failed, Refused, Unreachable
 from ...observed.state import ClusterState, HostState
 from ...values.quantities import counted
-from ..compare.hashes import may_hash
+from ..compare.stall import prepare_hash
 from ..session.cache import cache_dir, spool_dir
 from ..session.progress import LAPTOP
 from ..session.session import Session
@@ -122,12 +122,12 @@ def asked(at: DrillSite, source: HostState, mine: Content) -> tuple[Content | No
 
     The member may be failing, and this may be its last snapshot. So a missing answer does not fail the drill.
     """
-    if source.installed is None or not source.health.serves_reads:
+    if source.installed is None or source.endpoint is None or not source.health.serves_reads:
         return None, ""  # without a quorum; the manifest's agreement says so
+    host = at.session.fleet.hosts[source.node]
     # For the revision of a compaction, etcd repeats an older hash. `source.from_majority` has compared the values anyway.
-    hashed = mine.revision > mine.compacted and may_hash(at.now)
+    hashed = mine.revision > mine.compacted and not prepare_hash(host, at.now)
     try:
-        host = at.session.fleet.hosts[source.node]
         found = drill.content_at(host, source.installed.client, mine.revision, hashed=hashed)
     except drill.Compacted:
         return (

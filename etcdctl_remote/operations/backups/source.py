@@ -17,7 +17,7 @@ from ...observed.member import auth
 from ...observed.state import ClusterState
 from ...plan.quorum_view import quorum_view
 from ...plan.steps import snapshot
-from ..compare.compare import compare_serving
+from ..compare.compare import compare_for_backup
 from ..compare.comparison import Comparison
 from ..session.progress import StageReporter
 
@@ -41,7 +41,7 @@ def from_majority(doing: StageReporter, now: ClusterState, path: Path, node: str
     """
     taken = from_member(doing, now, choose_member(now, node), path)
     with doing.stage("compare the members"):
-        found = compare_serving(doing.session, now, {taken.node: path})
+        found = compare_for_backup(doing.session, now, taken.node, path)
     if found.majority and taken.node not in found.majority:
         path.unlink()
         doing.total += 1

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection
 from dataclasses import replace
 from pathlib import Path
 
@@ -25,15 +25,31 @@ def compare(session: Session, now: ClusterState) -> Comparison:
     return found
 
 
-def compare_serving(
-    session: Session, now: ClusterState, saved: Mapping[str, Path] | None = None
-) -> Comparison:
+def compare_serving(session: Session, now: ClusterState) -> Comparison:
     """Compare only the members that serve, and download no database if their hashes are enough."""
     found = compare_hashes(session, now)
     if found.serving.isdisjoint(found.skipped):
         return found
     with work_folder() as folder:
-        return Databases(session, now, folder, saved or {}).complete(found, ())
+        return Databases(session, now, folder, {}).complete(found, ())
+
+
+def compare_for_backup(session: Session, state: ClusterState, node: str, snapshot: Path) -> Comparison:
+    """Compare the members that serve, given the `snapshot` of one. Spared members are read only until a majority agrees."""
+    comparison = compare_hashes(session, state)
+    optional = comparison.spared - {node}
+    unknown = comparison.serving.difference(comparison.compared)
+    if unknown and not (comparison.majority and unknown <= optional):
+        with work_folder() as folder:
+            databases = Databases(session, state, folder, saved={node: snapshot}, optional=optional)
+            comparison = databases.complete(comparison, ())
+    if comparison.majority:
+        for name in sorted(optional.intersection(comparison.skipped)):
+            session.ui.tell(
+                f"note: a majority agrees without {name}, which was not compared: {comparison.skipped[name]}. "
+                "`compare` checks every member"
+            )
+    return comparison
 
 
 def compare_files(session: Session, now: ClusterState, names: Collection[str]) -> Comparison:

@@ -36,6 +36,8 @@ class Comparison:
     keys: Mapping[str, tuple[Difference, ...]] = field(default_factory=dict)
     """Where each further group first differs from the first, by its first node. Empty unless databases were read."""
     wording: Wording = OURS
+    spared: frozenset[str] = frozenset()
+    """The serving members that were not asked for a hash, so that their writes do not wait."""
 
     @property
     def compared(self) -> Group:

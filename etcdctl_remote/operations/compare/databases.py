@@ -15,7 +15,7 @@ from ...backups.differences import Difference, History, differences
 from ...backups.spool import refuse_full
 from ...errors import Failed, Unreachable, bare
 from ...etcd_files.bbolt import Malformed
-from ...observed.state import ClusterState
+from ...observed.state import ClusterState, quorum
 from ...plan.steps import snapshot
 from ..session.session import Session
 from .comparison import Comparison
@@ -33,6 +33,8 @@ class Databases:
     folder: Path
     saved: Mapping[str, Path]
     """Snapshots that were taken after `now`, by node. They need no second download."""
+    optional: frozenset[str] = frozenset()
+    """The nodes that are left out once a majority agrees."""
     _groups: dict[History, list[str]] = field(default_factory=dict)
     """The nodes that agree with a database."""
     _histories: dict[str, History] = field(default_factory=dict)
@@ -42,16 +44,33 @@ class Databases:
     def complete(self, hashed: Comparison, stopped: Iterable[str]) -> Comparison:
         """Add the members that gave no hash, and the keys that differ. What the hashes have shown stands."""
         for group in hashed.groups:
-            history = next(self._read(group), None)
+            history = next(self._read(self._in_order(group)), None)
             if history is None:
                 return replace(hashed, seen={**hashed.seen, **self._damaged})
             self._groups[history] = list(group)
-        for history in self._read(sorted(hashed.serving.difference(hashed.compared))):
+        for history in self._read(self._still_needed(hashed)):
             self._add(history)
         # The newest first: an old database can agree with two newer ones that differ.
         for history in sorted(self._read(stopped), key=lambda each: each.last, reverse=True):
             self._add(history)
         return self._result(hashed)
+
+    def _in_order(self, names: Iterable[str]) -> list[str]:
+        """Sort nodes so that few databases are downloaded, and that of the leader only if needed."""
+        return sorted(
+            names,
+            key=lambda name: (name not in self.saved, name in self.optional, name == self.now.leader, name),
+        )
+
+    def _still_needed(self, hashed: Comparison) -> Iterator[str]:
+        """Yield the serving members without a hash. Each is chosen after the one before has been added."""
+        for name in self._in_order(hashed.serving.difference(hashed.compared)):
+            has_majority = any(len(group) >= quorum(hashed.voters) for group in self._groups.values())
+            if has_majority and name in self.optional:
+                continue
+            if name in hashed.spared:
+                self.session.ui.tell(f"{name} is compared by a snapshot: {hashed.skipped[name]}")
+            yield name
 
     def _read(self, names: Iterable[str]) -> Iterator[History]:
         for name in names:

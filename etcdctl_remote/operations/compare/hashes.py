@@ -1,7 +1,7 @@
 """Compare running members by etcd's HashKV: a checksum of the keys and their history up to a revision.
 
 A member applies no write while it hashes, so its clients wait. Members are therefore asked one at a time, and only if
-that wait is short (`python -m bench.compare` measures it).
+that wait is short (see `stall.py`).
 """
 
 from __future__ import annotations
@@ -10,15 +10,13 @@ from dataclasses import dataclass, replace
 
 from ...errors import Failed, Unreachable, bare
 from ...observed.host.unit_state import UnitConfig
-from ...observed.member.member_state import CORRUPT
 from ...observed.state import ClusterState
 from ...plan.requests.choice import member_on
 from ...remote.host import Host
 from ..session.session import Session
 from .comparison import Comparison
+from .stall import prepare_hash
 
-LARGEST = 128 << 20
-"""Bytes in use of the largest database to hash. On a busy machine 1 GiB took 21 s, and writes time out after 5 to 7 s."""
 NEWEST = 0
 """The revision that a member has when it is asked."""
 ROUNDS = 3
@@ -34,20 +32,14 @@ class Hash:
     value: int
 
 
-def may_hash(now: ClusterState) -> bool:
-    """Whether a hash delays the writes of a member only briefly. Under the alarm CORRUPT there are none."""
-    statuses = now.endpoints.values()
-    corrupt = any(kind == CORRUPT for status in statuses for _, kind in status.alarms)
-    return corrupt or all((status.db_in_use or status.db_size) <= LARGEST for status in statuses)
-
-
 def by_hashes(session: Session, now: ClusterState, found: Comparison) -> Comparison:
     """Group the serving members by their hashes. One that gives no comparable hash is skipped."""
     # The furthest member chooses the revision. One that has lost writes never reaches it, so it cannot pass.
     names = sorted(found.serving, key=lambda name: (-now.endpoints[name].revision, name))
-    if not may_hash(now):
-        large = dict.fromkeys(names, "its database is so large that only snapshots are compared")
-        return replace(found, skipped={**found.skipped, **large})
+    obstacles = {name: why for name in names if (why := prepare_hash(session.fleet.hosts[name], now))}
+    names = [name for name in names if name not in obstacles]
+    if len(names) == 1:
+        obstacles[names.pop()] = "no other member can compute a hash"
     for _ in range(ROUNDS):
         hashes, failed = _ask_each(session, now, names)
         if not failed:
@@ -62,7 +54,8 @@ def by_hashes(session: Session, now: ClusterState, found: Comparison) -> Compari
         seen={
             name: f"HashKV {one.value:08x} at revision {one.revision}" for name, one in sorted(hashes.items())
         },
-        skipped={**found.skipped, **failed},
+        skipped={**found.skipped, **obstacles, **failed},
+        spared=frozenset(obstacles),
     )
 
 

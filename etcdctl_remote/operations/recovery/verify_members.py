@@ -11,7 +11,7 @@ from ...errors import Failed
 from ...observed.state import ClusterState
 from ..auth import node_users
 from ..backups.drill import describe
-from ..compare.hashes import may_hash
+from ..compare.stall import prepare_hash
 from ..patroni import old_keys
 from ..session.session import Session
 from .revisions import first_revision
@@ -36,10 +36,11 @@ def verify_members(
         return
     reached = min(endpoint.revision for endpoint in now.endpoints.values())
     revision = first_revision(backup.revision, command) if backup else reached
-    small = may_hash(now)
+    obstacles = (prepare_hash(session.fleet.hosts[name], now) for name in clients)
+    may_hash = not any(obstacles)
     try:  # one at a time: a member accepts no writes while it hashes
         found = {
-            name: content_at(session.fleet.hosts[name], clients[name], revision, hashed=small)
+            name: content_at(session.fleet.hosts[name], clients[name], revision, hashed=may_hash)
             for name in clients
         }
     except Compacted:

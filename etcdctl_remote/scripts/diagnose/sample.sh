@@ -5,18 +5,19 @@
 # Writes: nothing.
 # shellcheck disable=SC2016 # awk's variables
 
+. lib/cgroups.sh
 . lib/section.sh
 
 # $1 a controller; then its files that hold a limit. Prints etcd's nearest cgroup with a limit, or else its own.
 cgroup() {
-  own=$(sed -n "s|^[0-9]*:\(.*,\)\?$1\(,.*\)\?:/|/sys/fs/cgroup/$1/|p" "/proc/$pid/cgroup")
-  own=${own:-$(sed -n 's|^0::|/sys/fs/cgroup|p' "/proc/$pid/cgroup")} && shift
-  group=$own
-  while [ ${#group} -ge 14 ]; do
+  groups=$(cgroups_of "$pid" "$1")
+  shift
+  own=
+  for group in $groups; do
+    own=${own:-$group}
     for file; do
       grep -qsE '^[0-9]{1,15}( |$)' "$group/$file" && echo "$group" && return
     done
-    group=${group%/*}
   done
   echo "${own:-/nonexistent}"
 }

@@ -1,0 +1,72 @@
+"""A wrong value in a large database is found by hashes, and by snapshots where a hash would stall the member."""
+
+from __future__ import annotations
+
+import re
+from contextlib import closing, contextmanager
+from dataclasses import replace
+
+import pytest
+
+from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.lab.model import each
+from tests.cluster import adopting, attached, damaged_value, drive, saved_cluster
+from tests.cluster.damaged_value import KEY, damage
+from tests.cluster.database_load import GatewayClient, fill, sizes, trusted
+from tests.cluster.installers import INSTALLERS, etcdctl_flags, installed
+
+pytestmark = pytest.mark.cluster
+
+_LITTLE_MEMORY = """sed 's/^MemAvailable:.*/MemAvailable: 100000 kB/' /proc/meminfo >/run/meminfo
+mount --bind /run/meminfo /proc/meminfo"""
+
+
+@contextmanager
+def little_memory(lab):
+    """Let the nodes report 100 MB as available. A real limit could kill their members."""
+    each(lab.nodes, lambda node: execute(node, _LITTLE_MEMORY))
+    try:
+        yield
+    finally:
+        each(lab.nodes, lambda node: execute(node, "umount /proc/meminfo && rm /run/meminfo"))
+
+
+def downloads(done):
+    return re.findall(r"downloading the database of (\w+)", done.out + done.err)
+
+
+def backup_from(lab, node, *flags):
+    done = drive.run(lab, "backup", "--node", node, *flags, "-o", "json")
+    agreement = done.json()["agreement"]
+    assert (agreement["verdict"], agreement["members"]) == ("confirmed", ["n1", "n2"]), done
+    return agreement["others"], downloads(done)
+
+
+@pytest.mark.preinstalled
+def test_wrong_value_in_a_large_database(lab3, tmp_path):
+    lab = lab3
+    saved_cluster.restore(lab)
+    with closing(GatewayClient(lab.nodes[0], trusted(lab.nodes[0], tmp_path))) as client:
+        fill(client, 135)
+    assert min(in_use for _, in_use in sizes(lab).values()) > 128 << 20
+    damaged_value.put(lab)
+    damage(lab.node("n3"))
+    assert backup_from(lab, "n2") == (["n3"], [])
+
+    with little_memory(lab):
+        assert backup_from(lab, "n3", "--no-drill")[0] == ["n3"]
+        done = drive.run(lab, "compare", "-o", "json")
+    drive.assert_line(done, "n3 is compared by a snapshot", "of memory")
+    assert done.json()["odd"] == ["n3"]
+    assert [difference["key"] for difference in done.json()["differences"]] == [KEY]
+
+
+def test_members_of_an_attached_cluster_are_prepared_and_hashed(lab3, tmp_path):
+    installer = replace(INSTALLERS["debian"], nodes=3)
+    with installed(lab3, installer, tmp_path):
+        node = lab3.nodes[0]
+        put = 'for n in $(seq 20); do printf %1000000s x | etcdctl "$@" put "large/$n" || exit; done'
+        execute(node, put, *etcdctl_flags(node, installer))
+        adopting.attach(lab3)
+        done = attached.run(lab3, "backup -o json")
+        assert (done.json()["agreement"]["members"], downloads(done)) == (["n1", "n2", "n3"], [])

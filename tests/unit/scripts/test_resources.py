@@ -1,0 +1,60 @@
+"""What a host does before its member computes a hash."""
+
+from __future__ import annotations
+
+import os
+
+import pytest
+
+from tests.shells import runs
+
+VERSION_2 = {
+    "proc/7/cgroup": "0::/pods/etcd",
+    "cgroup/pods/etcd/memory.max": "max",
+    "cgroup/pods/etcd/cpu.max": "max 100000",
+}
+VERSION_1 = {
+    "proc/7/cgroup": "4:memory:/etcd\n2:cpu,cpuacct:/etcd\n0::/etcd",
+    "cgroup/memory/memory.limit_in_bytes": "9223372036854771712",
+    "cgroup/cpu/cpu.cfs_quota_us": "-1",
+}
+LIMITS = {
+    "1024000 100": VERSION_2,
+    "600 25": {
+        **VERSION_2,
+        "cgroup/pods/etcd/memory.high": "800",
+        "cgroup/pods/memory.max": "900",
+        "cgroup/pods/memory.stat": "anon 300\nanon_thp 1\ninactive_anon 2",
+        "cgroup/pods/cpu.max": "25000 100000",
+    },
+    "0 100": {**VERSION_2, "cgroup/user/memory.high": "100", "cgroup/user/memory.stat": "anon 101"},
+    "400 50": {
+        **VERSION_1,
+        "cgroup/memory/etcd/memory.limit_in_bytes": "500",
+        "cgroup/memory/etcd/memory.stat": "rss 1\ntotal_rss 100\ntotal_rss_huge 2",
+        "cgroup/cpu/etcd/cpu.cfs_quota_us": "5000",
+        "cgroup/cpu/etcd/cpu.cfs_period_us": "10000",
+    },
+}
+
+
+@runs("observe/resources")
+@pytest.mark.parametrize("expected", LIMITS)
+def test_the_tightest_limit_of_host_and_cgroups_counts(host, tmp_path, expected):
+    files = {"proc/meminfo": "MemAvailable:    1000 kB", "proc/self/cgroup": "0::/user", **LIMITS[expected]}
+    for name, text in files.items():
+        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / name).write_text(f"{text}\n")
+    swapped = {"/proc/": f"{tmp_path}/proc/", "/sys/fs/cgroup": tmp_path / "cgroup"}
+    assert host.run("observe/resources", 7, swapped=swapped) == (0, f"{expected}\n", "")
+
+
+@runs("data/cache_database")
+def test_reading_the_database_prints_nothing_and_ends_in_time(host, tmp_path):
+    database = tmp_path / "member/snap/db"
+    database.parent.mkdir(parents=True)
+    database.write_text("secret")
+    assert host.run("data/cache_database", tmp_path, 60) == (0, "", "")
+    database.unlink()
+    os.mkfifo(database)
+    assert host.run("data/cache_database", tmp_path, 0.1)[0] == 124
