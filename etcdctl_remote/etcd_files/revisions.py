@@ -6,7 +6,9 @@ for a deletion, and its value a `KeyValue` message (server/storage/mvcc/revision
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+import sys
+from array import array
+from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import NamedTuple
 
@@ -16,6 +18,8 @@ from ..values import untrusted
 from .bbolt import Database, Entry, Malformed
 
 _KEY, _VALUE, _LEASE = 1, 5, 6
+_LEASE_BYTES = 11
+"""The greatest length of that field: its tag, and a number."""
 _ANOTHER = "choose another backup from `backup.list`"
 _COMPACTED = (b"meta", b"scheduledCompactRev")
 """The bucket and the entry with the revision of the last compaction."""
@@ -35,6 +39,9 @@ class Revision(NamedTuple):
 
     @property
     def leased(self) -> bool:
+        """Whether it has a lease. That is the last field, so most messages need no parsing."""
+        if _LEASE << 3 not in self.encoded[-_LEASE_BYTES:]:
+            return False
         return bool(dict(protobuf.fields(self.encoded)).get(_LEASE))
 
     def content(self) -> tuple[bytes, bool]:
@@ -44,6 +51,31 @@ class Revision(NamedTuple):
         if not isinstance(value, bytes) or protobuf.message(fields) != self.encoded:
             raise unchanged(Damaged(f"the backup's entry for {untrusted.key(self.key)} is damaged", _ANOTHER))
         return value, bool(fields.get(_LEASE))
+
+
+class KeyCounter:
+    """Counts the keys that exist after some revisions. It keeps 8 bytes for each; a set would need ten times that."""
+
+    def __init__(self) -> None:
+        self._parts = [array("q") for _ in range(256)]
+        """The hashes of the keys, negative for a deletion. All revisions of a key are in one part, in their order."""
+
+    def add(self, revision: Revision) -> None:
+        key_hash = hash(revision.key) & sys.maxsize
+        self._parts[key_hash % len(self._parts)].append(~key_hash if revision.deleted else key_hash)
+
+    def total(self) -> int:
+        return sum(map(_count_existing, self._parts))
+
+
+def _count_existing(key_hashes: Iterable[int]) -> int:
+    existing: set[int] = set()
+    for key_hash in key_hashes:
+        if key_hash < 0:
+            existing.discard(~key_hash)
+        else:
+            existing.add(key_hash)
+    return len(existing)
 
 
 class Revisions:
@@ -68,13 +100,10 @@ class Revisions:
 
     def count_keys(self) -> int:
         """Read all revisions, and count the keys that exist at the last."""
-        existing: set[int] = set()  # hashes, because millions of names would fill the memory
+        counter = KeyCounter()
         for revision in self:
-            if revision.deleted:
-                existing.discard(hash(revision.key))
-            else:
-                existing.add(hash(revision.key))
-        return len(existing)
+            counter.add(revision)
+        return counter.total()
 
     def _read(self, database: Database) -> Iterator[Revision]:
         has_keys = False

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from ...errors import Damaged, Failed
-from ...etcd_files.revisions import Revisions
+from ...etcd_files.revisions import KeyCounter, Revisions
 from ...etcd_files.stored_cluster import StoredCluster, stored_cluster
 from ...observed.clients import patroni
 from ...observed.clients.patroni import Scopes
@@ -53,23 +53,37 @@ class OldKeys:
 
 def in_file(path: Path) -> OldKeys:
     """Read a snapshot or a database file. Values are read in a second pass, and only where Patroni may be."""
-    revisions, leased = Revisions(path), {}
+    revisions = Revisions(path)
+    counter = KeyCounter()
+    leased: set[bytes] = set()
+    signs_of_patroni: set[bytes] = set()
     try:
-        for each in revisions:
-            leased[each.key] = each.leased
-            if each.deleted:
-                del leased[each.key]
-        prefixes = patroni.prefixes(leased)
-        last = {
-            each.key: KeyValue(each.key, *each.content())
-            for each in (revisions if prefixes else ())
-            if each.key in leased and patroni.prefix_of(each.key) in prefixes
-        }
+        for revision in revisions:
+            counter.add(revision)
+            _update(leased, revision.key, present=not revision.deleted and revision.leased)
+            if revision.key.endswith((patroni.INITIALIZE, patroni.LEADER)):
+                _update(signs_of_patroni, revision.key, present=not revision.deleted)
+        scopes = _read_scopes(revisions, patroni.prefixes(signs_of_patroni))
     except Damaged:
         return OldKeys()
-    with_lease = frozenset(key for key in leased if leased[key])
-    return OldKeys(
-        revisions.last, len(leased), with_lease, patroni.scopes(last.values()), stored_cluster(path)
+    return OldKeys(revisions.last, counter.total(), frozenset(leased), scopes, stored_cluster(path))
+
+
+def _update(keys: set[bytes], key: bytes, *, present: bool) -> None:
+    if present:
+        keys.add(key)
+    else:
+        keys.discard(key)
+
+
+def _read_scopes(revisions: Revisions, prefixes: set[bytes]) -> Scopes:
+    if not prefixes:
+        return {}
+    starts = tuple(prefixes)
+    candidates = (revision for revision in revisions if revision.key.startswith(starts))
+    last = {revision.key: revision for revision in candidates if patroni.prefix_of(revision.key) in prefixes}
+    return patroni.scopes(
+        KeyValue(key, *revision.content()) for key, revision in last.items() if not revision.deleted
     )
 
 

@@ -27,6 +27,7 @@ from pathlib import Path
 from ...backups.drill import Restored
 from ...backups.manifest import Content
 from ...desired.inventory.model import ClusterSpec
+from ...local.background import started
 from ...plan.step import Plan, Stage
 from ...values.codes import Coded
 from ..backups.drill import DrillSite
@@ -68,6 +69,7 @@ def restore(session: Session, consent: Consent, backup: FetchedBackup, folder: P
 
     installation = installation.with_release(state, dry_run=consent.dry_run)
     site = DrillSite(session, state, cluster.version)
+    keys_in_backup = started(old_keys.in_file, backup.path)
     trial = trial_restore(site, backup, dry_run=consent.dry_run) if site.possible else None
     content = trial.content if trial else backup.content
     at = datetime.now(UTC)
@@ -82,7 +84,7 @@ def restore(session: Session, consent: Consent, backup: FetchedBackup, folder: P
         at=at,
         earlier=earlier,
         origin=backup.checksum,
-        pause=Pause.of(session, old_keys.in_file(backup.path), folder),
+        pause=Pause.of(session, keys_in_backup.result(), folder),
     )
     todo = plan(job, backup, trial)
     carry_out(session, consent, todo, state, lambda ready: _execute(ready, todo, job, content), canary=False)
