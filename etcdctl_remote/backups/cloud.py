@@ -30,7 +30,7 @@ from ..remote.fleet import Fleet
 from .cloud_errors import CREDENTIALS, Missing, describe, wants_sums
 from .credentials import S3_ENDPOINT, drop_empty_variables, options
 from .local_files import piece_writer, taken, writing
-from .store import Sent, listed
+from .store import Check, Sent, listed
 
 if TYPE_CHECKING:
     from obstore import ObjectMeta
@@ -101,13 +101,13 @@ class Bucket:
             f"{self.url}: the stored copy of {name} differs from the uploaded file", "run the task again"
         )
 
-    def get(self, name: str, into: Path, sent: Sent) -> None:
+    def get(self, name: str, into: Path, sent: Sent, check: Check | None = None) -> None:
         """Fetch an object; see `Store.get`."""
         found = self._head(name)
         if found is None:
             raise Failed(f"{self.url}: {name} was not found")
         with writing(into) as file:
-            self._read(name, found["size"], piece_writer(file, into, sent))
+            self._read(name, found["size"], piece_writer(file, into, sent, check))
 
     def remove(self, name: str) -> None:
         """Delete an object; see `Store.remove`."""

@@ -66,7 +66,7 @@ class Restored:
 
 
 def drill_locally(programs: Path, snapshot: Path, place: Path, compact: int = 0) -> Restored:
-    """Restore on this computer, in a `place` that all runs share."""
+    """Restore on this computer, in a `place` that all runs share. The caller checks the snapshot's checksum."""
     values = (
         str(programs),
         temporary_root(),

@@ -6,15 +6,15 @@ import hashlib
 import os
 import re
 from dataclasses import dataclass, field
-from io import BufferedRandom
 from pathlib import Path
+from typing import BinaryIO
 
 from ..desired.inventory import places
 from ..desired.inventory.model import ClusterSpec
 from ..errors import Failed
 from ..local import durable, gitignore
 from .local_files import PIECE, explain_errors, failed, piece_writer, sweep, taken, writing
-from .store import Sent, listed
+from .store import Check, Sent, listed
 
 _READING = os.O_RDONLY | os.O_CLOEXEC | os.O_NOFOLLOW | os.O_NONBLOCK
 """A listed file may have become a link or a pipe since. Do not follow the link, and do not block on the pipe."""
@@ -55,24 +55,48 @@ class Folder:
             sweep(self.path)
             if os.path.lexists(place):
                 return self._refuse_another(place, source)
-            total = hashlib.sha256()
             with source.open("rb") as origin, writing(place) as file:
                 while piece := origin.read(PIECE):
-                    total.update(piece)
                     file.write(piece)
                     sent(len(piece))
-                if _sum_on_disk(file) != total.digest():
-                    raise Failed(
-                        f"{place}: the data read back from the disk differs from what was written",
-                        "replace the disk",
-                    )
+                _drop_from_cache(file)
+                if not _same_content(file, origin):
+                    raise _bad_disk(place)
         except OSError as error:
             raise failed(place, error) from error
 
-    def get(self, name: str, into: Path, sent: Sent) -> None:
+    def take_over(self, source: Path, sha256: str, sent: Sent) -> None:
+        """Store a private file that the caller needs no more. On the same file system, it is not copied."""
+        if self._link(source, sha256):
+            sent(source.stat().st_size)
+        else:
+            self.put(source.name, source, sent)
+
+    def _link(self, source: Path, sha256: str) -> bool:
+        """Read a file back from the disk, and link it: a rename could replace a backup. False if it must be copied."""
+        place = self.path / source.name
+        try:
+            self._make()
+            if source.stat().st_dev != self.path.stat().st_dev:
+                return False
+            sweep(self.path)
+            with source.open("r+b") as file:
+                _drop_from_cache(file)
+                if hashlib.file_digest(file, "sha256").hexdigest() != sha256:
+                    raise _bad_disk(place)
+            try:
+                os.link(source, place)
+            except OSError:  # no hard links here, or the name is taken
+                return False
+            durable.sync_folder(self.path)
+        except OSError as error:
+            raise failed(place, error) from error
+        return True
+
+    def get(self, name: str, into: Path, sent: Sent, check: Check | None = None) -> None:
         """Copy a file out; see `Store.get`."""
         with writing(into) as file, explain_errors(f"{self.url}: {name} cannot be read"):
-            take = piece_writer(file, into, sent)
+            take = piece_writer(file, into, sent, check)
             with os.fdopen(os.open(self.path / name, _READING), "rb") as origin:
                 while piece := origin.read(PIECE):
                     take(piece)
@@ -96,18 +120,31 @@ class Folder:
     def _refuse_another(self, place: Path, source: Path) -> None:
         """Refuse unless the existing file is identical to the new one."""
         with place.open("rb") as there, source.open("rb") as here:
-            if hashlib.file_digest(there, "sha256").digest() != hashlib.file_digest(here, "sha256").digest():
+            if not _same_content(there, here):
                 raise taken(self.url, place.name)
 
 
-def _sum_on_disk(file: BufferedRandom) -> bytes:
-    """Read a file back. Where the system allows it, drop the cache first, so that the bytes come from the disk."""
+def _drop_from_cache(file: BinaryIO) -> None:
+    """Sync a file. Where the system allows it, the next read then comes from the disk."""
     file.flush()
     durable.sync(file.fileno())
     if hasattr(os, "posix_fadvise"):
         os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+
+
+def _same_content(file: BinaryIO, other: BinaryIO) -> bool:
     file.seek(0)
-    return hashlib.file_digest(file, "sha256").digest()
+    other.seek(0)
+    while piece := file.read(PIECE):
+        if piece != other.read(PIECE):
+            return False
+    return not other.read(1)
+
+
+def _bad_disk(place: Path) -> Failed:
+    return Failed(
+        f"{place}: the data read back from the disk differs from what was written", "replace the disk"
+    )
 
 
 def folder_of(text: str, inventory: Path) -> Folder:

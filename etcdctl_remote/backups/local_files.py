@@ -13,6 +13,7 @@ from pathlib import Path
 
 from ..errors import Failed, Refused
 from ..local import durable
+from .store import Check, Sent
 
 PIECE = 1 << 20
 """Bytes that are read and written at a time."""
@@ -53,7 +54,9 @@ def explain_errors(what: str, fix: str = "") -> Iterator[None]:
         raise kind(f"{what}: {error.strerror or error}", fix) from error
 
 
-def piece_writer(file: BufferedRandom, path: Path, sent: Callable[[int], None]) -> Callable[[bytes], None]:
+def piece_writer(
+    file: BufferedRandom, path: Path, sent: Sent, check: Check | None
+) -> Callable[[bytes], None]:
     """Return a function that writes one piece. It reports a local disk error as such, not as an error of the source."""
 
     def take(piece: bytes) -> None:
@@ -61,6 +64,8 @@ def piece_writer(file: BufferedRandom, path: Path, sent: Callable[[int], None]) 
             file.write(piece)
         except OSError as error:
             raise failed(path, error) from error
+        if check:
+            check(piece)
         sent(len(piece))
 
     return take

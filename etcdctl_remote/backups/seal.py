@@ -7,16 +7,17 @@ from __future__ import annotations
 
 import hashlib
 from collections.abc import Iterable
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from io import BufferedIOBase
 from pathlib import Path
+from typing import BinaryIO
 
 import pyrage
 
 from ..errors import Failed, UsageError
 from ..pki.keyring import identities, recipient
-from .local_files import writing
-from .store import Sent
+from .local_files import PIECE, writing
+from .store import Check, Sent
 
 SUFFIX = ".age"
 
@@ -24,25 +25,26 @@ SUFFIX = ".age"
 def seal(source: Path, into: Path, recipients: Iterable[str], sent: Sent) -> str:
     """Encrypt a file, and return the SHA-256 of the result in hex. On failure no file is left."""
     to = [recipient(each) for each in recipients]
-    with source.open("rb") as plain, writing(into) as file:
-        ends = _Ends(plain, file, sent)
+    total = hashlib.sha256()
+    with source.open("rb", buffering=PIECE) as plain, writing(into) as file:
+        ends = _Ends(plain, file, sent, total.update)
         try:
             pyrage.encrypt_io(ends, ends, to)
         except pyrage.EncryptError as error:
             raise ends.error or Failed(f"{source}: cannot be encrypted: {error}") from error
-    return ends.total.hexdigest()
+    return total.hexdigest()
 
 
-def unseal(source: Path, into: Path, identity: Path | None, sent: Sent) -> str:
-    """Decrypt a file, and return the SHA-256 of its content in hex. The file appears only once it is authenticated."""
+def unseal(source: Path, into: Path, identity: Path | None, sent: Sent, check: Check | None = None) -> None:
+    """Decrypt a file. The result appears only once it is authenticated."""
     if identity is None:
         raise UsageError(
             f"{source.name} is encrypted, but the inventory names no key to decrypt it",
             "set `backup.identity` to the file of an age identity or an SSH private key",
         )
     by = identities(identity)
-    with source.open("rb") as sealed, writing(into) as file:
-        ends = _Ends(sealed, file, sent)
+    with source.open("rb", buffering=PIECE) as sealed, writing(into) as file:
+        ends = _Ends(sealed, file, sent, check)
         try:
             pyrage.decrypt_io(ends, ends, by)
         except pyrage.DecryptError as error:
@@ -55,17 +57,16 @@ def unseal(source: Path, into: Path, identity: Path | None, sent: Sent) -> str:
                 f"{source.name} is damaged or incomplete: its content differs from what was encrypted",
                 "choose another backup",
             ) from error
-    return ends.total.hexdigest()
 
 
 @dataclass
 class _Ends:
     """The input and output of pyrage. Keeps their exception, because pyrage passes on only its text."""
 
-    source: BufferedIOBase
+    source: BinaryIO
     file: BufferedIOBase
     sent: Sent
-    total: hashlib._Hash = field(default_factory=hashlib.sha256)
+    check: Check | None
     error: BaseException | None = None
 
     def read(self, size: int = -1) -> bytes:
@@ -79,7 +80,8 @@ class _Ends:
 
     def write(self, data: bytes) -> int:
         try:
-            self.total.update(data)
+            if self.check:
+                self.check(data)
             return self.file.write(data)
         except BaseException as error:
             self.error = error

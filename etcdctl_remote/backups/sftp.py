@@ -28,7 +28,7 @@ from ..remote.ssh_config import route
 from ..remote.wire import Timeouts
 from ..values.secret import Secret
 from .local_files import PIECE, explain_errors, is_abandoned, piece_writer, taken, writing
-from .store import Sent, listed
+from .store import Check, Sent, listed
 
 T = TypeVar("T")
 
@@ -74,10 +74,10 @@ class SftpFolder:
             upload = SftpUpload(file, sent)
             self._retrying(lambda server: self._put(server, name, upload), lambda: upload.furthest)
 
-    def get(self, name: str, into: Path, sent: Sent) -> None:
+    def get(self, name: str, into: Path, sent: Sent, check: Check | None = None) -> None:
         """Fetch a file; see `Store.get`. After a lost connection it resumes where it stopped."""
         with writing(into) as file, self._reporting(f"{name} cannot be fetched"):
-            take, path = piece_writer(file, into, sent), posixpath.join(self.folder, name)
+            take, path = piece_writer(file, into, sent, check), posixpath.join(self.folder, name)
             self._retrying(lambda server: server.read(path, file.tell(), take), file.tell)
 
     def remove(self, name: str) -> None:

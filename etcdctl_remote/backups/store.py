@@ -12,6 +12,8 @@ from ..values.quantities import size
 
 Sent = Callable[[int], None]
 """Called with the number of bytes after each piece."""
+Check = Callable[[bytes], None]
+"""Called with each piece in order, so that a checksum needs no second reading."""
 _NAME = re.compile(r"[^./\x00-\x1f\x7f][^/\x00-\x1f\x7f]{0,254}")
 
 
@@ -63,7 +65,7 @@ class BackupStore(Protocol):
         """
         ...
 
-    def get(self, name: str, into: Path, sent: Sent) -> None:
+    def get(self, name: str, into: Path, sent: Sent, check: Check | None = None) -> None:
         """Fetch a file to a path that is free: whole, or Failed and nothing there."""
         ...
 

@@ -22,7 +22,7 @@ from ...backups.raw import complete, is_database
 from ...backups.seal import SUFFIX as SEALED
 from ...backups.seal import unseal
 from ...backups.spool import refuse_full
-from ...backups.store import BackupStore, Sent, at_most
+from ...backups.store import BackupStore, Check, Sent, at_most
 from ...desired.inventory.model import ClusterSpec
 from ...desired.inventory.places import is_address
 from ...errors import Damaged, Problem, Refused, UsageError, bare, unchanged
@@ -154,32 +154,46 @@ class Fetcher:
         """Fetch and check one copy; a Problem if it is bad. The certificates come first, because they are small."""
         if copy.problem:
             raise copy.problem
-        found, path = copy.manifest, self.folder / copy.name
+        found = copy.manifest
         own = with_pki and found is not None and found.cluster == self.cluster.name
         pki = self._certificates(copy.store, found) if own and found and found.pki else None
-        copy.store.get(copy.name, path, at_most(copy.size, copy.name, self.sent))
-        if copy.name.endswith(SEALED):
-            if found:
-                _refuse_changed(path, found.stored_sha256)
-            sealed, path = path, self.folder / copy.name.removesuffix(SEALED)
-            unseal(sealed, path, self.cluster.backup.identity, self.sent)
-            sealed.unlink()
-        if found is None:
+        path = self.folder / copy.name.removesuffix(SEALED)
+        raw = False
+        if found:
+            arrived = snapshot.TrailerCheck()
+            self._download(copy, path, arrived.take)
+            _refuse_mismatch(path, snapshot.require_complete(path, arrived), found)
+        else:
+            self._download(copy, path)
             unpack(path, self.sent)
-        if raw := found is None and is_database(path):
-            complete(path)
-        _refuse_damaged(path, found)
+            if raw := is_database(path):
+                complete(path)
+            snapshot.read(path)
         backup = FetchedBackup(
             path, copy.name, found, pki, doubt=copy.doubt, raw=raw, minor=stored_cluster(path).minor
         )
         return backup if found else replace(backup, members=_listed(path))
+
+    def _download(self, copy: Copy, into: Path, check: Check | None = None) -> None:
+        """Fetch a copy, and decrypt it if needed. `check` gets the unencrypted bytes."""
+        limited = at_most(copy.size, copy.name, self.sent)
+        if not copy.name.endswith(SEALED):
+            copy.store.get(copy.name, into, limited, check)
+            return
+        sealed = self.folder / copy.name
+        checksum = hashlib.sha256()
+        copy.store.get(copy.name, sealed, limited, checksum.update)
+        if copy.manifest:
+            _refuse_changed(copy.name, checksum.hexdigest(), copy.manifest.stored_sha256)
+        unseal(sealed, into, self.cluster.backup.identity, self.sent, check)
+        sealed.unlink()
 
     def _certificates(self, store: BackupStore, found: Manifest) -> Path:
         """Fetch the certificates. They stay encrypted, but must be decryptable and match any signed checksum."""
         name, path = found.pki, self.folder / found.pki
         store.get(name, path, at_most(LARGEST, name, self.sent))
         if found.pki_sha256:
-            _refuse_changed(path, found.pki_sha256)
+            _refuse_changed(name, hashlib.sha256(path.read_bytes()).hexdigest(), found.pki_sha256)
         if self.cluster.backup.identity:
             decrypt(path.read_bytes(), name, self.cluster.backup.identity)
         return path
@@ -238,21 +252,17 @@ def _why(url: str, problem: Problem) -> str:
     return bare(url, Problem(problem.what))
 
 
-def _refuse_changed(path: Path, sha256: str) -> None:
+def _refuse_changed(name: str, sha256: str, stored_sha256: str) -> None:
     """Refuse an encrypted file that has changed since it was stored. A failed decryption would not show that cause."""
-    with path.open("rb") as file:
-        if hashlib.file_digest(file, "sha256").hexdigest() != sha256:
-            raise unchanged(
-                Damaged(
-                    f"{path.name} has changed since it was stored", "choose another backup from `backup.list`"
-                )
-            )
+    if sha256 != stored_sha256:
+        raise unchanged(
+            Damaged(f"{name} has changed since it was stored", "choose another backup from `backup.list`")
+        )
 
 
-def _refuse_damaged(path: Path, found: Manifest | None) -> None:
-    """Refuse a snapshot that is incomplete, or does not match its manifest."""
-    sums = snapshot.read(path)
-    if found and (sums.size, sums.sha256) != (found.size, found.sha256):
+def _refuse_mismatch(path: Path, sums: snapshot.Sums, found: Manifest) -> None:
+    """Refuse a snapshot that does not match its manifest."""
+    if (sums.size, sums.sha256) != (found.size, found.sha256):
         raise unchanged(
             Damaged(
                 f"{path.name} does not match its manifest: its checksum is {sums.sha256} ({sums.size} bytes), "

@@ -3,17 +3,24 @@
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Sequence
+import shutil
+from collections.abc import Iterator, Sequence
+from concurrent.futures import CancelledError, Future, wait
+from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from pathlib import Path
+from threading import Event
 
 from ...backups import store as backups
+from ...backups.drill import ROOM
+from ...backups.folder import Folder
 from ...backups.manifest import SUFFIX, Manifest, pki_of
 from ...backups.seal import SUFFIX as SEALED
 from ...backups.seal import seal
 from ...backups.spool import write
 from ...desired.inventory.summary import recipient_key
 from ...errors import Problem
+from ...local.background import started
 from ...pki.history import CAS
 from ...values.codes import Coded, coded
 from ..session.progress import StageReporter
@@ -36,23 +43,67 @@ class Saved:
     """What the operator should know of a backup that may well be right."""
 
 
+@dataclass
+class SnapshotFile:
+    """A snapshot in a private folder, which is encrypted for the stores if the inventory says so."""
+
+    session: Session
+    path: Path
+    _encryption: Future[str] | None = None
+
+    @contextmanager
+    def encrypting(self) -> Iterator[None]:
+        """Encrypt during the block, if that leaves enough disk space for a drill."""
+        needed = 2 * (self.path.stat().st_size + ROOM)
+        if not self.session.cluster.backup.encrypt or shutil.disk_usage(self.path.parent).free < needed:
+            yield
+            return
+        cancelled = Event()
+
+        def stop_if_cancelled(size: int) -> None:
+            if cancelled.is_set():
+                raise CancelledError
+
+        self._encryption = started(self._encrypt, stop_if_cancelled)
+        try:
+            yield
+            wait([self._encryption])
+        finally:
+            cancelled.set()
+            wait([self._encryption])
+
+    def prepare_for_stores(self, manifest: Manifest) -> Manifest:
+        """Encrypt it if that is still to do. The result names the file to store, which is beside the snapshot."""
+        if not self.session.cluster.backup.encrypt:
+            return manifest
+        sha256 = self._encryption.result() if self._encryption else self._encrypt(lambda size: None)
+        sealed = self._sealed
+        return replace(manifest, name=sealed.name, stored_size=sealed.stat().st_size, stored_sha256=sha256)
+
+    @property
+    def _sealed(self) -> Path:
+        return self.path.with_name(f"{self.path.name}{SEALED}")
+
+    def _encrypt(self, sent: backups.Sent) -> str:
+        recipients = _remaining_recipients(self.session) or self.session.cluster.backup.encrypt
+        return seal(self.path, self._sealed, recipients, sent)
+
+
 def publish(
     doing: StageReporter,
     stores: Sequence[backups.BackupStore],
     manifest: Manifest,
-    path: Path,
+    snapshot: SnapshotFile,
     pki: bytes = b"",
 ) -> Saved:
-    """Store the snapshot at `path`, and beside it the encrypted certificate store `pki`."""
+    """Store the snapshot, and beside it the encrypted certificate store `pki`."""
     session = doing.session
     cluster = session.cluster
     problems = []
-    removed = _removed_recipients(session)
-    remaining = [recipient for recipient in cluster.backup.encrypt if recipient not in removed]
-    if cluster.backup.encrypt:
-        manifest, path = _sealed(manifest, path, remaining or removed)
-    if removed:
-        problems.append(_describe_removed(removed, remaining, with_pki=bool(pki)))
+    manifest = snapshot.prepare_for_stores(manifest)
+    path = snapshot.path.with_name(manifest.name)
+    if removed := _removed_recipients(session):
+        problems.append(_describe_removed(removed, _remaining_recipients(session), with_pki=bool(pki)))
         pki = b""
     elif cluster.backup.encrypt and CAS in session.access.behind:
         session.ui.warn(
@@ -64,7 +115,7 @@ def publish(
     if pki:
         manifest = replace(manifest, pki=pki_of(path.name), pki_sha256=hashlib.sha256(pki).hexdigest())
     manifest = sign_and_record(session, manifest)
-    stored, refused = _store(doing, stores, _files(manifest, path, pki))
+    stored, refused = _store(doing, stores, _files(manifest, path, pki), manifest.stored_sha256)
     problems += coded("backup-not-stored", refused)
     home = cluster.source.parent.absolute()
     made = [store.url for store in stores if store.made and not Path(store.url).is_relative_to(home)]
@@ -78,6 +129,11 @@ def _removed_recipients(session: Session) -> list[str]:
         return []
     removed = last.inventory.keys() - last.recipients
     return [recipient for recipient in session.cluster.backup.encrypt if recipient_key(recipient) in removed]
+
+
+def _remaining_recipients(session: Session) -> list[str]:
+    removed = _removed_recipients(session)
+    return [recipient for recipient in session.cluster.backup.encrypt if recipient not in removed]
 
 
 def _describe_removed(removed: Sequence[str], remaining: Sequence[str], *, with_pki: bool) -> Coded:
@@ -100,24 +156,27 @@ def _files(found: Manifest, path: Path, pki: bytes) -> list[Path]:
 
 
 def _store(
-    doing: StageReporter, stores: Sequence[backups.BackupStore], files: Sequence[Path]
+    doing: StageReporter, stores: Sequence[backups.BackupStore], files: Sequence[Path], sha256: str
 ) -> tuple[tuple[str, ...], tuple[str, ...]]:
-    """Put the files into every store; return the stores that took them, and what went wrong with the others."""
+    """Put the files into every store; return the stores that took them, and what went wrong with the others.
+
+    The first file is the snapshot, with this `sha256`. Only the last store may take it over: that drops it from the
+    cache, so after a bad disk the next store would get a damaged copy.
+    """
+    snapshot, *small_files = files
     whole = sum(file.stat().st_size for file in files)
-    stored, problems = [], []
+    stored = []
+    problems = []
     with doing.stage("store the backup", size=whole * len(stores)) as sent:
         for store in stores:
             try:
-                for file in files:
+                if store is stores[-1] and isinstance(store, Folder):
+                    store.take_over(snapshot, sha256, sent)
+                else:
+                    store.put(snapshot.name, snapshot, sent)
+                for file in small_files:
                     store.put(file.name, file, sent)
                 stored.append(store.url)
             except Problem as problem:
                 problems.append(f"the backup could not be stored in {store.url}: {problem}")
     return tuple(stored), tuple(problems)
-
-
-def _sealed(found: Manifest, path: Path, recipients: Sequence[str]) -> tuple[Manifest, Path]:
-    """Encrypt it. The unencrypted snapshot is deleted when the run ends."""
-    sealed = path.with_name(f"{path.name}{SEALED}")
-    sum_ = seal(path, sealed, recipients, lambda size: None)
-    return replace(found, name=sealed.name, stored_size=sealed.stat().st_size, stored_sha256=sum_), sealed

@@ -15,6 +15,7 @@ Dangers, and what is done about them:
 
 from __future__ import annotations
 
+import hashlib
 import time
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
@@ -26,6 +27,7 @@ from statistics import median
 from ...backups import store as backups
 from ...backups.agreement import Agreement, Confirmation
 from ...backups.drill import Unrestorable
+from ...backups.local_files import explain_errors
 from ...backups.losses import describe_fewer_keys
 from ...backups.manifest import APART, Drill, KeyCount, Manifest, name_of
 from ...backups.open import opened
@@ -34,6 +36,7 @@ from ...desired.inventory.abilities import has_programs, has_store
 from ...desired.inventory.model import ClusterSpec, Version
 from ...errors import Damaged, Failed, Problem, Refused, UsageError
 from ...etcd_files.revisions import Revisions
+from ...local.background import started
 from ...local.disk import exclusive
 from ...observed.state import ClusterState
 from ...pki.archive import StoreArchive, pack, tree
@@ -50,7 +53,7 @@ from ..session.progress import StageReporter
 from ..session.session import Session
 from .baselines import baseline_of, newest_backups, observed_fall, read_baselines
 from .drill import DrillSite, compared
-from .publish import Saved, publish
+from .publish import Saved, SnapshotFile, publish
 from .source import Taken, choose_member, from_majority, from_member
 from .without_quorum import from_best_member
 
@@ -80,14 +83,16 @@ def backup(
     found = _take(doing, now, request.node, folder)
     path = folder / found.name
     problems: tuple[Coded, ...] = ()
+    snapshot = SnapshotFile(session, path)
     if request.drill:
-        found, problems = _drill(doing, now, found, path)
+        with snapshot.encrypting():
+            found, problems = _drill(doing, now, found, path)
     if not (found.content or found.failed):
         found = replace(found, counted=_count_keys(session, path))
     if not request.accept and (fall := observed_fall(baselines, now)):
         found = replace(found, fell_from=fall.reached)
         problems = (fall.advice(cluster.name), *problems)
-    saved = publish(doing, stores, found, path, request.pki)
+    saved = publish(doing, stores, found, snapshot, request.pki)
     if saved.stored and (baseline := baseline_of(cluster, saved.manifest)):
         session.announce(baseline)
     if not has_store(cluster):
@@ -108,7 +113,7 @@ def back_up_stopped_member(session: Session, state: ClusterState, node: str, tak
         with doing.stage("save the data of another side", node):
             taken = from_best_member(session, state, path, node, with_log=True)
         manifest = replace(_manifest(session, taken, taken_at), counted=_count_keys(session, path))
-        saved = publish(doing, opened(cluster, session.ui.password), manifest, path)
+        saved = publish(doing, opened(cluster, session.ui.password), manifest, SnapshotFile(session, path))
     if not saved.stored:
         raise Failed("; ".join(saved.problems))
     for problem in saved.problems:
@@ -182,7 +187,9 @@ def _drill(
     at = DrillSite(doing.session, now, Version.leading(found.version))
     try:
         with doing.stage("test restore and compare", at.place, found.size) as sent:
+            file_check = started(_require_unchanged, path, found.sha256)
             restored, result = compared(at, now.hosts[found.node], path, sent)
+            file_check.result()
     except Unrestorable as problem:
         failed = Drill(
             datetime.now(UTC).replace(microsecond=0), at.place, ok=False, seconds=0.0, said=problem.message
@@ -195,6 +202,13 @@ def _drill(
     found = replace(found, content=restored.content).after(result)
     said = f"the snapshot is stored, but does not match the data of {found.node}: {result.said}"
     return found, () if result.ok else (Coded("backup-differs", said),)
+
+
+def _require_unchanged(snapshot: Path, sha256: str) -> None:
+    """Check that the file holds what arrived. This replaces etcdutl's own check, which would delay the drill."""
+    with explain_errors(f"{snapshot} cannot be read"), snapshot.open("rb") as file:
+        if hashlib.file_digest(file, "sha256").hexdigest() != sha256:
+            raise Unrestorable(f"{snapshot.name} has changed on this computer's disk since its download")
 
 
 def refuse_locked_out(cluster: ClusterSpec) -> None:

@@ -53,9 +53,12 @@ class TrailerCheck:
     def take(self, data: bytes) -> None:
         """Add the next piece."""
         self.size += len(data)
-        joined = self.tail + data
-        self.total.update(joined[:-TRAILER])
-        self.tail = joined[-TRAILER:]
+        if len(data) < TRAILER:
+            data = self.tail + data
+        else:
+            self.total.update(self.tail)
+        self.total.update(memoryview(data)[:-TRAILER])
+        self.tail = data[-TRAILER:]
 
     @property
     def sound(self) -> bool:
@@ -207,6 +210,11 @@ def read(path: Path) -> Sums:
         raise Refused(
             f"{path}: cannot be read: {error.strerror}", "name a snapshot that your user can read"
         ) from error
+    return require_complete(path, trailed)
+
+
+def require_complete(path: Path, trailed: TrailerCheck) -> Sums:
+    """Return the size and checksum of a snapshot whose bytes `trailed` has taken; Damaged unless it is complete."""
     if not trailed.sound:
         raise unchanged(
             Damaged(

@@ -86,15 +86,18 @@ try() {
   alone nice -n 19 $idle "$@" >said 2>&1 || failed
 }
 
+# The caller checks the checksum of a local file. One that has just been uploaded is checked here.
 restore_snapshot() {
+  is_checked=true
   [ "$snapshot" != - ] || {
+    is_checked=false
     gzip -cdf | cat >snapshot || exit 28
     snapshot=snapshot
   }
   tool=$programs/etcdutl
   [ -x "$tool" ] || tool=$programs/etcdctl
   try "$tool" snapshot status "$snapshot"
-  try "$tool" snapshot restore "$snapshot" --data-dir=data --name=drill \
+  try "$tool" snapshot restore "$snapshot" --skip-hash-check="$is_checked" --data-dir=data --name=drill \
     --initial-cluster=drill=http://drill:1 --initial-advertise-peer-urls=http://drill:1
   [ "$snapshot" != snapshot ] || rm -f snapshot
 }

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import hashlib
 import os
 import subprocess
 from collections.abc import Iterator
@@ -184,3 +185,37 @@ def test_listing_fails_when_the_parent_folder_is_missing(tmp_path: Path) -> None
     assert Folder(tmp_path / "backups").sizes() == {}
     with pytest.raises(Failed, match="does not exist"):
         Folder(tmp_path / "disk" / "backups").sizes()
+
+
+def take_over(folder, source):
+    folder.take_over(source, hashlib.sha256(source.read_bytes()).hexdigest(), nothing)
+
+
+def test_file_that_is_taken_over_is_read_back_and_replaces_no_other(folder, source):
+    with pytest.raises(Failed, match="read back from the disk differs"):
+        folder.take_over(source, "0" * 64, nothing)
+    assert folder.sizes() == {}
+    take_over(folder, source)
+    assert source.samefile(folder.path / source.name)
+    source.unlink()
+    source.write_bytes(b"other")
+    with pytest.raises(Refused, match="already exists"):
+        take_over(folder, source)
+    assert folder.sizes() == {source.name: 3_000_000}
+
+
+def test_file_from_another_disk_is_taken_over_as_a_copy(folder, small_disk):
+    (small_disk / NAME).write_bytes(b"snapshot")
+    take_over(folder, small_disk / NAME)
+    assert (folder.path / NAME).read_bytes() == b"snapshot"
+
+
+def test_copy_that_changes_on_the_disk_gets_no_name(folder, source):
+    def damage(count):
+        (partial,) = folder.path.glob(".*.part")
+        with partial.open("r+b") as file:
+            file.write(b"damage")
+
+    with pytest.raises(Failed, match="read back from the disk differs"):
+        folder.put(NAME, source, damage)
+    assert names(folder) == [".gitignore"]

@@ -79,7 +79,7 @@ def test_highest_manifest_number_counts_in_a_store_without_delete(folder: Folder
 class Busy(Folder):
     """A store where others are at work: a manifest is replaced between the list and the look."""
 
-    def get(self, name: str, into: Path, sent: Sent) -> None:
+    def get(self, name: str, into: Path, sent: Sent, check=None) -> None:
         if name == f"{manifest().name}.json":
             note(Folder(self.path), manifest(drilled=False))
         super().get(name, into, sent)
@@ -88,7 +88,7 @@ class Busy(Folder):
 class Silent(Folder):
     """A store that lists its files and gives none."""
 
-    def get(self, name: str, into: Path, sent: Sent) -> None:
+    def get(self, name: str, into: Path, sent: Sent, check=None) -> None:
         raise Failed(f"{name} cannot be fetched")
 
 

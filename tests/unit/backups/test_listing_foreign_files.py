@@ -61,7 +61,7 @@ class Counting(Folder):
 
     got = 0
 
-    def get(self, name: str, into: Path, sent: Sent) -> None:
+    def get(self, name: str, into: Path, sent: Sent, check=None) -> None:
         self.got += 1
         super().get(name, into, sent)
 
@@ -111,7 +111,7 @@ class Grudging(Folder):
 
     kind: type[Problem] = Refused
 
-    def get(self, name: str, into: Path, sent: Sent) -> None:
+    def get(self, name: str, into: Path, sent: Sent, check=None) -> None:
         if name.startswith(manifest(NOW + HOUR).name):
             raise self.kind("Permission denied")
         super().get(name, into, sent)

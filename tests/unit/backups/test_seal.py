@@ -53,11 +53,9 @@ def test_each_recipient_can_decrypt_the_backup(
     assert stored == hashlib.sha256(sealed.read_bytes()).hexdigest()
     assert sum(sent) == SIZE
     for name, (identity, _) in {"one": age, "two": ssh}.items():
-        assert (
-            unseal(sealed, tmp_path / name, identity, nothing)
-            == hashlib.sha256(plain.read_bytes()).hexdigest()
-        )
-        assert (tmp_path / name).read_bytes() == plain.read_bytes()
+        checked = bytearray()
+        unseal(sealed, tmp_path / name, identity, nothing, checked.extend)
+        assert (tmp_path / name).read_bytes() == plain.read_bytes() == checked
 
 
 def test_encrypted_backup_is_a_standard_age_file(plain: Path, age: tuple[Path, str], tmp_path: Path) -> None:

@@ -148,8 +148,8 @@ class TwoFaced(Folder):
 
     asked = 0
 
-    def get(self, name: str, into: Path, sent: Sent) -> None:
-        super().get(name, into, sent)
+    def get(self, name: str, into: Path, sent: Sent, check=None) -> None:
+        super().get(name, into, sent, check)
         if name.endswith(".json"):
             self.asked += 1
             (self.path / name).write_bytes(with_checksums(manifest()).encode())

@@ -134,7 +134,7 @@ def save(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Back:
 
     def fetch(host: object, etcdctl: object, into: Path, sent: object, messages: int) -> snapshot.Sums:
         into.write_bytes(BODY)
-        return snapshot.Sums(len(BODY), "0" * 64)
+        return snapshot.Sums(len(BODY), hashlib.sha256(BODY).hexdigest())
 
     monkeypatch.setattr(snapshot, "fetch", fetch)
     monkeypatch.chdir(tmp_path)
@@ -299,3 +299,20 @@ def test_passphrase_protected_identity_is_refused(tmp_path: Path) -> None:
     with pytest.raises(UsageError, match="ssh key must be decrypted first") as caught:
         refuse_locked_out(replace(cluster_spec(), backup=spec))
     assert "without a passphrase" in caught.value.hint
+
+
+def test_two_folders_on_one_disk_share_no_file(save, tmp_path):
+    folders = [Folder(tmp_path / name) for name in ("first", "last")]
+    name = save(*folders).manifest.name
+    assert [(folder.path / name).samefile(tmp_path / "run" / name) for folder in folders] == [False, True]
+
+
+def test_snapshot_that_changes_after_its_download_fails_the_drill(save, tmp_path, monkeypatch):
+    def fetch(host, client, into, sent, size):
+        into.write_bytes(BODY + b"damage")
+        return snapshot.Sums(len(BODY), hashlib.sha256(BODY).hexdigest())
+
+    monkeypatch.setattr(snapshot, "fetch", fetch)
+    result = save(Folder(tmp_path / "folder"))
+    assert result.manifest.failed
+    assert "has changed on this computer's disk" in result.problems[0]

@@ -169,8 +169,8 @@ def test_verify_does_not_sign_unsigned_or_foreign_backups(
 class TwoFaced(Folder):
     """A store that gives another manifest once it was asked."""
 
-    def get(self, name: str, into: Path, sent: Sent) -> None:
-        super().get(name, into, sent)
+    def get(self, name: str, into: Path, sent: Sent, check=None) -> None:
+        super().get(name, into, sent, check)
         if name.endswith(".json"):
             document = Manifest.decode((self.path / name).read_bytes(), name)
             (self.path / name).write_bytes(replace(document, seconds=document.seconds + 1).encode())

@@ -1,0 +1,48 @@
+"""A snapshot is encrypted during its drill."""
+
+from __future__ import annotations
+
+import hashlib
+import os
+from dataclasses import replace
+
+import pyrage
+import pytest
+
+from etcdctl_remote.operations.backups import publish
+from etcdctl_remote.operations.backups.publish import SnapshotFile
+from tests.simulation.fake_hosts import fake_session
+from tests.unit.backups.manifests import manifest
+
+IDENTITY = pyrage.x25519.Identity.generate()
+
+
+@pytest.fixture
+def snapshot(tmp_path):
+    session = fake_session()
+    settings = replace(session.cluster.backup, encrypt=(str(IDENTITY.to_public()),))
+    path = tmp_path / "run" / manifest().name
+    path.parent.mkdir()
+    path.write_bytes(b"snapshot")
+    return SnapshotFile(replace(session, cluster=replace(session.cluster, backup=settings)), path)
+
+
+@pytest.mark.parametrize(("room_for_drill", "files_after_drill"), [(0, 2), (1 << 60, 1)])
+def test_encryption_waits_for_the_drill_only_on_a_small_disk(
+    snapshot, monkeypatch, room_for_drill, files_after_drill
+):
+    monkeypatch.setattr(publish, "ROOM", room_for_drill)
+    with snapshot.encrypting():
+        pass
+    assert len(list(snapshot.path.parent.iterdir())) == files_after_drill
+    stored = snapshot.prepare_for_stores(manifest())
+    sealed = snapshot.path.with_name(stored.name).read_bytes()
+    assert stored.stored_sha256 == hashlib.sha256(sealed).hexdigest()
+    assert pyrage.decrypt(sealed, [IDENTITY]) == b"snapshot"
+
+
+def test_an_interrupted_drill_ends_the_encryption(snapshot):
+    os.truncate(snapshot.path, 1 << 30)
+    with pytest.raises(KeyboardInterrupt), snapshot.encrypting():
+        raise KeyboardInterrupt
+    assert list(snapshot.path.parent.iterdir()) == [snapshot.path]
