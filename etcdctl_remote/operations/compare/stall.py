@@ -87,5 +87,5 @@ def _read_resources(host: Host, pid: int) -> Resources:
 def _cache_database(host: Host, data: str, file_size: int) -> None:
     seconds = 30 + round(file_size / SLOWEST_DISK)
     about = f"read the database file within {seconds} s"
-    script = scripts.load("data/cache_database")
-    host.run(Command(script, (data, str(seconds)), about, writes=False, timeout=seconds + 30))
+    values = (data, str(seconds))
+    host.run(Command(scripts.load("data/cache_database"), values, about, writes=False, timeout=seconds + 30))
