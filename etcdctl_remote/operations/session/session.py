@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Failed, Problem, UsageError, none_reached
 from ...observed.member.answers import MemberConnections
-from ...plan.entries import Entry, entries
+from ...plan.entries import Entry, beside, entries, lines
 from ...remote.fleet import Fleet
 from .local_certificates import LocalCertificates, StoreAccess
 from .records import Records
@@ -22,7 +22,6 @@ if TYPE_CHECKING:
     from ...observed.member.links import LinkTrial, PeerLink
     from ...observed.state import ClusterState, HostState
     from ...plan.confirmed import ConfirmedPlan
-    from ...plan.entries import beside, lines
     from ...plan.events import Event
     from ...plan.journal import Journal
     from ...plan.step import Plan, Stage
