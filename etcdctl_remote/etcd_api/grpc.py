@@ -123,7 +123,7 @@ class Grpc:
             raise ConnectionError(f"not a valid gRPC response: {untrusted.line(error, 200)}") from error
         if said.get(b"grpc-status") != b"0":
             raise refusal(untrusted.line(unquote(said.get(b"grpc-message", b"not a gRPC response")), 200))
-        answer = messages.decode(method.answer, data[_MESSAGE_HEADER:])
+        answer = messages.decode(messages.answer_shape(method, body), data[_MESSAGE_HEADER:])
         return {"result": answer} if method.streams else answer
 
     def _send(self, number: int, unsent: bytes) -> bytes:

@@ -152,6 +152,11 @@ def _written(kind: Any, value: Any) -> int | bytes:
     return encode(kind, value)
 
 
+def answer_shape(method: Method, body: Mapping[str, Any]) -> Shape:
+    """Return what to read of an answer. With `keys_only`, the revisions are skipped: they would take most of the time."""
+    return {**method.answer, "kvs": (2, [_KEY])} if body.get("keys_only") else method.answer
+
+
 def decode(shape: Shape, data: bytes) -> dict[str, Any]:
     """Read an answer. Unknown fields are skipped; ValueError if a known one has another type."""
     names = {number: name for name, (number, _) in shape.items()}
@@ -173,4 +178,11 @@ def _read(kind: Any, value: int | bytes) -> Any:
         return kind(value)
     if kind in (str, bytes):
         return value.decode("utf-8", "replace") if kind is str else base64.b64encode(value).decode()
-    return decode(kind, value)
+    return _read_key(value) if kind is _KEY else decode(kind, value)
+
+
+def _read_key(message: bytes) -> dict[str, str]:
+    number, key = next(protobuf.fields(message), (0, b""))
+    if number != 1 or isinstance(key, int):
+        raise ValueError("an entry of the response does not start with a key")
+    return {"key": base64.b64encode(key).decode()}

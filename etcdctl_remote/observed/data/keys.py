@@ -67,7 +67,8 @@ def _pages(
             asked = {"key": text(start or b"\0"), "range_end": text(end), **options, "limit": limit}
             answer, more, largest = etcd.ask("/v3/kv/range", asked), False, 1
             for pair in answer.get("kvs", ()):
-                key, value = (b64decode(pair.get(name, "")) for name in ("key", "value"))
+                key = b64decode(pair.get("key", ""))
+                value = b64decode(pair["value"]) if "value" in pair else b""
                 if key < start or key not in selection:
                     raise ValueError("the member returned a key that was not asked for")
                 yield KeyValue(key, value, bool(pair.get("lease")), pair.get("mod_revision", 0))
