@@ -2,15 +2,17 @@
 
 from __future__ import annotations
 
-import http.client
-import json
 import os
+import socket
 import subprocess
 import tempfile
 from contextlib import closing
 from pathlib import Path
+from typing import cast
 
+from etcdctl_remote.etcd_api.grpc import Grpc
 from etcdctl_remote.lab import releases
+from etcdctl_remote.remote.tunnels import SshTunnel, TunnelChannel
 from tests.cluster.database_load import text
 from tests.contract.plain_member import running_etcd, wait_for_leader
 
@@ -39,15 +41,14 @@ def snapshot_with(keys: int, programs: Path) -> Path:
 
 
 def _fill(address: str, keys: int) -> None:
-    with closing(http.client.HTTPConnection(address, timeout=60)) as connection:
+    """Write by gRPC: the JSON gateway takes several times as long."""
+    host, port = address.split(":")
+    tunnel = SshTunnel(cast(TunnelChannel, socket.create_connection((host, int(port)))))
+    with closing(Grpc(tunnel, None, host, wait=60)) as etcd:
         for first in range(0, keys, BATCH):
-            puts = [_put(number) for number in range(first, first + BATCH)]
-            connection.request("POST", "/v3/kv/txn", json.dumps({"success": puts}))
-            answer = json.load(connection.getresponse())
-            if not answer.get("succeeded"):
-                raise RuntimeError(f"etcd refused a write: {answer}")
+            etcd.ask("/v3/kv/txn", {"success": [_put(number) for number in range(first, first + BATCH)]})
 
 
 def _put(number: int) -> dict[str, object]:
     key = b"/bench/pods/some-namespace/some-deployment-%010d" % number
-    return {"requestPut": {"key": text(key), "value": text(os.urandom(VALUE))}}
+    return {"request_put": {"key": text(key), "value": text(os.urandom(VALUE))}}
