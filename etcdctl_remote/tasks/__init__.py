@@ -22,6 +22,7 @@ SUBJECTS = (
     "members",
     "releases",
     "recovery",
+    "salvage",
     "adoption",
     "lab",
 )

@@ -31,7 +31,7 @@ GROUPS = {
     ),
     "Members": ("add-node", "remove-node", "replace-node", "promote", "readdress", "move-leader"),
     "Backups": ("backup.save", "backup.list", "backup.verify", "backup.schedule", "backup.prune"),
-    "Emergencies": ("restore", "recover", "alarms.resolve"),
+    "Emergencies": ("restore", "recover", "salvage", "alarms.resolve"),
     "Lab": ("lab.up", "lab.list", "lab.down"),
     "Help": ("help", "completion"),
 }  # fmt: skip
@@ -46,6 +46,7 @@ VALUES = {
     "SOURCE": "passphrase root_password",
     "FORMAT": "output",
     "PATH": "out",
+    "DIR": "wal etcd",
     "URL": "endpoint",
     "ARGS": "command",
     "BACKUP": "from",

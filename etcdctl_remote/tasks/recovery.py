@@ -173,8 +173,18 @@ def _undo(asked: ChangeFlags, *, outdated: bool) -> None:
 
 
 @changing
-@helps(node="use this node's data (default: the node with the most recent raft log)")
-def recover(context: Context, asked: ChangeFlags, node: str = "", outdated: bool = False) -> None:
+@helps(
+    node="use this node's data (default: the node with the most recent raft log)",
+    salvage="treat the members' data as damaged, even if no failed start shows that",
+)
+def recover(
+    context: Context,
+    asked: ChangeFlags,
+    node: str = "",
+    salvage: bool = False,
+    partial: bool = False,
+    outdated: bool = False,
+) -> None:
     """Rebuild a cluster that lost its quorum permanently.
 
     Builds a new cluster from the data of one surviving member. Writes that
@@ -183,6 +193,9 @@ def recover(context: Context, asked: ChangeFlags, node: str = "", outdated: bool
     clusters. Every host in the inventory must be reachable: put a blank host at
     the address of a lost one, or remove it from the inventory. You must type
     the cluster's name or give --confirm CLUSTER.
+
+    If every member is damaged, it salvages the sound parts of the database and
+    the log, and says exactly what comes back.
 
     Example: `etcdctl-remote recover --dry-run`
     """
@@ -193,10 +206,10 @@ def recover(context: Context, asked: ChangeFlags, node: str = "", outdated: bool
     path = inventory_path(asked.inventory)
     arguments.known(path, node)
     with work_folder() as folder, hint_on_lost_host("recover", path):
-        run = functools.partial(operation, folder=folder, node=node)
+        run = functools.partial(operation, folder=folder, node=node, salvage=salvage, partial=partial)
         duties = replace(rebuilding("recover", outdated=outdated), needs_all_hosts=not asked.dry_run)
         done = "every member is healthy. Next: `health`, `backup`"
-        change(duties, run, asked, done, noted={"node": node})
+        change(duties, run, asked, done, noted={"node": node, "salvage": salvage, "partial": partial})
 
 
 TASKS = (restore, recover)

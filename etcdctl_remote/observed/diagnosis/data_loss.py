@@ -149,6 +149,18 @@ def with_data(now: ClusterState) -> tuple[str, ...]:
     )
 
 
+def with_remains(state: ClusterState) -> tuple[str, ...]:
+    """Name the hosts that have a member's database or log, sound or not."""
+    return tuple(name for name in state.installed if state.hosts[name].data in (Data.MEMBER, Data.NO_LOG))
+
+
+def needs_salvage(state: ClusterState, node: str = "") -> bool:
+    """Whether all that is left is damaged: on `node`, or else on all hosts."""
+    remains = {name for name in with_remains(state) if node in ("", name)}
+    sound = {name for name in with_data(state) if node in ("", name)}
+    return bool(remains) and not sound
+
+
 def advise_replacement(cluster: ClusterSpec, now: ClusterState, name: str) -> str:
     """Advise what to do about a member whose data is lost or damaged."""
     if now.has_quorum or now.denied:
@@ -271,4 +283,6 @@ def advise_recovery(cluster: ClusterSpec, now: ClusterState) -> str:
     """Advise which task brings back a cluster that has permanently lost its quorum."""
     if with_data(now):
         return f"run `recover --confirm {cluster.name}` to rebuild the cluster from the data that is left"
+    if needs_salvage(now):
+        return f"run `recover --confirm {cluster.name}`, which salvages what is sound, and keeps the damaged files"
     return f"run {RESTORE}"

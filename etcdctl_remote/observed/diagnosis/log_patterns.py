@@ -42,13 +42,25 @@ def _cause(pattern: str, means: str, fix: str, kind: Topic = Topic.OWN) -> Cause
     return Cause(re.compile(pattern), means, fix, kind)
 
 
-DAMAGED = (
-    r"(?:crc mismatch|walpb: crc|wal: (?:file not found|slice bounds|max entry size)"
-    r"|failed to (?:read WAL|open WAL|repair WAL)"
-    r"|snap: (?:crc|corrupted)|failed to recover v3 backend|file corrupt|invalid database|index out of range.*bbolt"
-    r"|unexpected fault address|fatal error: fault|file size too small"
-    r"|Page expected to be: |freepages: |invalid freelist page|page \d+ already freed)"
-)
+_DAMAGE = {
+    "a .snap file in member/snap is unreadable, or a file of the log is missing": (
+        r"wal: (?:file|snapshot) not found|snap: (?:crc|corrupted)"
+    ),
+    "the log, member/wal/*.wal, cannot be read": (
+        r"crc mismatch|walpb: crc|wal: (?:slice bounds|max entry size)|failed to (?:read WAL|open WAL|repair WAL)"
+    ),
+    "the database, member/snap/db, is older than the log, or empty": (
+        r"failed to recover v3 backend|recovering backend from snapshot error|database file \(.*\) of the backend is missing"
+        r"|(?:failed to find|missing) database (?:snapshot )?file"
+    ),
+    "the database, member/snap/db, cannot be read": (
+        r"file corrupt|invalid database|index out of range.*bbolt|unexpected fault address|fatal error: fault"
+        r"|file size too small|Page expected to be: |freepages: |invalid freelist page|page \d+ already freed"
+        r"|invalid page type|cannot unmarshal event|failed to unmarshal mvccpb\.KeyValue|failed to find a bucket"
+        r"|'?put'? with (?:an )?unexpected smaller revision|range failed to find revision pair"
+    ),
+}
+DAMAGED = f"(?:{'|'.join(_DAMAGE.values())})"
 """What etcd logs about data that it cannot read."""
 
 KNOWN: tuple[Cause, ...] = (
@@ -218,11 +230,14 @@ KNOWN: tuple[Cause, ...] = (
         "see `dmesg` on {node} and repair the file system, then run `start`. If the disk is broken, mount a new one and "
         "run {new_data}",
     ),
-    _cause(
-        rf"^(?!.*(?:permission denied|already locked|too many open files|cannot allocate memory)).*{DAMAGED}",
-        "its data directory is damaged",
-        "do not repair or delete it by hand; run {new_data}",
-        Topic.DATA,
+    *(
+        _cause(
+            rf"^(?!.*(?:permission denied|already locked|too many open files|cannot allocate memory)).*(?:{pattern})",
+            f"its data directory is damaged: {seen}",
+            "do not repair or delete it by hand; run {new_data}",
+            Topic.DATA,
+        )
+        for seen, pattern in _DAMAGE.items()
     ),
     _cause(
         r"mvcc: database space exceeded|alarm:NOSPACE",

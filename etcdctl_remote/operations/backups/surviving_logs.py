@@ -97,14 +97,15 @@ def choose(cluster: ClusterSpec, now: ClusterState, logs: Mapping[str, Survivor]
         return logs[node]
     if node:
         raise Refused(
-            f"{node} has no readable data; nothing was changed", "see `status`, and check that host"
+            f"{node} has no readable data; nothing was changed",
+            f"see `status`. If its files are damaged, run `recover --salvage --node {node}`",
         )
     refuse_unread(now, logs)
     refuse_mixed(cluster, logs)
     if not logs:
         raise Refused(
             "no member's log could be read; nothing was changed",
-            "restore a backup with `restore --from latest`",
+            "run `recover --salvage`, or restore a backup with `restore --from latest`",
         )
     return furthest(logs)
 

@@ -7,22 +7,61 @@ fails, for example on a full disk, the database file alone is saved. So it is on
 from __future__ import annotations
 
 from collections.abc import Mapping
+from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 
-from ...backups.agreement import Confirmation
+from ...backups.agreement import Agreement, Confirmation
 from ...backups.differences import History
-from ...errors import Failed, Refused, Unreachable, bare
+from ...errors import Failed, Problem, Refused, Unreachable, bare
 from ...etcd_files.bbolt import Malformed
-from ...observed.state import ClusterState, Data
+from ...observed.diagnosis.data_loss import needs_salvage, with_remains
+from ...observed.state import ClusterState
 from ...plan.step import silently
 from ...plan.steps import snapshot
+from ...plan.steps.recover import Unreadable
+from ...salvage.salvage import NothingTrue
 from ..compare.compare import compare_files
 from ..compare.comparison import Comparison
 from ..rollout.checks.release import version_of
+from ..session.cache import work_folder
 from ..session.session import Session
+from .damaged_members import SalvageRequest, salvage_best_member
 from .source import Taken, agreement
 from .surviving_logs import Survivor, read_logs, snapshot_step
+
+
+class AllDamaged(Refused):
+    """Every member that was tried has damaged files."""
+
+
+def from_remains(
+    session: Session, state: ClusterState, path: Path, request: SalvageRequest, *, with_log: bool
+) -> Taken:
+    """Salvage if all members are known to be damaged, or turn out to be."""
+    if not needs_salvage(state, request.node):
+        with suppress(AllDamaged):
+            return from_best_member(session, state, path, request.node, with_log=with_log)
+    try:
+        return _salvaged(session, state, path, request)
+    except NothingTrue:
+        raise
+    except Problem as problem:
+        session.ui.warn(f"{problem.what}. So nothing is salvaged, and a database file is saved as it is")
+        return from_best_member(session, state, path, request.node, with_log=False)
+
+
+def _salvaged(session: Session, state: ClusterState, path: Path, request: SalvageRequest) -> Taken:
+    with work_folder() as folder:
+        member = salvage_best_member(session, state, folder, request)
+        member.result.path.replace(path)
+    why = (
+        f"{member.result.amount} were salvaged from the damaged files of {member.node}. {member.result.loss}"
+    )
+    agreed = Agreement(Confirmation.UNCONFIRMED, (member.node,), why=why)
+    return Taken(
+        member.node, member.cluster_id, member.member_id, member.version, snapshot.read(path), agreed
+    )
 
 
 def from_best_member(session: Session, now: ClusterState, path: Path, node: str, *, with_log: bool) -> Taken:
@@ -30,8 +69,7 @@ def from_best_member(session: Session, now: ClusterState, path: Path, node: str,
 
     `with_log` needs our copy of etcd on the host.
     """
-    having = (name for name in now.installed if now.hosts[name].data in (Data.MEMBER, Data.NO_LOG))
-    now = replace(now, hosts={name: now.hosts[name] for name in having if node in ("", name)})
+    now = replace(now, hosts={name: now.hosts[name] for name in with_remains(now) if node in ("", name)})
     logs, failed = read_logs(session, now), dict(now.unreachable)
     _refuse_several_clusters(logs)
     found = compare_files(session, now, now.hosts)
@@ -39,15 +77,20 @@ def from_best_member(session: Session, now: ClusterState, path: Path, node: str,
     def rank(name: str) -> tuple[bool, tuple[int, int]]:
         return name not in found.odd, logs[name].rank if name in logs else (0, 0)
 
+    damaged = set()
     for name in sorted(now.hosts, key=rank, reverse=True):
         try:
             return _save(session, now, name, logs.get(name), path, found, with_log=with_log)
         except (Failed, Unreachable) as problem:
             failed[name] = bare(name, problem)
+            if isinstance(problem, Unreadable):
+                damaged.add(name)
         except Malformed as error:
+            damaged.add(name)
             failed[name] = f"its database is damaged: {error}"
         session.ui.tell(f"the data of {name} could not be saved: {failed[name]}")
-    raise Refused(
+    refusal = AllDamaged if damaged and damaged == now.hosts.keys() else Refused
+    raise refusal(
         f"{f'{node} cannot' if node else 'no member can'} provide a snapshot; nothing was saved",
         "`status` shows why, and what to do",
         failed,
@@ -84,6 +127,8 @@ def _save_with_log(session: Session, now: ClusterState, log: Survivor, path: Pat
     step = replace(snapshot_step(session.cluster, now, log, path), copy="member/backup.new")
     try:
         step.run(session.fleet.hosts[log.node], silently)
+    except Unreadable:
+        raise
     except Failed as problem:
         session.ui.tell(f"{problem.message}; saving its database file instead")
         return False

@@ -5,6 +5,7 @@ Dangers, and what is done about them:
 - The quorum may not be lost, or only for a while. Then the task is refused, and the message names the right task.
 - The chosen member may be behind. Every log is read from its disk and shown; of those whose data is not damaged, the
   newest by raft's rule is used.
+- No member may be sound. Then the best one is salvaged: see `from_damaged.py`.
 - The survivors may hold different data. Then the operator must choose with `--node`.
 - The cluster may be split. Then the operator must choose too, and the other sides are saved as backups.
 - The attempt may damage the last data. Only a copy is started; the original is moved aside at the end.
@@ -34,6 +35,7 @@ from ...plan.step import Plan, Stage
 from ...plan.steps.recover import Unreadable
 from ...values.codes import Coded
 from ...values.quantities import counted
+from ..backups.damaged_members import SalvageRequest
 from ..backups.surviving_logs import (
     Survivor,
     choose,
@@ -48,9 +50,11 @@ from ..installation.choice import installation_of
 from ..patroni import old_keys
 from ..patroni.pause import Pause
 from ..rollout.checks.quota import refuse_beyond_quota
+from ..rollout.restore_state import SALVAGED
 from ..session.consent import Consent
 from ..session.session import Session
 from . import other_members, rebuild, resume, revisions
+from .from_damaged import recover_salvaged, salvaged_rebuild
 from .hints import hint_on_failure, undo_hint
 from .other_sides import Side, find_sides, save_sides
 from .rebuild import Rebuild
@@ -70,22 +74,43 @@ class Choice:
     sides: Sequence[Side] = ()
 
 
-def recover(session: Session, consent: Consent, folder: Path, node: str = "") -> Plan:
-    """Rebuild the cluster from the data of `node`, or of the member with the newest log."""
+def recover(
+    session: Session,
+    consent: Consent,
+    folder: Path,
+    node: str = "",
+    *,
+    salvage: bool = False,
+    partial: bool = False,
+) -> Plan:
+    """Rebuild the cluster from the data of `node`, or of the member with the newest log.
+
+    With `salvage`, the data counts as damaged although no failed start shows that.
+    """
     installation, in_place = installation_of(session).for_rebuild()
     cluster = installation.cluster
     note = installation.unfinished(in_place)
-    if note and in_place.has_quorum and (not note.source or node in ("", note.source)):
+    if note and in_place.has_quorum and (note.source in ("", SALVAGED) or node in ("", note.source)):
         return resume.finish(session, consent, note)
     # After an interrupted run, `state` shows the data that this `earlier` run has moved aside.
     earlier, state = resume.data_to_recover(installation, in_place)
 
     refuse_quorum(cluster, state, node)
-    refuse_startable(cluster, state, node)
+    continues_salvage = earlier is not None and earlier.source == SALVAGED
+    salvage = salvage or continues_salvage or data_loss.needs_salvage(state, node)
+    if not salvage:
+        refuse_startable(cluster, state, node)
     if consent.dry_run and state.unreachable:
         return _what_is_left(session, state)
     installation.refuse_unrestorable(in_place)
     other_members.refuse_running(installation, state)
+    if salvage:
+        request = SalvageRequest(
+            f"recover --salvage --confirm {cluster.name}", node, partial, consent.dry_run
+        )
+        job, member = salvaged_rebuild(installation, state, folder, request)
+        return recover_salvaged(session, consent, replace(job, earlier=earlier), member)
+
     logs = read_logs(session, state)
     best = best_log(session, state, logs, node)
     refuse_beyond_quota(cluster, best.node, best.size)
@@ -208,7 +233,10 @@ def hint_next_best(cluster: ClusterSpec, logs: Mapping[str, Survivor], best: Sur
         yield
     except Unreadable as problem:
         others = {name: log for name, log in same_cluster(logs, best).items() if name != best.node}
-        problem.hint = f"restore a backup with `restore --from latest --confirm {cluster.name}`"
+        problem.hint = (
+            f"run `recover --salvage --confirm {cluster.name}` to get back what is sound; or restore a backup with "
+            f"`restore --from latest --confirm {cluster.name}`"
+        )
         if others:
             next_ = furthest(others)
             problem.hint = (
@@ -261,9 +289,12 @@ def refuse_quorum(cluster: ClusterSpec, state: ClusterState, node: str = "") -> 
 
 
 def _may_serve_unseen(state: ClusterState) -> list[str]:
-    """A process that never had a member's data cannot be part of a quorum."""
+    """A process that never had a member's data, or that keeps crashing on it, cannot be part of a quorum."""
+    hosts = (state.hosts[name] for name in state.uncertain)
     return [
-        name for name in state.uncertain if state.hosts[name].marker or state.hosts[name].data is Data.MEMBER
+        host.node
+        for host in hosts
+        if (host.marker or host.data is Data.MEMBER) and not data_loss.describe_damage(host)
     ]
 
 

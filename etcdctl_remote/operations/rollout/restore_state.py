@@ -27,6 +27,8 @@ from ..session.session import Session
 
 TASKS = {"restore": "restore", "recover": "recovery", "readdress": "address change"}
 """The tasks that rebuild a cluster, and their names in messages."""
+SALVAGED = "salvaged"
+"""The `source` of a recovery from damaged data. Once its members are stopped, nothing else shows the damage."""
 _UNDONE = re.compile("undone=([0-9a-f]{1,16})")
 _FROM = re.compile(f"from=(?P<source>{NAME.pattern}):(?P<id>[0-9a-f]{{1,16}})")
 _STAMP = "%Y%m%dT%H%M%S"
@@ -238,7 +240,7 @@ def advise_rerun(cluster: ClusterSpec, note: RestoreNote) -> str:
         return f"run {undo} to finish it"
     if note.task == "restore":
         return f"run the same restore command again to finish it, or {undo} to put the old data back"
-    node = f" --node {note.source}" if note.source else ""
+    node = f" --node {note.source}" if note.source not in ("", SALVAGED) else ""
     return f"run `{note.task}{node} --confirm {cluster.name}` to finish it"
 
 

@@ -38,6 +38,7 @@ HELP = {
     "confirm": "the cluster's name; confirms a plan that can lose data, stop the cluster or leave no spare member",
     "outdated": "go on although another folder has changed certificates or access since; the plan lists what comes back",
     "unshared": "for a repair: install a new CA even if its key cannot be written to `pki.shared`",
+    "partial": "if damaged data has no true state, save the readable pages; keys may be missing, old, or back from deletion",
     "diff": "show the plan with all its diffs",
     "no_canary": "do not run the canary (test writes and reads that measure what applications see during the change)",
 }

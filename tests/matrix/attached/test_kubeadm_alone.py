@@ -7,14 +7,15 @@ import re
 
 import pytest
 
-from etcdctl_remote.lab.hosts import execute
-from tests.cluster import adopting, applications, attached, drive, kubelet
+from etcdctl_remote.lab.hosts import execute, write
+from tests.cluster import adopting, applications, attached, drive, kubelet, power_damage
 from tests.cluster.attached import run
 from tests.waiting import until
 
 pytestmark = pytest.mark.cluster
 
 MAPS = f"{applications.KUBECTL}/api/v1/namespaces/default/configmaps"
+KUBECTL = "/opt/kubectl --server https://localhost:6443 --token lab --insecure-skip-tls-verify"
 MOVE_DATA = "pkill -STOP -x etcd; mv /var/lib/etcd/member /var/lib/etcd/old; pkill -9 -x etcd"
 FAILING_PROBE = (
     "/startupProbe:/,/timeoutSeconds/"
@@ -29,6 +30,19 @@ def alone(tmp_path_factory):
         lab.inventory.unlink(missing_ok=True)
         adopting.attach(lab)
         yield lab
+
+
+def test_a_damaged_database_is_salvaged_without_a_backup(alone):
+    (node,) = alone.nodes
+    (program,) = applications.kubernetes("kubectl", "kubernetes-client", ["kubectl"])
+    write(node, "/opt/kubectl", program.read_bytes(), 0o755)
+    execute(node, f"{KUBECTL} create configmap last --from-literal=written=just-before")
+    execute(node, f"pkill -STOP -x etcd; {power_damage.ZEROED_ROOT}; pkill -9 -x etcd")
+
+    done = run(alone, " ".join(power_damage.advised_command(alone, "member/snap/db")))
+    assert "No acknowledged write is lost" in done.err
+    kubelet.await_write(node)
+    assert execute(node, f"{KUBECTL} get configmap last -o jsonpath={{.data.written}}") == "just-before"
 
 
 def test_the_last_good_backup_outlives_an_empty_start_and_brings_the_data_back(alone):

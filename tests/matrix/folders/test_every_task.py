@@ -27,6 +27,7 @@ etcdctl -c version; backup.save; backup.verify; backup.list; backup.prune; audit
 NOT_RUN = {
     *(
         "init",
+        "salvage",
         "attach",
         "help",
         "completion",

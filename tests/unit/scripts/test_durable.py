@@ -37,6 +37,8 @@ NOTHING_TO_KEEP = {
     "releases/save_checked",
     "restore/edit.owner",
     "restore/revive.owner",
+    "salvage/replay",
+    "salvage/send_files.owner",
 }
 STAGING = {
     "lib/write": ['mkdir -- "$@"', "tar -xmpf - -C / --no-same-owner || {", 'chown -h -- "$owner" "$@"']

@@ -45,6 +45,7 @@ PRINTING = {
     "logs",
     "audit",
     "init",
+    "salvage",
     "attach",
     "lab.up",
     "lab.list",

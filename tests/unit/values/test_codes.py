@@ -33,7 +33,7 @@ PACKAGE = Path(etcdctl_remote.__file__).parent
 
 ERRORS = """
 command-failed, compacted, connection-lost, failed, host-key, interrupted, inventory, locked, login,
-no-terminal, not-ours, overdue, refused, sudo, timed-out, unreachable, usage
+no-terminal, not-ours, nothing-to-salvage, overdue, refused, sudo, timed-out, unreachable, usage
 """
 SENTENCES = """
 adoption-unfinished, alarm, already-voter, apiserver, auth-denied, backup-damaged, backup-differs,

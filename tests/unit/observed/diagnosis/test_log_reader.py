@@ -58,8 +58,28 @@ def test_oom_kill_advice_covers_memory_max_and_host_memory() -> None:
     assert "give n1 more memory" in helps
 
 
+DAMAGED_FILES = {
+    "failed to recover v3 backend from snapshot": "member/snap/db",
+    "recovering backend from snapshot error: failed to find database snapshot file": "member/snap/db",
+    "cannot unmarshal event: proto: KeyValue: illegal tag 0": "member/snap/db",
+    "failed to unmarshal mvccpb.KeyValue": "member/snap/db",
+    "store.keyindex: put with unexpected smaller revision [{5 0} / {7 0}]": "member/snap/db",
+    "'put' with an unexpected smaller revision": "member/snap/db",
+    "range failed to find revision pair": "member/snap/db",
+    "failed to find a bucket": "member/snap/db",
+    "walpb: crc mismatch": "member/wal/",
+    "failed to open WAL: wal: file not found": ".snap file",
+}
+
+
+@pytest.mark.parametrize(("message", "file"), DAMAGED_FILES.items())
+def test_damage_is_explained_with_its_file(message, file):
+    assert file in find_failure("n1", [entry(f"panic: {message}"), FAILED]).means
+
+
 def test_every_cause_has_a_case() -> None:
     journals = [lines for _, lines, *_ in ETCD] + [[entry(t) for t in texts] for _, texts, *_ in SYSTEMD]
+    journals.append([entry(message) for message in DAMAGED_FILES])
     lines = [line for journal in journals for text in journal if (line := parse(text))]
     unused = [
         cause.pattern.pattern
@@ -214,7 +234,7 @@ def test_the_host_sends_no_info_lines_and_no_stack(tmp_path):
     (tmp_path / "journalctl").write_text(f"#!/bin/sh\ncat {tmp_path}/journal\n")
     (tmp_path / "journalctl").chmod(0o755)
     host = LocalHost("n1", f"{tmp_path}:/usr/bin:/bin")
-    assert read_failure(HostState("n1"), host).means == "its data directory is damaged"
+    assert read_failure(HostState("n1"), host).means.startswith("its data directory is damaged: the database")
     (asked,) = host.asked
     assert (asked.writes, asked.args, asked.timeout) == (False, ("400",), 20)
     assert host.run(asked).text.splitlines() == [compact[1], compact[-1]]

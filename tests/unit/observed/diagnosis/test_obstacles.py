@@ -145,11 +145,10 @@ def test_two_damaged_members_of_three_need_recover():
     refuse_startable(cluster_spec(), now, "")
 
 
-def test_three_damaged_members_need_a_backup():
-    now = seen(*(down(number, "database=damaged") for number in (1, 2, 3)))
-    assert "`restore --from latest`" in printed(now)
-    with pytest.raises(Refused, match="no host has any usable data"):
-        refuse_startable(cluster_spec(), now, "")
+def test_three_damaged_members_are_salvaged():
+    state = seen(*(down(number, "database=damaged") for number in (1, 2, 3)))
+    assert "`recover --confirm demo`, which salvages" in printed(state)
+    assert "`restore" not in printed(state)
 
 
 def test_a_voter_outside_the_inventory_counts_without_a_quorum():

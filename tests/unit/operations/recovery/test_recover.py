@@ -306,7 +306,7 @@ def test_hint_after_damaged_data_names_the_next_best_survivor(tmp_path: Path) ->
     assert caught.value.hint.endswith("or restore a backup with `restore --from latest --confirm demo`")
     with pytest.raises(Unreadable) as caught, hint_next_best(cluster, {"n1": found["n1"]}, found["n1"]):
         raise Unreadable("n1: its data is damaged")
-    assert caught.value.hint == "restore a backup with `restore --from latest --confirm demo`"
+    assert caught.value.hint.startswith("run `recover --salvage --confirm demo`")
 
 
 def test_loss_note_says_which_writes_may_be_lost(tmp_path: Path) -> None:

@@ -1,0 +1,33 @@
+"""The result of `salvage`."""
+
+from __future__ import annotations
+
+import shlex
+from pathlib import Path
+
+from ...salvage.salvage import Salvaged
+from ...values import untrusted
+
+
+def salvage_text(result: Salvaged, file: Path) -> str:
+    name = shlex.quote(str(file))
+    lines = [f"{file} has {result.amount}. {result.loss}"]
+    if result.proof.alarms:
+        lines.append("The data has an alarm. After the restore, etcd takes no writes until you disarm it.")
+    lines.append(
+        f"Next: keep the damaged files, and restore {name} as any snapshot, with `etcdutl snapshot restore` or your "
+        f"platform's command. With an inventory, run `restore --from {name} --foreign`."
+    )
+    return "\n".join(lines)
+
+
+def salvage_document(result: Salvaged, file: Path) -> dict[str, object]:
+    return {
+        "file": str(file),
+        "outcome": result.outcome.value,
+        "revision": result.proof.content.revision,
+        "keys": result.proof.content.keys,
+        "lossless": result.is_lossless,
+        "loss": result.loss,
+        "later_keys": [untrusted.key(key) for key in result.later_keys],
+    }

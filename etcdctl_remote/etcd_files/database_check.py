@@ -1,0 +1,204 @@
+"""Read one state of a database whole, and prove as far as possible that it is sound.
+
+Only bbolt's meta pages have a checksum. So this checks all that must hold between pages and between revisions, and looks
+for sectors of zeros. Other changed bytes inside a key or a value cannot be seen.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterable, Iterator
+from dataclasses import dataclass, field
+from itertools import islice
+from pathlib import Path
+from typing import BinaryIO
+
+from ..etcd_api import protobuf
+from .bbolt import (
+    CHILD,
+    ELEMENT,
+    PAGE,
+    Database,
+    DatabaseState,
+    Entry,
+    Malformed,
+    elements,
+    entries,
+    is_branch,
+)
+
+REVISION = re.compile(rb".{8}_.{8}t?", re.DOTALL)
+"""The name of an entry in the bucket `key`. A deletion has the `t`."""
+_SECTOR = 512
+_ZERO_SECTOR = bytes(_SECTOR)
+_ZEROS = re.compile(rb"\0*")
+_KEY = 1
+_MODIFIED = 3
+_VALUE = 5
+_SMALL_BUCKETS = (b"meta", b"members", b"cluster")
+_MINOR = re.compile(rb"3\.([0-9]{1,3})")
+_MEMBER_ID = re.compile(rb"[0-9a-f]{1,16}")
+
+
+@dataclass(frozen=True)
+class Applied:
+    """How much of the log a sound state contains."""
+
+    index: int
+    term: int = 0
+    """0 if it is not stored, as in etcd 3.4."""
+    members: frozenset[int] = frozenset()
+    minor: int = 0
+    """The minor version that the members had agreed on; 0 if unknown."""
+    last_put: tuple[bytes, bytes] = field(default=(b"", b""), repr=False)
+    """Its key and value."""
+
+
+def check_state(path: Path, state: DatabaseState, sent: Callable[[int], None]) -> Applied:
+    """Raise Malformed unless the state is sound. `sent` gets the size of each page."""
+    history = _History()
+    small: dict[bytes, dict[bytes, bytes]] = {name: {} for name in _SMALL_BUCKETS}
+    with path.open("rb") as file:
+        for name, bucket in _CheckedDatabase(file, state, sent).buckets():
+            ordered = _in_order(bucket)
+            if name == b"key":
+                history.read(ordered)
+            elif name in small:
+                small[name] = {key: value[:20] for key, value, _ in islice(ordered, 1000)}
+            for _ in ordered:
+                pass
+    meta = {key: int.from_bytes(value[:8]) for key, value in small[b"meta"].items()}
+    if not (history.exists and meta.get(b"consistent_index")):
+        raise Malformed("it is empty")
+    if history.last_missing > meta.get(b"scheduledCompactRev", 0):
+        raise Malformed(f"revision {history.last_missing} is missing")
+    minor = _MINOR.match(small[b"cluster"].get(b"clusterVersion", b""))
+    last_put = protobuf.whole(history.last_put)
+    return Applied(
+        index=meta[b"consistent_index"],
+        term=meta.get(b"term", 0),
+        members=frozenset(int(id, 16) for id in small[b"members"] if _MEMBER_ID.fullmatch(id)),
+        minor=int(minor[1]) if minor else 0,
+        last_put=(protobuf.bytes_at(last_put, _KEY), protobuf.bytes_at(last_put, _VALUE)),
+    )
+
+
+def key_of(name: bytes, message: bytes) -> bytes:
+    """Return the key of an entry in the bucket `key`; Malformed unless etcd can read the entry."""
+    try:
+        fields = protobuf.whole(message)
+    except ValueError as error:
+        raise Malformed("a key cannot be decoded") from error
+    key = fields.get(_KEY)
+    if not (isinstance(key, bytes) and REVISION.fullmatch(name)):
+        raise Malformed("a revision has no key")
+    if not is_deletion(name) and fields.get(_MODIFIED) != int.from_bytes(name[:8]):
+        raise Malformed("a key is stored under another revision than its own")
+    return key
+
+
+def is_deletion(name: bytes) -> bool:
+    return name[17:] == b"t"
+
+
+class _History:
+    """The bucket `key`. Only a compaction leaves gaps between its revisions."""
+
+    exists = False
+    last_missing = 0
+    last_put = b""
+
+    def read(self, bucket: Iterable[Entry]) -> None:
+        self.exists = True
+        previous = 1
+        for name, message, _ in bucket:
+            revision = int.from_bytes(name[:8])
+            if revision > previous + 1:
+                self.last_missing = revision - 1
+            previous = revision
+            if message:  # a restore raises the revision by an empty entry
+                key_of(name, message)
+                if not is_deletion(name):
+                    self.last_put = message
+
+
+def _in_order(bucket: Iterable[Entry]) -> Iterator[Entry]:
+    previous = b""
+    for entry in bucket:
+        if entry[0] <= previous:
+            raise Malformed("its entries are out of order")
+        previous = entry[0]
+        yield entry
+
+
+class _CheckedDatabase(Database):
+    """Each page must begin with the key that its branch gives it. A page of another state seldom does."""
+
+    def __init__(self, file: BinaryIO, state: DatabaseState, sent: Callable[[int], None]) -> None:
+        super().__init__(file, state)
+        self._sent = sent
+
+    def tree(self, root: int, flags: int = 0) -> Iterator[Entry]:
+        first_keys: dict[int, bytes] = {}
+        zeros = _ZeroRuns()
+        for number, page in self.pages(root):
+            self._sent(len(page))
+            try:
+                children = _children(page) if is_branch(page) else {}
+                leaf = [] if children else list(entries(page, flags, 0))
+            except Malformed as error:
+                raise Malformed(f"page {number}: {error}") from error
+            first_key = leaf[0][0] if leaf else next(iter(children.values()), b"")
+            if first_keys.pop(number, first_key) != first_key:
+                raise Malformed(f"page {number} does not fit its branch")
+            first_keys |= children
+            if leaf:
+                zeros.look_at(number, page[: PAGE.size + sum(size for _, _, size in leaf)])
+            yield from leaf
+        zeros.refuse_lost_sector()
+
+
+def _children(branch: bytes) -> dict[int, bytes]:
+    """Return the first key of each child, by its page."""
+    children = {}
+    end = 0
+    for row, (offset, size, child) in enumerate(CHILD.iter_unpack(elements(branch))):
+        start = PAGE.size + row * ELEMENT.size + offset
+        if start < end:
+            raise Malformed("a key lies outside its place")
+        end = start + size
+        children[child] = branch[start:end]
+    return children
+
+
+class _ZeroRuns:
+    """Tells a lost sector from zeros that a client has written: only the former keep to the borders of sectors."""
+
+    def __init__(self) -> None:
+        self._longest_written = 0
+        self._longest_on_border = 0
+        self._page = 0
+
+    def look_at(self, number: int, filled: bytes) -> None:
+        for start, end in _zero_runs(filled):
+            length = min(end - start, _SECTOR)
+            on_border = start % _SECTOR == 0 or (end % _SECTOR == 0 and end < len(filled))
+            if not on_border:
+                self._longest_written = max(self._longest_written, length)
+            elif length > self._longest_on_border:
+                self._longest_on_border = length
+                self._page = number
+
+    def refuse_lost_sector(self) -> None:
+        if self._longest_on_border > self._longest_written:
+            raise Malformed(f"page {self._page} has a sector of zeros")
+
+
+def _zero_runs(data: bytes) -> Iterator[tuple[int, int]]:
+    """List the start and end of each run of zeros that is as long as a sector, or ends the data."""
+    end = 0
+    while (start := data.find(_ZERO_SECTOR, end)) >= 0 and (run := _ZEROS.match(data, start)):
+        end = run.end()
+        yield start, end
+    if end < len(data) and data.endswith(b"\0"):
+        yield len(data.rstrip(b"\0")), len(data)

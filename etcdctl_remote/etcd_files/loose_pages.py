@@ -1,0 +1,95 @@
+"""Make a database of whatever pages of a damaged one can be read. The result is no state that the cluster ever had.
+
+Free pages are read too, because without the branches nothing tells them from those in use.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import suppress
+from itertools import groupby
+from pathlib import Path
+from typing import BinaryIO
+
+from .bbolt import LARGEST_PAGE, LEAF, PAGE, PAGE_SIZES, Database, Malformed, entries, read_states
+from .bbolt_writer import Pair, write_database
+from .database_check import is_deletion, key_of
+
+_AUTH = (b"auth", b"authUsers", b"authRoles")
+_Buckets = dict[bytes, list[Pair]]
+
+
+def collect_pages(damaged: Path, into: Path, sent: Callable[[int], None]) -> int:
+    """Keep the newest readable value of each key. Return the last log entry in the damaged file; 0 if unknown."""
+    with damaged.open("rb") as file:
+        others = _other_buckets(file)
+        newest: dict[bytes, tuple[bytes, int]] = {}
+        for offset, leaf in _leaves(file, sent):
+            for name, _, key in _revisions(leaf):
+                newest[key] = max((name, offset), newest.get(key, (b"", 0)))
+        places = dict(sorted(newest.values()))
+        buckets: dict[bytes, Iterable[Pair]] = {name: others.get(name, []) for name in (b"lease", b"cluster")}
+        if all(name in others for name in _AUTH):  # without its users, auth would lock everyone out
+            buckets |= {name: others[name] for name in _AUTH}
+        buckets[b"key"] = _values(file, places)
+        buckets[b"meta"] = _compacted_at(max(places)) if places else []
+        write_database(into, buckets)
+    return int.from_bytes(dict(others.get(b"meta", [])).get(b"consistent_index", b"")[:8])
+
+
+def _other_buckets(file: BinaryIO) -> _Buckets:
+    """Take each from the newest state in which it can be read whole."""
+    buckets: _Buckets = {}
+    with suppress(Malformed):
+        for state in reversed(read_states(file)):
+            with suppress(Malformed):
+                pages = min(state.pages, os.fstat(file.fileno()).st_size // state.page_size)
+                buckets |= _whole_buckets(Database(file, state._replace(pages=pages)))
+    return buckets
+
+
+def _whole_buckets(database: Database) -> Iterator[tuple[bytes, list[Pair]]]:
+    for name, bucket in database.buckets():
+        if name in (*_AUTH, b"lease", b"cluster", b"meta"):
+            with suppress(Malformed):
+                yield name, sorted({key: value for key, value, _ in bucket}.items())
+
+
+def _leaves(file: BinaryIO, sent: Callable[[int], None]) -> Iterator[tuple[int, bytes]]:
+    """List the leaves with their offsets. A free page may claim an overflow that others use now, so none is skipped."""
+    size = os.fstat(file.fileno()).st_size
+    budget = 8 * size
+    for offset in range(0, size, PAGE_SIZES[0]):
+        sent(PAGE_SIZES[0])
+        if budget > 0 and (leaf := _leaf_at(file, offset)):
+            budget -= len(leaf)
+            yield offset, leaf
+
+
+def _leaf_at(file: BinaryIO, offset: int) -> bytes:
+    """A page's own number tells the size of pages, so no meta page is needed."""
+    number, kind, _, overflow = PAGE.unpack(os.pread(file.fileno(), PAGE.size, offset).ljust(PAGE.size))
+    page_size = next((size for size in PAGE_SIZES if number * size == offset), 0)
+    length = min((1 + overflow) * page_size, os.fstat(file.fileno()).st_size - offset)
+    return os.pread(file.fileno(), length, offset) if kind == LEAF and length <= LARGEST_PAGE else b""
+
+
+def _revisions(leaf: bytes) -> Iterator[tuple[bytes, bytes, bytes]]:
+    """List name, message and key of the entries that are revisions, up to the first damage in the page's table."""
+    with suppress(Malformed):
+        for name, message, _ in entries(leaf, 0, 0):
+            with suppress(Malformed):
+                yield name, message, key_of(name, message)
+
+
+def _values(file: BinaryIO, places: dict[bytes, int]) -> Iterator[Pair]:
+    for offset, names in groupby(places, places.__getitem__):
+        messages = {name: message for name, message, _ in _revisions(_leaf_at(file, offset))}
+        yield from ((name, messages[name]) for name in names if not is_deletion(name))
+
+
+def _compacted_at(name: bytes) -> list[Pair]:
+    """No client may ask for the history, which is not kept."""
+    revision = name[:9] + bytes(8)
+    return [(b"finishedCompactRev", revision), (b"scheduledCompactRev", revision)]

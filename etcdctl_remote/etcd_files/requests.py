@@ -1,0 +1,51 @@
+"""What the request in a log entry is about (api/etcdserverpb/raft_internal.proto). Only etcd applies it. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from ..etcd_api import protobuf
+from ..etcd_api.protobuf import bytes_at
+
+_V2 = 2
+_FIRST_ABOUT_MEMBERS = 1300
+_WRITES = (4, 5)
+"""The fields of a put and a deletion."""
+_TRANSACTION = 6
+_BRANCHES = (2, 3)
+_WRITES_IN_TRANSACTION = (2, 3)
+_NESTED = 4
+_DEEPEST = 8
+
+
+def changes_data(request: bytes) -> bool:
+    """Whether it is about keys, leases, alarms or auth. The others name members, versions, or keys of the v2 API."""
+    numbers = {number for number, _ in protobuf.fields(request)}
+    return bool(numbers) and _V2 not in numbers and max(numbers) < _FIRST_ABOUT_MEMBERS
+
+
+def written_keys(request: bytes) -> Iterator[bytes]:
+    """List the keys that it may put or delete. A range is named by its first key."""
+    for number, message in _messages(request):
+        if number in _WRITES:
+            yield _key(message)
+        elif number == _TRANSACTION:
+            yield from _in_transaction(message, depth=1)
+
+
+def _in_transaction(transaction: bytes, depth: int) -> Iterator[bytes]:
+    operations = (operation for number, operation in _messages(transaction) if number in _BRANCHES)
+    for operation in operations:
+        for number, message in _messages(operation):
+            if number in _WRITES_IN_TRANSACTION:
+                yield _key(message)
+            elif number == _NESTED and depth < _DEEPEST:
+                yield from _in_transaction(message, depth + 1)
+
+
+def _messages(message: bytes) -> Iterator[tuple[int, bytes]]:
+    return ((number, value) for number, value in protobuf.fields(message) if isinstance(value, bytes))
+
+
+def _key(write: bytes) -> bytes:
+    return bytes_at(dict(protobuf.fields(write)), 1)

@@ -1,0 +1,159 @@
+"""Which entries of a member's log can be read, from all its files. Only their places are kept in memory."""
+
+from __future__ import annotations
+
+import re
+from array import array
+from bisect import bisect_left
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass
+from itertools import groupby
+from pathlib import Path
+
+from ..etcd_api import protobuf
+from ..etcd_api.protobuf import bytes_at, number_at
+from .requests import changes_data
+from .wal import CRC, ENTRY, METADATA, SNAPSHOT, STATE
+from .wal_records import DAMAGE, LogRecord, has_unused_end, read_data, read_records
+
+_FIRST_TERM = 1
+"""Of the entries that a new or restored cluster begins with. The first election starts the next term."""
+_HIGHEST = 1 << 62
+_VERSION = re.compile(rb"\x053\.([0-9])\.0")
+"""The cluster's version, in the request that sets it."""
+
+
+@dataclass(frozen=True)
+class LogExtent:
+    """What a log can add to a database."""
+
+    stretches: tuple[range, ...] = ()
+    """The indexes of its readable entries."""
+    reached: int = 0
+    """The highest index that any record names."""
+    ends_cleanly: bool = False
+    """Whether nothing can have followed its last readable entry."""
+    began_empty: bool = False
+    """Whether it proves that the cluster had no data before entry 1. A restored cluster had."""
+
+    def end_after(self, index: int) -> int:
+        """Return the last entry that follows this one without a gap."""
+        return next((stretch[-1] for stretch in self.stretches if index + 1 in stretch), index)
+
+
+class MemberLog:
+    """A log as raft sees it: a later entry replaces all earlier ones from its index on."""
+
+    def __init__(self, files: Sequence[Path], sent: Callable[[int], None] = lambda size: None) -> None:
+        self.files = files
+        self.cluster_id = 0
+        self.member_id = 0
+        self.minor = 0
+        """The highest minor version that an entry gives the cluster."""
+        self.member_changes = 0
+        self.first_damaged: Path | None = None
+        self._indexes = array("Q")
+        self._terms = array("Q")
+        self._file_numbers = array("I")
+        self._offsets = array("I")
+        self._committed = 0
+        self._committed_before_gap: int | None = None
+        """None unless records are missing since the last entry."""
+        self._checksum = 0
+        self._last_read: int | None = None
+        self._may_be_restored = False
+        for number, path in enumerate(files):
+            for record in read_records(path):
+                self._take(record, number)
+            sent(path.stat().st_size)
+
+    @property
+    def extent(self) -> LogExtent:
+        stretches: list[range] = []
+        for index in self._indexes:
+            start = stretches.pop().start if stretches and stretches[-1].stop == index else index
+            stretches.append(range(start, index + 1))
+        last_was_open = self._last_read == len(self.files) - 1 and has_unused_end(self.files[-1])
+        return LogExtent(
+            tuple(stretches),
+            reached=max([self._committed, *self._indexes[-1:]]),
+            ends_cleanly=self._committed_before_gap is None and last_was_open,
+            began_empty=self.term_at(1) == _FIRST_TERM and self._had_leader and not self._may_be_restored,
+        )
+
+    def term_at(self, index: int) -> int:
+        """Return 0 if that entry cannot be read."""
+        place = bisect_left(self._indexes, index)
+        return self._terms[place] if index in self._indexes[place : place + 1] else 0
+
+    def requests(self, after: int, last: int = _HIGHEST) -> Iterator[bytes]:
+        """List the requests of the readable entries in this span that may change data."""
+        places = range(bisect_left(self._indexes, after + 1), bisect_left(self._indexes, last + 1))
+        for number, in_file in groupby(places, self._file_numbers.__getitem__):
+            with self.files[number].open("rb") as file:
+                for place in in_file:
+                    entry = dict(protobuf.fields(read_data(file, self._offsets[place])))
+                    if not number_at(entry, 1) and changes_data(bytes_at(entry, 4)):
+                        yield bytes_at(entry, 4)
+
+    @property
+    def _had_leader(self) -> bool:
+        return bool(self._terms) and self._terms[-1] > _FIRST_TERM
+
+    def _take(self, record: LogRecord, file_number: int) -> None:
+        fields = dict(protobuf.fields(record.data))
+        if record.kind == DAMAGE:
+            self.first_damaged = self.first_damaged or self.files[file_number]
+            self._note_gap()
+        elif record.kind == CRC and record.checksum != self._checksum and self._indexes:
+            self._note_gap()
+        elif record.kind == METADATA:
+            self.member_id = number_at(fields, 1)
+            self.cluster_id = number_at(fields, 2)
+        elif record.kind == STATE:
+            self._committed = number_at(fields, 3)
+        elif record.kind == SNAPSHOT:
+            self._take_snapshot(index=number_at(fields, 1), term=number_at(fields, 2))
+        elif record.kind == ENTRY:
+            self._take_entry(fields, file_number, record.offset)
+        self._checksum = record.checksum
+        self._last_read = file_number
+
+    def _note_gap(self) -> None:
+        self._may_be_restored |= not self._had_leader
+        if self._committed_before_gap is None:
+            self._committed_before_gap = self._committed
+
+    def _take_snapshot(self, index: int, term: int) -> None:
+        self._may_be_restored |= term == _FIRST_TERM
+        if (
+            index > self._committed and self.term_at(index) != term
+        ):  # it came from the leader, in place of this log
+            self._drop_from(self._committed + 1)
+
+    def _take_entry(self, entry: dict[int, int | bytes], file_number: int, offset: int) -> None:
+        term = number_at(entry, 2)
+        index = number_at(entry, 3)
+        if not (0 < index < _HIGHEST and term < _HIGHEST):
+            self._note_gap()
+            return
+        if self._committed_before_gap is not None and term not in self._terms[-1:]:
+            # In the missing records, a new leader may have replaced the entries that were not committed.
+            self._drop_from(self._committed_before_gap + 1)
+        self._committed_before_gap = None
+        self._drop_from(index)
+        self._indexes.append(index)
+        self._terms.append(term)
+        self._file_numbers.append(file_number)
+        self._offsets.append(offset)
+        request = bytes_at(entry, 4)
+        if number_at(entry, 1):
+            self.member_changes += 1
+        elif (version := _VERSION.search(request, 0, 100)) and not changes_data(request):
+            self.minor = max(self.minor, int(version[1]))
+
+    def _drop_from(self, index: int) -> None:
+        if self._indexes and self._indexes[-1] >= index:
+            place = bisect_left(self._indexes, index)
+            for column in (self._indexes, self._terms, self._file_numbers, self._offsets):
+                del column[place:]

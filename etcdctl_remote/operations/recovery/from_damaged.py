@@ -1,0 +1,99 @@
+"""`recover` when no member is sound: rebuild the cluster from what can be salvaged.
+
+The snapshot is made before the question, so the plan says exactly what comes back. From then on it is a restore: the
+new data is prepared beside the damaged files, which are moved aside.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from datetime import UTC, datetime
+from pathlib import Path
+
+from ...errors import Refused, unchanged
+from ...observed.diagnosis.data_loss import with_data
+from ...observed.diagnosis.remedies import Remedy, wording_of
+from ...observed.state import ClusterState
+from ...plan.step import Plan, Stage
+from ...values.codes import Coded
+from ..backups.damaged_members import SalvagedMember, SalvageRequest, salvage_best_member
+from ..carry_out import carry_out
+from ..installation.interface import Installation
+from ..patroni import old_keys
+from ..patroni.pause import Pause
+from ..rollout.checks.quota import refuse_beyond_quota
+from ..rollout.restore_state import SALVAGED
+from ..session.consent import Consent
+from ..session.session import Session
+from . import rebuild, revisions
+from .hints import hint_on_failure
+from .rebuild import Rebuild
+from .release import refuse_newer_data
+from .verify_members import edited_content
+
+
+def salvaged_rebuild(
+    installation: Installation, state: ClusterState, folder: Path, request: SalvageRequest
+) -> tuple[Rebuild, SalvagedMember]:
+    """Salvage the best member, and describe the cluster that is built from it."""
+    cluster = installation.cluster
+    _refuse_running(installation, state)
+    member = salvage_best_member(installation.session, state, folder, request)
+    snapshot = member.result.path
+    refuse_newer_data(cluster, state, member.node, member.version.minor)
+    refuse_beyond_quota(cluster, member.node, snapshot.stat().st_size)
+    at = datetime.now(UTC)
+    job = Rebuild(
+        "recover",
+        installation.with_release(state, dry_run=request.dry_run),
+        state,
+        snapshot,
+        command=revisions.restore_command_with_bump(cluster, state, member.result.proof.content.revision, at),
+        at=at,
+        origin=SALVAGED,
+        pause=Pause(old_keys.in_file(snapshot), {}, folder),
+    )
+    return job, member
+
+
+def _refuse_running(installation: Installation, state: ClusterState) -> None:
+    """A member that runs could take writes after its files are copied."""
+    if running := [name for name in with_data(state) if state.hosts[name].unit.running]:
+        stop = wording_of(installation.cluster, state).say(Remedy.STOP_ALL)
+        seen = f"etcd still runs on {', '.join(running)}, so its files may change"
+        raise unchanged(Refused(seen, f"{stop}, then run the task again", rerun=True))
+
+
+def recover_salvaged(session: Session, consent: Consent, job: Rebuild, member: SalvagedMember) -> Plan:
+    result = member.result
+    outcome = f"{result.amount} can be recovered. {result.loss}"
+    plan = Plan(
+        f"recover {job.cluster.name} from the salvaged data of {member.node}",
+        (*_before_stop(job), *_switch(job)),
+        notes=(f"the damaged files are kept in {job.note.aside}, in the data directory", outcome),
+        dangers=(Coded("rebuilds", outcome),),
+    )
+    plan = rebuild.with_warnings(job, plan)
+
+    def run(ready: Session) -> None:
+        signed = job.with_certificates()
+        with rebuild.cleanup_on_failure(ready, signed):
+            ready.execute(replace(plan, stages=_before_stop(signed)))
+        expected = edited_content(result.proof.content, job.snapshot, job.source)
+        with hint_on_failure():
+            rebuild.switch_and_verify(ready, signed, replace(plan, stages=_switch(signed)), expected)
+
+    carry_out(session, consent, plan, job.state, run, canary=False)
+    return plan
+
+
+def _before_stop(job: Rebuild) -> tuple[Stage, ...]:
+    def still_down(state: ClusterState) -> str | None:
+        return "the cluster has a quorum again" if state.has_quorum else None
+
+    return *rebuild.tools(job), *rebuild.prepare(job), replace(rebuild.record(job), gate=still_down)
+
+
+def _switch(job: Rebuild) -> tuple[Stage, ...]:
+    stop = rebuild.stop(job.installation, job.state)
+    return *stop, rebuild.swap(job), *rebuild.start(job), job.installation.mark_done(job.note)

@@ -1,0 +1,159 @@
+"""`salvage`: make a snapshot from a copy of a data directory on this computer. It needs no inventory and no host."""
+
+from __future__ import annotations
+
+import os
+import re
+import shutil
+import subprocess
+import sys
+from collections.abc import Callable
+from dataclasses import dataclass
+from pathlib import Path
+
+from ...backups.local_files import explain_errors
+from ...backups.programs import local
+from ...desired.etcd import versions
+from ...desired.inventory.model import ReleaseSpec
+from ...errors import Problem, Refused, UsageError, unchanged
+from ...local import durable
+from ...salvage.files import MemberFiles, in_archive, in_folder
+from ...salvage.findings import add_backup, examine
+from ...salvage.method import Outcome
+from ...salvage.salvage import PARTIAL, Salvaged, Stage, TemporaryEtcd, describe, nothing_true, salvage
+from ...values.quantities import size
+from ..session.cache import cache_dir, work_folder
+
+Tell = Callable[[str], None]
+_ANY_ARCH = {"ETCD_UNSUPPORTED_ARCH": "arm64"}
+
+
+@dataclass(frozen=True)
+class CopyRequest:
+    """The flags of `salvage`."""
+
+    source: Path
+    out: Path
+    wal: Path | None = None
+    backup: Path | None = None
+    etcd: Path | None = None
+    partial: bool = False
+
+
+def salvage_copy(request: CopyRequest, stage: Stage, tell: Tell) -> Salvaged:
+    """Write the snapshot to `request.out`."""
+    _refuse_paths(request)
+    if sys.platform != "linux":
+        raise _cannot_run_etcd(f"its system is {sys.platform}")
+    with work_folder() as folder, explain_errors("the data cannot be copied"):
+        files = _find_files(request, folder, stage)
+        with stage("check the database and the log", files.size) as sent:
+            findings = examine(files, sent)
+            if request.backup:
+                add_backup(findings, request.backup, sent)
+        for sentence in describe(findings):
+            tell(f"{sentence[0].upper()}{sentence[1:]}.")
+        method = findings.method(partial=request.partial)
+        if method.outcome is Outcome.NOTHING:
+            raise nothing_true(
+                "keep these files. If you have an older snapshot of this cluster, add `--backup FILE`. Otherwise "
+                f"`--partial` saves what can be read, but {PARTIAL}"
+            )
+        programs = (
+            _checked_programs(request.etcd, findings.minor)
+            if request.etcd
+            else _release(findings.minor, tell)
+        )
+        result = salvage(findings, method, TemporaryEtcd.here(programs), folder, stage)
+        with stage(f"write {request.out}", 0):
+            _write(result.path, request.out)
+    return result
+
+
+def _refuse_paths(request: CopyRequest) -> None:
+    given = {
+        "--from": request.source,
+        "--wal": request.wal,
+        "--backup": request.backup,
+        "--etcd": request.etcd,
+    }
+    for flag, path in given.items():
+        if path and not (os.path.isdir(path) or os.path.isfile(path)):  # noqa: PTH112, PTH113 (these never raise)
+            raise UsageError(f"{flag} {path}: there is no such file or folder that your user can reach")
+    out = request.out
+    if request.wal and not request.source.is_dir():
+        raise UsageError("--wal cannot be used with an archive", "unpack it, and give both folders")
+    if not os.access(out.parent, os.W_OK | os.X_OK):
+        raise UsageError(f"--out {out}: {out.parent} is no folder that your user can write to")
+    if os.path.lexists(out):
+        raise UsageError(f"--out {out}: it exists already", "choose another name")
+    if any(
+        folder and out.resolve().is_relative_to(folder.resolve()) for folder in (request.source, request.wal)
+    ):
+        raise UsageError(
+            f"--out {out}: it lies in the damaged data, which is never changed", "choose another folder"
+        )
+
+
+def _find_files(request: CopyRequest, folder: Path, stage: Stage) -> MemberFiles:
+    if request.source.is_dir():
+        return in_folder(request.source, request.wal)
+    with stage("unpack the archive", 0) as sent:
+        return in_archive(request.source, folder / "files", sent)
+
+
+def _release(minor: int, tell: Tell) -> Path:
+    """Download the newest patch of the data's minor version, unless it is in the cache."""
+    line = f"3.{minor}"
+    give = "add `--etcd DIR`, a folder with the programs of the member's release"
+    if line not in versions.lines():
+        raise unchanged(Refused("the files name no version of etcd that this program knows", give))
+    try:
+        programs = local(ReleaseSpec(), versions.newest(line), cache_dir(), tell)
+    except Problem as problem:
+        raise unchanged(
+            Refused(f"etcd {line} is needed, but cannot be had: {problem.what}", give)
+        ) from problem
+    if programs is None:
+        raise _cannot_run_etcd("etcd has no release for its processor")
+    return _checked_programs(programs, minor)
+
+
+def _checked_programs(folder: Path, minor: int) -> Path:
+    """Refuse programs that do not run here, or that might apply the log differently."""
+    folder = folder.absolute()
+    try:
+        answer = subprocess.run(  # noqa: S603
+            [folder / "etcd", "--version"], capture_output=True, env=_ANY_ARCH, check=False
+        )
+    except OSError as error:
+        raise _cannot_run_etcd(f"{folder / 'etcd'}: {error.strerror}") from error
+    version = re.search(rb"etcd Version: 3\.([0-9]+)", answer.stdout)
+    if version is None:
+        raise _cannot_run_etcd(f"{folder / 'etcd'} does not tell its version")
+    if minor not in (0, int(version[1])):
+        raise UsageError(
+            f"--etcd {folder}: it has etcd 3.{int(version[1])}, but etcd 3.{minor} has written the data"
+        )
+    tools = ("etcdctl",) if int(version[1]) < 6 else ("etcdctl", "etcdutl")
+    if missing := [name for name in tools if not (folder / name).is_file()]:
+        raise UsageError(f"--etcd {folder}: it lacks {' and '.join(missing)}")
+    return folder
+
+
+def _cannot_run_etcd(reason: str) -> Refused:
+    advice = (
+        "use a computer or a container with Linux. There, `--etcd DIR` may name a folder with etcd's programs"
+    )
+    return unchanged(Refused(f"this computer cannot run etcd to replay the log: {reason}", advice))
+
+
+def _write(snapshot: Path, out: Path) -> None:
+    """The file gets its name only when it is complete."""
+    need = snapshot.stat().st_size
+    free = shutil.disk_usage(out.parent).free
+    if free < need:
+        seen = f"{out.parent}: {size(free)} are free, but {size(need)} are needed"
+        raise unchanged(Refused(seen, "free some space there, or choose another `--out`"))
+    with snapshot.open("rb") as source, durable.atomic(out) as target:
+        shutil.copyfileobj(source, target, 1 << 20)

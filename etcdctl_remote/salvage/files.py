@@ -1,0 +1,136 @@
+"""Find a member's files in a folder or a tar archive. Both are untrusted, and are only read."""
+
+from __future__ import annotations
+
+import lzma
+import os
+import re
+import tarfile
+import zlib
+from collections.abc import Callable, Iterator, Mapping
+from dataclasses import dataclass
+from pathlib import Path, PurePosixPath
+
+from ..backups import packed
+from ..backups.spool import refuse_full
+from ..errors import Damaged, Refused, unchanged
+from ..values.quantities import size
+from ..values.untrusted import line
+
+_NUMBERS = "[0-9a-f]{16}-[0-9a-f]{16}"
+_NAME = re.compile(rf"db|[0-9a-f]{{16}}\.snap\.db|{_NUMBERS}\.(wal|snap)(\.broken)?")
+_FOLDERS = ("member/snap", "member/wal", "snap", "wal")
+_EXPECTED = "give the folder that has `member` in it, or a tar archive of that folder"
+
+
+@dataclass(frozen=True)
+class MemberFiles:
+    by_name: Mapping[str, Path]
+
+    @property
+    def database(self) -> Path | None:
+        return self.by_name.get("db")
+
+    @property
+    def received_databases(self) -> list[Path]:
+        """Those that a leader has sent, and that etcd had not put in place yet."""
+        return self._ending(".snap.db")
+
+    @property
+    def log(self) -> list[Path]:
+        return self._ending(".wal")
+
+    @property
+    def uncut_log(self) -> list[Path]:
+        """The log as it was before etcd last cut it at a record that it could not read; empty if it never did."""
+        originals = self._ending(".wal.broken")
+        if not originals:
+            return []
+        return [*(path for path in self.log if path.name < originals[-1].stem), originals[-1]]
+
+    @property
+    def snapshot_index(self) -> int:
+        """The log had reached this entry, by the names of the `.snap` files. Their content is not needed."""
+        return max((int(path.name[17:33], 16) for path in self._ending(".snap", ".snap.broken")), default=0)
+
+    @property
+    def size(self) -> int:
+        return sum(path.stat().st_size for path in self.by_name.values())
+
+    def _ending(self, *suffixes: str) -> list[Path]:
+        return [path for name, path in sorted(self.by_name.items()) if name.endswith(suffixes)]
+
+
+def in_folder(data: Path, wal: Path | None = None) -> MemberFiles:
+    """Take a data directory, or its `member`. `wal` is the folder of the log, if that has its own."""
+    folders = [*(data / name for name in _FOLDERS), *([wal, wal / "wal"] if wal else [])]
+    by_name = {}
+    try:
+        for folder in filter(Path.is_dir, folders):
+            for path in folder.iterdir():
+                if _NAME.fullmatch(path.name) and path.is_file():
+                    os.close(os.open(path, os.O_RDONLY))
+                    by_name[path.name] = path
+    except OSError as error:
+        seen = f"{error.filename} cannot be read: {error.strerror}"
+        raise unchanged(Refused(seen, "make a copy that belongs to your user")) from error
+    return _require_data(MemberFiles(by_name), data)
+
+
+def in_archive(archive: Path, into: Path, sent: Callable[[int], None]) -> MemberFiles:
+    """Unpack etcd's files only, and choose the outermost data directory. No folder's name becomes a path."""
+    directories: dict[PurePosixPath, dict[str, Path]] = {}
+    try:
+        with tarfile.open(archive) as tar:
+            for number, entry in enumerate(_checked_entries(archive, tar)):
+                name = PurePosixPath(entry.name)
+                if entry.isfile() and _NAME.fullmatch(name.name):
+                    path = into / str(number) / name.name
+                    _unpack(tar, entry, path, sent)
+                    directories.setdefault(name.parent.parent, {})[name.name] = path
+    except (OSError, EOFError, ValueError, zlib.error, lzma.LZMAError, tarfile.TarError) as error:
+        reason = line(str(error).partition(":\n")[0], 200)
+        raise unchanged(Damaged(f"{archive} is not a whole tar archive: {reason}", _EXPECTED)) from error
+    depth = min((len(name.parts) for name in directories), default=0)
+    outermost = [name for name in directories if len(name.parts) == depth]
+    if len(outermost) > 1:
+        names = ", ".join(line(name, 100) for name in outermost[: packed.NAMED])
+        raise _unpack_yourself(archive, f"has etcd's files in several places ({names})")
+    return _require_data(MemberFiles(directories[outermost[0]] if outermost else {}), archive)
+
+
+def _checked_entries(archive: Path, tar: tarfile.TarFile) -> Iterator[tarfile.TarInfo]:
+    total = 0
+    for number, entry in enumerate(tar):
+        name = PurePosixPath(entry.name)
+        total += entry.size
+        if name.is_absolute() or ".." in name.parts:
+            raise _unpack_yourself(archive, f"has a path that leaves it: {line(name, 100)}")
+        if total > packed.LARGEST:
+            raise _unpack_yourself(archive, f"unpacks to more than the limit of {size(packed.LARGEST)}")
+        if number >= packed.ENTRIES:
+            raise _unpack_yourself(archive, f"holds more than {packed.ENTRIES} files")
+        yield entry
+
+
+def _unpack(tar: tarfile.TarFile, entry: tarfile.TarInfo, path: Path, sent: Callable[[int], None]) -> None:
+    path.parent.mkdir(parents=True)
+    refuse_full(path.parent, entry.size + packed.SPARE)
+    with tarfile.ExFileObject(tar, entry) as content, path.open("wb") as file:
+        while piece := content.read(1 << 20):
+            sent(file.write(piece))
+
+
+def _unpack_yourself(archive: Path, seen: str) -> Refused:
+    return unchanged(
+        Refused(f"{archive} {seen}", "unpack the data directory yourself, and give that to `--from`")
+    )
+
+
+def _require_data(files: MemberFiles, source: Path) -> MemberFiles:
+    if not (files.database or files.log):
+        seen = (
+            f"{source} is no data directory of etcd: it has neither member/snap/db nor a file in member/wal"
+        )
+        raise unchanged(Refused(seen, _EXPECTED))
+    return files

@@ -1,0 +1,152 @@
+"""Find out what is sound in a member's files."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass, field, replace
+from itertools import chain
+from pathlib import Path
+
+from ..etcd_files.bbolt import Malformed, read_states
+from ..etcd_files.database_check import Applied, check_state
+from ..etcd_files.requests import written_keys
+from ..etcd_files.stored_cluster import stored_cluster
+from ..etcd_files.wal_entries import LogExtent, MemberLog
+from .files import MemberFiles
+from .method import EMPTY, Base, SalvageMethod, choose_method
+
+Sent = Callable[[int], None]
+_STATE_TITLES = ("the newest state of the database", "the state before it")
+LISTED_KEYS = 10_000
+
+
+@dataclass
+class Examination:
+    """It grows while the files are examined."""
+
+    files: MemberFiles
+    log: MemberLog
+    extent: LogExtent
+    cut_off: MemberLog | None = None
+    """The log before etcd cut off readable entries, and went on without them."""
+    bases: list[Base] = field(default_factory=list)
+    lines: list[str] = field(default_factory=list)
+    """A sentence about each state that was examined."""
+
+    def method(self, *, partial: bool = False) -> SalvageMethod:
+        return choose_method(self.bases, self.extent, partial=partial)
+
+    @property
+    def has_unused_entries(self) -> bool:
+        return self.method().last < self.extent.reached
+
+    @property
+    def rank(self) -> tuple[int, int]:
+        """The term and index of the last entry that comes back. raft compares members by these."""
+        method = self.method()
+        return self.log.term_at(method.last) or method.base.applied.term, method.last
+
+    @property
+    def minor(self) -> int:
+        """The minor version of etcd that wrote the data; 0 if unknown."""
+        stored = stored_cluster(self.files.database).minor if self.files.database else 0
+        return max(stored, self.log.minor, *(base.applied.minor for base in self.bases))
+
+    @property
+    def is_only_member(self) -> bool:
+        base = self.method().base
+        return self.log.member_changes <= 1 and (base is EMPTY or len(base.applied.members) == 1)
+
+    def later_keys(self) -> list[bytes]:
+        """List the keys of the readable entries that do not come back, up to `LISTED_KEYS`."""
+        requests = self.log.requests(after=self.method().last)
+        if self.cut_off:
+            requests = chain(self.cut_off.requests(after=self.cut_off.extent.stretches[0][-1]), requests)
+        keys: set[bytes] = set()
+        for key in chain.from_iterable(map(written_keys, requests)):
+            keys.add(key)
+            if len(keys) == LISTED_KEYS:
+                break
+        return sorted(keys)
+
+
+def examine(files: MemberFiles, sent: Sent) -> Examination:
+    """Read the whole log, and find the newest sound state of each database file."""
+    log = MemberLog(files.log, sent)
+    findings = Examination(files, log, _extent(files, log))
+    if files.database:
+        _add_bases(findings, files.database, "the database", sent)
+    else:
+        findings.lines.append("the database is missing")
+    _consider_uncut_log(findings, sent)
+    for path in files.received_databases:
+        _add_bases(findings, path, path.name, sent)
+    return findings
+
+
+def add_backup(findings: Examination, backup: Path, sent: Sent) -> None:
+    """A backup is one more base, if it is from this log's time."""
+    _add_bases(findings, backup, f"the backup {backup.name}", sent)
+
+
+def _extent(files: MemberFiles, log: MemberLog) -> LogExtent:
+    extent = log.extent
+    if files.snapshot_index > extent.reached:
+        return replace(extent, reached=files.snapshot_index, ends_cleanly=False)
+    return extent
+
+
+def _add_bases(findings: Examination, path: Path, title: str, sent: Sent) -> None:
+    """Add the newest sound state of a file, if it belongs to the log."""
+    is_own = path == findings.files.database
+    try:
+        with path.open("rb") as file:
+            states = read_states(file)
+    except Malformed as damage:
+        findings.lines.append(f"{title} is damaged ({damage if path.stat().st_size else 'it is empty'})")
+        return
+    titles = _STATE_TITLES if is_own and len(states) > 1 else (title,)
+    for state_title, state in zip(titles, states, strict=False):
+        try:
+            applied = check_state(path, state, sent)
+        except Malformed as damage:
+            findings.lines.append(f"{state_title} is damaged ({damage})")
+            continue
+        if _is_foreign(applied, findings.log) or not (is_own or _last_write_fits(applied, findings.log)):
+            findings.lines.append(f"{state_title} does not belong to this log")
+        else:
+            findings.lines.append(f"{state_title} is sound, and ends at entry {applied.index}")
+            findings.bases.append(Base(state_title, applied, (path, state)))
+        return
+
+
+def _is_foreign(applied: Applied, log: MemberLog) -> bool:
+    """A restore begins the indexes anew, so data from before it must never be taken for a base."""
+    other_members = bool(log.member_id and applied.members) and log.member_id not in applied.members
+    terms = {applied.term, log.term_at(applied.index)} - {0}
+    return other_members or len(terms) > 1
+
+
+def _last_write_fits(applied: Applied, log: MemberLog) -> bool:
+    """Whether the log has the value that was put last. After a restore by hand, even the member's ID may be the same."""
+    key, value = applied.last_put
+    has_writes = False
+    for request in log.requests(after=0, last=applied.index):
+        keys = list(written_keys(request))
+        if key in keys and value in request:
+            return True
+        has_writes |= bool(keys)
+    return bool(log.member_id) and not has_writes
+
+
+def _consider_uncut_log(findings: Examination, sent: Sent) -> None:
+    """etcd takes a lost sector for the end of the log, cuts it there, and keeps the original."""
+    uncut = MemberLog(findings.files.uncut_log, sent)
+    if not uncut.files:
+        return
+    if any(base.applied.index > findings.log.extent.reached for base in findings.bases):
+        findings.log = uncut
+        findings.extent = _extent(findings.files, uncut)
+    elif len(uncut.extent.stretches) > 1:
+        findings.cut_off = uncut
+        findings.extent = replace(findings.extent, ends_cleanly=False)

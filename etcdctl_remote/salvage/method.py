@@ -1,0 +1,58 @@
+"""From what is sound to the method and the loss. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from enum import StrEnum
+from pathlib import Path
+
+from ..etcd_files.bbolt import DatabaseState
+from ..etcd_files.database_check import Applied
+from ..etcd_files.wal_entries import LogExtent
+
+
+class Outcome(StrEnum):
+    """JSON shows the values: never change one."""
+
+    EVERYTHING = "everything"
+    EARLIER_STATE = "earlier-state"
+    """A state that the cluster really had. Later writes are lost, or may be."""
+    PARTIAL = "partial"
+    NOTHING = "nothing"
+
+
+@dataclass(frozen=True)
+class Base:
+    """A sound state, on which the log can be replayed."""
+
+    title: str
+    applied: Applied
+    place: tuple[Path, DatabaseState] | None = None
+
+
+EMPTY = Base("an empty database", Applied(index=0))
+
+
+@dataclass(frozen=True)
+class SalvageMethod:
+    outcome: Outcome
+    base: Base = EMPTY
+    last: int = 0
+    """The last entry that the result contains."""
+
+
+def choose_method(bases: Sequence[Base], log: LogExtent, *, partial: bool = False) -> SalvageMethod:
+    """Take the base from which the log leads furthest; among equals, the first.
+
+    An empty database is a base only if the log proves that the cluster began with one. etcd would replay the log of a
+    restored cluster just as well, and serve a part of its keys.
+    """
+    candidates = [*bases, EMPTY] if log.began_empty else bases
+    if not candidates:
+        return SalvageMethod(Outcome.PARTIAL if partial else Outcome.NOTHING)
+    base = max(candidates, key=lambda candidate: log.end_after(candidate.applied.index))
+    last = log.end_after(base.applied.index)
+    # A database that is ahead of the log shows that the log has lost its end.
+    complete = log.ends_cleanly and last == log.reached
+    return SalvageMethod(Outcome.EVERYTHING if complete else Outcome.EARLIER_STATE, base, last)

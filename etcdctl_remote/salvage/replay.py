@@ -1,0 +1,131 @@
+"""Have a real etcd apply the log to a base.
+
+The base is restored as one of two members, and gets a new log that has the old requests as committed entries. Without the
+other member there is never a leader, so no lease expires and nothing is added. The last entry removes the member: etcd
+then writes its database, and exits. No `.snap` file, certificate or password of the damaged member is needed.
+"""
+
+from __future__ import annotations
+
+import os
+import shutil
+import tarfile
+from collections.abc import Iterable, Iterator
+from itertools import chain
+from pathlib import Path
+
+from .. import scripts
+from ..backups.raw import complete
+from ..desired.host.identity import cluster_id, member_id
+from ..desired.layout import Layout
+from ..errors import CommandFailed, Failed
+from ..etcd_api import protobuf
+from ..etcd_files import wal
+from ..etcd_files.bbolt import Database, Malformed
+from ..etcd_files.bbolt_writer import write_database
+from ..plan.steps.restore import MARGIN, restore_timeout
+from ..plan.steps.snapshot import said
+from ..remote.exchange import ErrorTail
+from ..remote.host import Command, Host
+from ..remote.local import ThisComputer
+from .method import Base
+
+BASE = "base.db"
+LOG = "new.wal"
+RESULT = "salvaged.db"
+"""The files in the folder of a replay. The script has the same names, peer URLs and token."""
+_MEMBERS = tuple(member_id([url], "salvage") for url in ("unix://peer:0", "unix://absent:0"))
+_TERM = 1
+_MEMBER_CHANGE = 1
+_REMOVE = 1
+
+
+def write_base(base: Base, folder: Path) -> None:
+    """Copy the base, so that only its own state is left in the file."""
+    if base.place is None:
+        write_database(folder / BASE, {b"key": (), b"meta": ()})
+        return
+    path, state = base.place
+    shutil.copyfile(path, folder / BASE)
+    with (folder / BASE).open("r+b") as file:
+        file.write(state.meta_pages())
+        file.truncate(state.pages * state.page_size)
+
+
+def write_log(requests: Iterable[bytes], folder: Path) -> None:
+    checksum = 0
+    with (folder / LOG).open("wb") as file:
+        for kind, data in _records(requests):
+            record, checksum = wal.encode_record(kind, data, checksum)
+            file.write(record)
+
+
+def _records(requests: Iterable[bytes]) -> Iterator[tuple[int, bytes]]:
+    """A restore ends with a snapshot at the index of its last member."""
+    index = len(_MEMBERS)
+    voters = b"".join(protobuf.message({1: member}) for member in sorted(_MEMBERS))
+    yield wal.CRC, b""
+    yield wal.METADATA, protobuf.message({1: _MEMBERS[0], 2: cluster_id(_MEMBERS)})
+    yield wal.SNAPSHOT, protobuf.message({1: index, 2: _TERM, 3: voters})
+    removal = (_MEMBER_CHANGE, protobuf.message({1: 0, 2: _REMOVE, 3: _MEMBERS[0]}))
+    for kind, data in chain(((0, request) for request in requests), [removal]):
+        index += 1
+        yield wal.ENTRY, protobuf.message({1: kind, 2: _TERM, 3: index, 4: data})
+    yield wal.STATE, protobuf.message({1: _TERM, 2: 0, 3: index})
+
+
+def replay_here(programs: Path, folder: Path) -> None:
+    """Turn the base and the log in a folder into its result."""
+    words = (str(programs), str(folder / "replay"), "0", str(folder))
+    seconds = restore_timeout((folder / BASE).stat().st_size + (folder / LOG).stat().st_size)
+    command = Command(scripts.load("salvage/replay"), words, "replay the log", timeout=seconds)
+    try:
+        done = ThisComputer("this computer", folder).run(command)
+    except CommandFailed as error:
+        raise _failure(error.host, said(error.stderr)) from error
+    _finish(folder / RESULT, done.stderr.decode(errors="replace"))
+
+
+def replay_on_host(host: Host, programs: str, folder: Path) -> None:
+    """Do the same on a host, for a computer that cannot run etcd."""
+    upload = folder / "upload.tar"
+    with tarfile.open(upload, "w") as tar:
+        for name in (BASE, LOG):
+            tar.add(folder / name, name)
+            (folder / name).unlink()
+    need = 2 * upload.stat().st_size + MARGIN
+    words = (programs, f"{Layout.OWN}/salvage", str(need >> 10), "-")
+    command = Command(scripts.load("salvage/replay"), words, "replay the log", timeout=restore_timeout(need))
+    errors = ErrorTail()
+    with upload.open("rb") as stdin, (folder / RESULT).open("wb") as result:
+
+        def take(piece: bytes) -> None:
+            if result.tell() > 2 * need:
+                raise _failure(host.name, "the result is far larger than the data")
+            result.write(piece)
+
+        if host.stream(command, stdin, take, errors.take):
+            raise _failure(host.name, said(str(errors)))
+    upload.unlink()
+    _finish(folder / RESULT, str(errors))
+
+
+def _finish(result: Path, errors: str) -> None:
+    """Prove that etcd has applied the last entry, and make its database a snapshot."""
+    try:
+        with result.open("rb") as file:
+            database = Database(file)
+            removed = [key for key, _, _ in dict(database.buckets()).get(b"members_removed", ())]
+    except Malformed as damage:
+        raise _failure(result.name, str(damage)) from damage
+    if b"%x" % _MEMBERS[0] not in removed:
+        raise _failure(result.name, f"it stopped before the last entry: {said(errors)}")
+    os.truncate(result, database.state.pages * database.state.page_size)
+    complete(result)
+
+
+def _failure(where: str, reason: str) -> Failed:
+    return Failed(
+        f"{where}: etcd could not replay the log: {reason}; nothing was changed",
+        "keep the member's files. Check that this etcd has the member's version, and enough memory and disk space",
+    )

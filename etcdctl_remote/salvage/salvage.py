@@ -1,0 +1,162 @@
+"""Make a proven snapshot of what is sound in a member's files, and say exactly what it holds.
+
+Dangers, and what is done about them:
+
+- The files may be the last copy. They are only read; etcd runs on copies in a private folder.
+- A part of the keys may pass for all. Only `choose_method` calls a result complete or true.
+- The result may serve reads, but take no writes. A temporary member is restored from it, and takes a write.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from contextlib import AbstractContextManager
+from dataclasses import dataclass
+from functools import partial
+from pathlib import Path
+
+from ..backups.drill import ROOM, Restored, drill_locally
+from ..backups.spool import refuse_full
+from ..errors import Refused, unchanged
+from ..etcd_files.loose_pages import collect_pages
+from ..values import untrusted
+from ..values.quantities import counted
+from . import replay
+from .findings import Examination, Sent
+from .method import EMPTY, Outcome, SalvageMethod
+
+Stage = Callable[[str, int], AbstractContextManager[Sent]]
+"""Shows the progress of one stage, by its title and its bytes."""
+PARTIAL = "keys may be missing, old, or back from deletion"
+NAMED_KEYS = 20
+
+
+@dataclass(frozen=True)
+class TemporaryEtcd:
+    """Where the member's version of etcd runs for us."""
+
+    replay: Callable[[Path], None]
+    prove: Callable[[Path], Restored]
+
+    @classmethod
+    def here(cls, programs: Path) -> TemporaryEtcd:
+        return cls(
+            replay=partial(replay.replay_here, programs),
+            prove=lambda snapshot: drill_locally(programs, snapshot, snapshot.parent),
+        )
+
+
+@dataclass(frozen=True)
+class Salvaged:
+    """A snapshot, and what it holds."""
+
+    path: Path
+    outcome: Outcome
+    proof: Restored
+    later_keys: tuple[bytes, ...]
+    had_all_writes: bool
+    """Whether no other member can have acknowledged a write without this one."""
+
+    @property
+    def amount(self) -> str:
+        return f"{counted(self.proof.content.keys, 'key')} at revision {self.proof.content.revision}"
+
+    @property
+    def is_lossless(self) -> bool:
+        return self.outcome is Outcome.EVERYTHING and self.had_all_writes
+
+    @property
+    def loss(self) -> str:
+        """One or more sentences, without the last full stop."""
+        if self.is_lossless:
+            return "No acknowledged write is lost"
+        if self.outcome is Outcome.EVERYTHING:
+            return (
+                "That is all that this member had received. Other members may have acknowledged later writes"
+            )
+        if self.outcome is Outcome.PARTIAL:
+            auth = "on" if self.proof.auth else "off"
+            return f"The cluster never had this state: {PARTIAL}. In this data, etcd's auth is {auth}"
+        lost = "The cluster really had this state, but any later write is lost"
+        if not self.later_keys:
+            return lost
+        names = " ".join(map(untrusted.key, self.later_keys[:NAMED_KEYS]))
+        unnamed = len(self.later_keys[NAMED_KEYS:])
+        more = f", and {unnamed} more" if unnamed else ""
+        return f"{lost}. The lost entries that can be read are about these keys: {names}{more}"
+
+
+def describe(findings: Examination) -> Iterator[str]:
+    """Say what is sound, in one sentence for each state and one for the log."""
+    yield from findings.lines
+    yield _describe_log(findings, findings.method())
+
+
+def _describe_log(findings: Examination, method: SalvageMethod) -> str:
+    extent = findings.extent
+    if not extent.stretches:
+        return "no entry of the log can be read" if findings.log.files else "the log is missing"
+    if method.outcome is Outcome.EVERYTHING and not findings.log.first_damaged:
+        sentence = f"the log is sound up to entry {method.last}"
+    else:
+        spans = [f"{stretch[0]} to {stretch[-1]}" for stretch in extent.stretches[:5]]
+        sentence = (
+            f"the log has readable entries from {', '.join(spans)}{', …' if extent.stretches[5:] else ''}"
+        )
+    if method.outcome is Outcome.NOTHING:
+        sentence += ", but does not reach back to an empty cluster"
+    elif method.base is EMPTY:
+        sentence += ", and reaches back to the cluster's first start"
+    elif method.outcome is Outcome.EVERYTHING and method.last > method.base.applied.index:
+        sentence += ", and covers the gap"
+    if findings.log.first_damaged:
+        sentence += f". {findings.log.first_damaged.name} is damaged"
+    if findings.cut_off:
+        sentence += f". etcd has cut off entries that {findings.cut_off.files[-1].name} still has"
+    elif not extent.ends_cleanly or method.last > extent.reached:
+        sentence += ". Its end is incomplete"
+    return sentence
+
+
+class NothingTrue(Refused):
+    """No state that the cluster really had can be recovered."""
+
+    code = "nothing-to-salvage"
+
+
+def nothing_true(hint: str) -> NothingTrue:
+    return unchanged(
+        NothingTrue("no state that the cluster really had can be recovered from these files", hint)
+    )
+
+
+def salvage(
+    findings: Examination, method: SalvageMethod, etcd: TemporaryEtcd, folder: Path, stage: Stage
+) -> Salvaged:
+    """Carry out a method other than `NOTHING`. The snapshot is left in `folder`."""
+    base_size = method.base.place[0].stat().st_size if method.base.place else 0
+    refuse_full(folder, 2 * max(findings.files.size, base_size) + ROOM)
+    if method.outcome is Outcome.PARTIAL:
+        requests = findings.log.requests(after=_write_partial_base(findings, folder, stage))
+    else:
+        replay.write_base(method.base, folder)
+        requests = findings.log.requests(after=method.base.applied.index, last=method.last)
+    with stage("replay the log in a temporary etcd", 0):
+        replay.write_log(requests, folder)
+        etcd.replay(folder)
+    with stage("restore a copy of the result, and test a write", 0):
+        proof = etcd.prove(folder / replay.RESULT)
+    if method.outcome is Outcome.PARTIAL and not proof.content.keys:
+        raise unchanged(NothingTrue("not one key can be read", "restore a backup"))
+    later_keys = findings.later_keys() if method.outcome is Outcome.EARLIER_STATE else []
+    return Salvaged(folder / replay.RESULT, method.outcome, proof, tuple(later_keys), findings.is_only_member)
+
+
+def _write_partial_base(findings: Examination, folder: Path, stage: Stage) -> int:
+    """Return the last entry that the damaged database had applied; 0 if unknown."""
+    database = findings.files.database
+    if database is None:
+        replay.write_base(EMPTY, folder)
+        return 0
+    with stage("collect the readable pages", database.stat().st_size) as sent:
+        return collect_pages(database, folder / replay.BASE, sent)

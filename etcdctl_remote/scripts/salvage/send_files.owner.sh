@@ -1,0 +1,33 @@
+#!/bin/sh
+# The owner's part of `salvage/send_files.sh`.
+# Arguments: those of `salvage/send_files.sh`.
+# Writes: nothing.
+#
+# Each failed start writes to the database. So this holds bbolt's lock, for which a starting etcd waits. What a failing
+# disk cannot read becomes zeros, but a missing permission must not pass for damage.
+
+require_readable() {
+  [ ! -e "$1" ] || [ -r "$1" ] || {
+    echo "$1 cannot be read by the owner of the data directory" >&2
+    exit 2
+  }
+}
+
+snap=$1/member/snap
+log=${2:-$1/member}/wal
+[ -d "$log" ] || log=${2:-$log} # the `wal-dir` of an attached member
+require_readable "$1/member"
+require_readable "$snap"
+require_readable "$log"
+set --
+for file in "$snap/db" "$snap"/[0-9a-f]*.snap* "$log"/[0-9a-f]*.wal*; do
+  [ -f "$file" ] || continue
+  require_readable "$file"
+  set -- "$@" -C "${file%/*}" "${file##*/}"
+done
+[ $# != 0 ] || exit 0
+if [ -f "$snap/db" ]; then
+  exec 5<"$snap/db"
+  flock --shared --wait 10 5
+fi
+tar -chf - --sparse --ignore-failed-read "$@"

@@ -1,0 +1,266 @@
+"""Real data directories with a recorded past, and the ways to damage them."""
+
+from __future__ import annotations
+
+import base64
+import http.client
+import json
+import os
+import subprocess
+from contextlib import closing, contextmanager, nullcontext
+from dataclasses import dataclass, field
+from pathlib import Path
+from random import Random
+
+from etcdctl_remote.etcd_api import protobuf
+from etcdctl_remote.etcd_files.bbolt import Database, read_states
+from etcdctl_remote.etcd_files.revisions import Revisions
+from etcdctl_remote.etcd_files.wal_records import read_records
+from etcdctl_remote.salvage.files import in_folder
+from etcdctl_remote.salvage.findings import add_backup, examine
+from etcdctl_remote.salvage.method import Outcome
+from etcdctl_remote.salvage.salvage import TemporaryEtcd, salvage
+from tests.contract.plain_member import running_etcd, wait_for_leader
+
+KINDS = ("new", "auth", "restored", "purged")
+DATABASE = "member/snap/db"
+LAZY = ("--backend-batch-interval=1h", "--backend-batch-limit=100000")
+FLAGS = ("--snapshot-count=50", "--bcrypt-cost=4")
+
+
+def text(value):
+    return base64.b64encode(value).decode()
+
+
+def copy(source, target):
+    subprocess.run(["cp", "-a", "--sparse=always", source, target], check=True)
+    return target
+
+
+@dataclass
+class Past:
+    """One member's life. `data` is what a kill has left; `earlier` is a copy from halfway."""
+
+    programs: Path
+    folder: Path
+    random: Random
+    states: dict = field(default_factory=lambda: {1: {}})
+    """By revision: each key's value, last revision and lease, as etcd reported them."""
+    leases: list = field(default_factory=list)
+    auth: bool = False
+
+    @property
+    def data(self):
+        return self.folder / "data"
+
+    @property
+    def earlier(self):
+        return self.folder / "earlier"
+
+    @property
+    def revision(self):
+        return max(self.states)
+
+    @contextmanager
+    def running(self, *flags, killed=False):
+        with running_etcd(self.programs, self.data, *FLAGS, *flags) as (process, client):
+            assert wait_for_leader(process, client)
+            with closing(http.client.HTTPConnection(client, timeout=120)) as self.connection:
+                self.headers = {}
+                self.log_in()
+                yield
+            if not killed:
+                process.terminate()
+                process.wait()
+
+    def ask(self, path, **body):
+        self.connection.request("POST", f"/v3/{path}", json.dumps(body), self.headers)
+        response = self.connection.getresponse()
+        answer = json.load(response)
+        assert response.status == 200, answer
+        return answer
+
+    def log_in(self):
+        if self.auth:
+            self.headers = {
+                "Authorization": self.ask("auth/authenticate", name="root", password="secret")["token"]
+            }
+
+    def enable_auth(self):
+        self.ask("auth/user/add", name="root", password="secret")
+        self.ask("auth/role/add", name="root")
+        self.ask("auth/user/grant", user="root", role="root")
+        self.ask("auth/enable")
+        self.auth = True
+        self.log_in()
+
+    def put(self, key=None, **more):
+        key = key or b"/key/%02d" % self.random.randrange(60)
+        value = self.random.randbytes(self.random.choice((20, 300, 500, 500, 3000))).hex().encode()
+        return {"key": text(key), "value": text(value), **more}
+
+    def write(self, count):
+        for _ in range(count):
+            self.write_once()
+            self.record()
+
+    def write_once(self):
+        kind = self.random.choice(["put"] * 5 + ["transaction", "transaction", "delete", "lease", "revoke"])
+        if kind == "transaction":
+            compare = {
+                "key": self.put()["key"],
+                "target": "MOD",
+                "result": "LESS",
+                "mod_revision": self.revision - 20,
+            }
+            both = [{"request_put": self.put()}, {"request_put": self.put(b"/counter")}]
+            self.ask("kv/txn", compare=[compare], success=both, failure=[{"request_put": self.put()}])
+        elif kind == "delete":
+            first = self.random.randrange(60)
+            self.ask(
+                "kv/deleterange", key=text(b"/key/%02d" % first), range_end=text(b"/key/%02d" % (first + 3))
+            )
+        elif kind == "lease":
+            self.leases.append(int(self.ask("lease/grant", TTL=3600)["ID"]))
+            self.ask("kv/put", **self.put(lease=self.leases[-1]))
+        elif kind == "revoke" and self.leases[1:]:
+            self.ask("lease/revoke", ID=self.leases.pop(0))
+        else:
+            self.ask("kv/put", **self.put())
+
+    def record(self):
+        answer = self.ask("kv/range", key=text(b"\0"), range_end=text(b"\0"))
+        self.states[int(answer["header"]["revision"])] = {
+            base64.b64decode(kv["key"]): (
+                base64.b64decode(kv["value"]),
+                int(kv["mod_revision"]),
+                int(kv.get("lease", 0)),
+            )
+            for kv in answer.get("kvs", ())
+        }
+
+    def fill_log_file(self):
+        """A branch that is not taken is in the log, but not in the database."""
+        unused = {"request_put": {"key": text(b"/unused"), "value": text(b"x" * 1_000_000)}}
+        for _ in range(65):
+            self.ask("kv/txn", failure=[unused])
+
+    def restore(self):
+        """As by hand, with the same token: the member keeps its ID."""
+        before = self.data.rename(self.folder / "before-restore")
+        tool = next(path for path in (self.programs / "etcdutl", self.programs / "etcdctl") if path.exists())
+        member = ("--name=n1", "--initial-cluster=n1=http://127.0.0.1:1", "--initial-cluster-token=t")
+        flags = (
+            "--initial-advertise-peer-urls=http://127.0.0.1:1",
+            f"--data-dir={self.data}",
+            "--skip-hash-check",
+        )
+        subprocess.run(
+            [tool, "snapshot", "restore", before / DATABASE, *member, *flags], check=True, capture_output=True
+        )
+
+
+def live(programs, folder, kind):
+    """Every past has transactions, range deletions, leases and a compaction. The last writes are only in the log."""
+    past = Past(programs, folder, Random(kind))  # noqa: S311
+    with past.running():
+        past.write(40)
+        if kind == "auth":
+            past.enable_auth()
+        if kind == "purged":
+            past.fill_log_file()
+    if kind == "restored":
+        past.restore()
+    with past.running():
+        past.write(60)
+    if kind == "purged":
+        min(past.data.glob("member/wal/*.wal")).unlink()
+    copy(past.data, past.earlier)
+    with past.running():
+        past.write(30)
+        past.ask("kv/compaction", revision=past.revision - 50, physical=True)
+        past.write(60)
+    with past.running(*LAZY, killed=True):
+        for number in range(8):
+            past.ask("kv/put", **past.put(b"/last/%d" % number))
+            past.record()
+    return past
+
+
+def salvaged(past, data, folder, *, partial=False, backups=()):
+    """Return the result, or None for a refusal."""
+    findings = examine(in_folder(data), int)
+    for backup in backups:
+        add_backup(findings, backup, int)
+    method = findings.method(partial=partial)
+    print(*findings.lines, findings.extent, method, sep="\n")
+    if method.outcome is Outcome.NOTHING:
+        return None
+    folder.mkdir()
+    return salvage(
+        findings, method, TemporaryEtcd.here(past.programs), folder, lambda *stage: nullcontext(int)
+    )
+
+
+def keys_in(snapshot):
+    keys = {}
+    for revision in Revisions(snapshot):
+        fields = dict(protobuf.fields(revision.encoded))
+        keys[revision.key] = (fields.get(5), fields.get(3), fields.get(6, 0))
+        if revision.deleted:
+            del keys[revision.key]
+    return keys
+
+
+def assert_true_state(past, result):
+    recorded = past.states[result.proof.content.revision]
+    assert keys_in(result.path) == recorded
+    assert result.proof.content.keys == len(recorded)
+
+
+def assert_everything(past, result):
+    assert (result.outcome, result.proof.content.revision) == (Outcome.EVERYTHING, past.revision)
+    assert_true_state(past, result)
+    assert (result.proof.auth, result.is_lossless) == (past.auth, True)
+    with result.path.open("rb") as file:
+        leases = [int.from_bytes(id) for id, _, _ in dict(Database(file).buckets())[b"lease"]]
+    assert leases == sorted(past.leases)
+
+
+def overwrite(path, offset, content):
+    with path.open("r+b") as file:
+        file.seek(offset)
+        file.write(content)
+
+
+def newest_state(data):
+    with (data / DATABASE).open("rb") as file:
+        return read_states(file)[0]
+
+
+def last_log(data):
+    return max(data.glob("member/wal/*.wal"))
+
+
+def damage_at_random(past, data, random):
+    """Damage the used part of one file. Return the kind of file and the kind of damage."""
+    used = {
+        "database": (data / DATABASE, newest_state(past.data).pages * 4096),
+        "log": (last_log(data), max(record.offset for record in read_records(last_log(past.data)))),
+    }
+    if snaps := sorted(data.glob("member/snap/*.snap")):
+        used["snap"] = (snaps[-1], snaps[-1].stat().st_size)
+    which = random.choice([*used, "database", "log"])
+    path, size = used[which]
+    how = random.choice(("zeroed page", "zeroed sector", "cut", "old", "missing"))
+    earlier = past.earlier / path.relative_to(data)
+    if how.startswith("zeroed"):
+        unit = 4096 if how == "zeroed page" else 512
+        overwrite(path, random.randrange(0, size, unit), bytes(unit))
+    elif how == "cut":
+        os.truncate(path, random.randrange(size))
+    else:
+        path.unlink()
+        if how == "old" and earlier.exists():
+            copy(earlier, path)
+    return which, how

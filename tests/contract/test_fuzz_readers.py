@@ -1,0 +1,147 @@
+"""Mutate real files at random, and read them as a salvage does. FUZZ_SECONDS=600 runs each reader for ten minutes."""
+
+import os
+import signal
+import time
+import tracemalloc
+from contextlib import contextmanager, suppress
+from itertools import count
+from random import Random
+
+import pytest
+
+from etcdctl_remote.errors import Damaged
+from etcdctl_remote.etcd_files import wal
+from etcdctl_remote.etcd_files.loose_pages import collect_pages
+from etcdctl_remote.etcd_files.revisions import Revisions
+from etcdctl_remote.etcd_files.wal_records import read_records
+from etcdctl_remote.salvage.files import MemberFiles
+from etcdctl_remote.salvage.findings import examine
+from etcdctl_remote.salvage.salvage import describe
+from tests.contract import pasts
+from tests.reporting import SUMMARY_LINE
+
+pytestmark = [pytest.mark.contract, pytest.mark.slow, pytest.mark.timeout(3600)]
+
+SECONDS = float(os.environ.get("FUZZ_SECONDS", "0"))
+LEAST_CASES = 100
+LOG = "0000000000000000-0000000000000000.wal"
+
+
+@pytest.fixture(scope="module")
+def data(programs, tmp_path_factory):
+    past = pasts.Past(programs("3.6.18"), tmp_path_factory.mktemp("fuzz"), Random(1))  # noqa: S311
+    with past.running():
+        past.enable_auth()
+        past.write(20)
+    return past.data
+
+
+def mutated(content, random, starts=(0,)):
+    """Most changes fall just behind one of the `starts`, where the sizes and offsets are."""
+    content = bytearray(content)
+    for _ in range(random.choice((1, 1, 2, 5, 30))):
+        anywhere = random.randrange(len(content) + 1)
+        offset = random.choice(
+            (anywhere, *(random.choice(starts) + random.randrange(near) for near in (16, 100)))
+        )
+        size = random.choice((1, 1, 1, 2, 4, 8, 512, 4096))
+        small_number = random.randrange(40).to_bytes(size, "little")
+        fills = (
+            bytes(size),
+            b"\xff" * size,
+            random.randbytes(size),
+            small_number,
+            content[anywhere : anywhere + size],
+        )
+        content[offset : offset + size] = random.choice(fills)
+    return bytes(content[: random.randrange(len(content) + 1)] if random.random() < 0.05 else content)
+
+
+def database_mutator(data):
+    state = pasts.newest_state(data)
+    content = (data / pasts.DATABASE).read_bytes()[: state.pages * 4096]
+
+    def mutate(random):
+        changed = mutated(content, random, range(0, len(content), 4096))
+        if random.random() < 0.1:  # a wrong meta page with a right checksum
+            wrong = {random.choice(("root", "pages")): random.getrandbits(random.choice((3, 5, 64)))}
+            changed = state._replace(**wrong).meta_pages() + changed[8192:]
+        return changed
+
+    return mutate
+
+
+def log_mutator(data):
+    records = list(read_records(pasts.last_log(data)))
+
+    def mutate(random):
+        """Change records and chain their checksums anew, so that the change gets past them. Or change the file."""
+        inside = random.random() < 0.5
+        content = b""
+        checksum = 0
+        for record in records:
+            source = random.choice(records) if inside and random.random() < 0.03 else record
+            body = mutated(source.data, random) if inside and random.random() < 0.1 else source.data
+            frame, checksum = wal.encode_record(source.kind, body, checksum)
+            content += frame
+        content += bytes(1000)
+        return content if inside else mutated(content, random, [record.offset for record in records])
+
+    return mutate
+
+
+def read_database(path):
+    collect_pages(path, path.with_name("partial"), int)
+    with suppress(Damaged):
+        Revisions(path).count_keys()
+
+
+def read_log(path):
+    reading = wal.Reading()
+    reading.take(path.read_bytes())
+    return reading.tail.committing, wal.read_ids(path.read_bytes())
+
+
+@contextmanager
+def bounded(seed):
+    """Allow 20 s of processor time and 32 MiB, for a file of less than 200 KiB."""
+    handler = signal.signal(signal.SIGPROF, lambda *_: pytest.fail(f"seed {seed} does not end"))
+    signal.setitimer(signal.ITIMER_PROF, 20)
+    tracemalloc.start()
+    try:
+        yield
+        assert tracemalloc.get_traced_memory()[1] < 32 << 20
+    except Exception as error:
+        error.add_note(f"seed {seed}")
+        raise
+    finally:
+        tracemalloc.stop()
+        signal.setitimer(signal.ITIMER_PROF, 0)
+        signal.signal(signal.SIGPROF, handler)
+
+
+@pytest.mark.parametrize(
+    ("name", "mutator", "read"),
+    [
+        pytest.param("db", database_mutator, read_database, id="database"),
+        pytest.param(LOG, log_mutator, read_log, id="log"),
+    ],
+)
+def test_no_traceback_no_endless_loop_and_bounded_memory(
+    data, tmp_path, record_property, name, mutator, read
+):
+    mutate = mutator(data)
+    path = tmp_path / name
+    outcomes = set()
+    deadline = time.monotonic() + SECONDS
+    for seed in count():
+        if seed >= LEAST_CASES and time.monotonic() > deadline:
+            break
+        path.write_bytes(mutate(Random(seed)))  # noqa: S311
+        with bounded(seed):
+            findings = examine(MemberFiles({name: path}), int)
+            outcomes.add((*describe(findings), findings.minor, findings.rank, len(findings.later_keys())))
+            read(path)
+    record_property(SUMMARY_LINE, f"fuzzed {name}: {seed} files, {len(outcomes)} different findings")
+    assert len(outcomes) > 10

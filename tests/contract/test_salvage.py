@@ -1,0 +1,210 @@
+"""Real data directories of each etcd version are damaged, and what comes back is compared with their recorded past."""
+
+import functools
+import json
+import shutil
+import subprocess
+from collections import Counter
+from random import Random
+
+import pytest
+
+from etcdctl_remote import scripts
+from etcdctl_remote.desired.layout import Layout
+from etcdctl_remote.etcd_files.wal_records import read_records
+from etcdctl_remote.remote.host import Command
+from etcdctl_remote.salvage import replay
+from etcdctl_remote.salvage.files import in_archive
+from etcdctl_remote.salvage.findings import examine
+from etcdctl_remote.salvage.method import Outcome
+from tests.contract import pasts
+from tests.contract.pasts import DATABASE, assert_everything, assert_true_state, overwrite, salvaged
+from tests.contract.plain_member import running_etcd, wait_for_leader
+from tests.reporting import SUMMARY_LINE
+from tests.shells import runs
+from tests.simulation.fake_hosts import LocalHost
+from tests.unit.program import run
+
+pytestmark = [pytest.mark.contract, pytest.mark.slow]
+
+CURRENT = "3.6.18"
+VERSIONS = ("3.4.23", "3.5.37", CURRENT, "3.7.5")
+
+
+@pytest.fixture(scope="module")
+def past_of(programs, tmp_path_factory):
+    return functools.cache(
+        lambda kind, version: pasts.live(programs(version), tmp_path_factory.mktemp(kind), kind)
+    )
+
+
+@pytest.fixture(params=[CURRENT, pytest.param("3.5.37", marks=pytest.mark.long)])
+def damaged(request, past_of, tmp_path):
+    def damage_and_start_twice(kind, damage):
+        past = past_of(kind, request.param)
+        data = pasts.copy(past.data, tmp_path / "data")
+        damage(past, data)
+        for _ in range(2):
+            with running_etcd(past.programs, data) as (process, client):
+                assert not wait_for_leader(process, client)
+        return past, data
+
+    return damage_and_start_twice
+
+
+def offset_in_log(data, content):
+    record = next(record for record in read_records(pasts.last_log(data)) if content in record.data)
+    return record.offset + record.data.index(content) + 30
+
+
+def old_database(past, data):
+    shutil.copy(past.earlier / DATABASE, data / DATABASE)
+
+
+def empty_database(past, data):
+    (data / DATABASE).write_bytes(b"")
+
+
+def zeroed_root(past, data):
+    overwrite(data / DATABASE, pasts.newest_state(data).root * 4096, bytes(4096))
+
+
+def zeroed_shared_leaf(past, data):
+    oldest_value, _, _ = min(past.states[past.revision].values(), key=lambda stored: stored[1])
+    while (offset := (data / DATABASE).read_bytes().find(oldest_value[:30])) > 0:
+        overwrite(data / DATABASE, offset // 4096 * 4096, bytes(4096))
+
+
+def changed_applied_entry(past, data):
+    overwrite(pasts.last_log(data), offset_in_log(data, b"/counter"), b"changed!")
+
+
+def changed_unapplied_entry(past, data):
+    overwrite(pasts.last_log(data), offset_in_log(data, b"/last/5"), b"changed!")
+
+
+def empty_snap_files(past, data):
+    for path in data.glob("member/snap/*.snap"):
+        path.write_bytes(b"")
+
+
+@pytest.mark.parametrize(
+    ("kind", "damage"),
+    [
+        ("restored", old_database),
+        ("auth", empty_database),
+        ("restored", zeroed_root),
+        ("auth", zeroed_shared_leaf),
+        ("auth", changed_applied_entry),
+        pytest.param("purged", old_database, marks=pytest.mark.long),
+        pytest.param("purged", empty_snap_files, marks=pytest.mark.long),
+    ],
+)
+def test_everything_comes_back(damaged, tmp_path, kind, damage):
+    past, data = damaged(kind, damage)
+    assert_everything(past, salvaged(past, data, tmp_path / "work"))
+
+
+def test_damage_above_the_database_gives_the_state_before_it_and_names_the_later_keys(damaged, tmp_path):
+    past, data = damaged("auth", changed_unapplied_entry)
+    result = salvaged(past, data, tmp_path / "work")
+    assert (result.outcome, result.proof.content.revision) == (Outcome.EARLIER_STATE, past.revision - 3)
+    assert_true_state(past, result)
+    assert result.loss.endswith("/last/6 /last/7")
+
+
+def test_the_log_of_a_restored_cluster_needs_a_backup_from_after_the_restore(damaged, tmp_path):
+    past, data = damaged("restored", empty_database)
+    before_restore = past.folder / "before-restore" / DATABASE
+    assert salvaged(past, data, tmp_path / "none", backups=[before_restore]) is None
+    assert_everything(
+        past, salvaged(past, data, tmp_path / "work", backups=[before_restore, past.earlier / DATABASE])
+    )
+
+
+def test_only_partial_saves_the_other_pages(damaged, tmp_path):
+    past, data = damaged("restored", zeroed_shared_leaf)
+    assert salvaged(past, data, tmp_path / "none") is None
+    result = salvaged(past, data, tmp_path / "work", partial=True)
+    assert "missing, old, or back from deletion" in result.loss
+    lost = past.states[past.revision].items() - pasts.keys_in(result.path).items()
+    assert 1 <= len(lost) <= 8
+
+
+@pytest.mark.parametrize(
+    ("key", "outcome"), [(b"/counter", Outcome.EVERYTHING), (b"/last/1", Outcome.EARLIER_STATE)]
+)
+def test_a_log_that_etcd_has_cut_is_read_from_its_original(past_of, tmp_path, key, outcome):
+    past = past_of("auth", CURRENT)
+    data = pasts.copy(past.data, tmp_path / "data")
+    log = pasts.last_log(data)
+    record = [record for record in read_records(log) if key in record.data][-1]
+    overwrite(log, record.offset + 30, b"changed!")
+    pasts.copy(log, log.with_suffix(".wal.broken"))
+    with log.open("r+b") as file:
+        file.truncate(record.offset)
+    result = salvaged(past, data, tmp_path / "work")
+    assert_true_state(past, result)
+    assert result.outcome is outcome
+    assert (b"/last/7" in result.later_keys) is (outcome is Outcome.EARLIER_STATE)
+
+
+@pytest.mark.timeout(3600)
+@pytest.mark.parametrize(
+    ("version", "kinds", "cases"),
+    [
+        pytest.param(CURRENT, ("auth", "restored"), 4, id="few"),
+        *(pytest.param(version, pasts.KINDS, 75, marks=pytest.mark.long, id=version) for version in VERSIONS),
+    ],
+)
+def test_random_damage_gives_a_recorded_state_or_a_refusal(
+    past_of, tmp_path, record_property, version, kinds, cases
+):
+    results = Counter()
+    for seed in range(cases):
+        past = past_of(kinds[seed % len(kinds)], version)
+        data = pasts.copy(past.data, tmp_path / "data")
+        print(f"seed {seed}:", *pasts.damage_at_random(past, data, Random(f"{version} {seed}")))  # noqa: S311
+        result = salvaged(past, data, data / "work")
+        if result:
+            assert_true_state(past, result)
+        if result and result.outcome is Outcome.EVERYTHING:
+            assert_everything(past, result)
+        results[str(result.outcome) if result else "refused"] += 1
+        shutil.rmtree(data)
+    record_property(SUMMARY_LINE, f"salvage with etcd {version}: {dict(results)}")
+    assert results[Outcome.EVERYTHING] > results["refused"]
+
+
+def files_in(folder):
+    return {path: (path.stat().st_size, path.stat().st_mtime_ns) for path in folder.rglob("*")}
+
+
+@pytest.mark.parametrize("packed", [False, True])
+def test_the_task_needs_no_inventory_and_writes_a_snapshot_for_etcdutl(past_of, tmp_path, packed):
+    past = past_of("auth", CURRENT)
+    data = pasts.copy(past.data, tmp_path / "data")
+    zeroed_root(past, data)
+    before = files_in(data)
+    subprocess.run(["tar", "-czSf", "data.tgz", "data"], cwd=tmp_path, check=True)
+    words = ("--from", "data.tgz" if packed else "data", "--out", "saved.db", "--etcd", str(past.programs))
+    done = run("salvage", *words, "-o", "json", folder=tmp_path)
+    assert done.returncode == 0, done.stderr
+    assert json.loads(done.stdout).items() >= {"outcome": "everything", "revision": past.revision}.items()
+    assert f"database is damaged (page {pasts.newest_state(data).root} " in done.stderr
+    assert files_in(data) == before
+    subprocess.run([past.programs / "etcdutl", "snapshot", "restore", "saved.db"], cwd=tmp_path, check=True)
+
+
+@runs("salvage/send_files", "salvage/send_files.owner", "salvage/replay")
+def test_a_host_sends_its_files_and_replays_the_log(past_of, tmp_path):
+    past = past_of("auth", CURRENT)
+    host = LocalHost("n1", rename=lambda word: word.replace(Layout.OWN, str(tmp_path / "own")))
+    sent = host.run(Command(scripts.load("salvage/send_files"), (str(past.data), ""), "send"))
+    (tmp_path / "n1.tar").write_bytes(sent.stdout)
+    findings = examine(in_archive(tmp_path / "n1.tar", tmp_path, int), int)
+    replay.write_base(findings.method().base, tmp_path)
+    replay.write_log(findings.log.requests(after=findings.method().base.applied.index), tmp_path)
+    replay.replay_on_host(host, str(past.programs), tmp_path)
+    assert pasts.keys_in(tmp_path / replay.RESULT) == past.states[past.revision]
+    assert list((tmp_path / "own").iterdir()) == []

@@ -1,0 +1,94 @@
+"""No member starts, and there is no backup. The printed advice alone brings the data back."""
+
+import re
+
+import pytest
+
+from etcdctl_remote.lab.hosts import execute
+from tests.cluster import drive, power_damage, saved_cluster
+
+pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
+
+
+def write(node, first, last):
+    execute(
+        node,
+        'for n in $(seq "$1" "$2"); do etcdctl.sh put "/key/$n" "value-$n-of-the-test"; done',
+        str(first),
+        str(last),
+    )
+
+
+def count(node):
+    return execute(node, "etcdctl.sh get /key/ --prefix --keys-only").count("/key/")
+
+
+def damage(node, how):
+    execute(node, f"systemctl stop etcd; {how}; systemctl start --no-block etcd")
+
+
+def test_an_only_member_gets_all_keys_back_after_each_kind_of_damage(lab_factory):
+    lab = lab_factory(1)
+    (node,) = lab.nodes
+    drive.edit(lab, settings="{snapshot-count: 5}")
+    drive.deploy(lab)
+    keys = 0
+    for how, file in (
+        (power_damage.EMPTY_DATABASE, "member/snap/db"),
+        (power_damage.OLD_DATABASE, "member/snap/db"),
+        (power_damage.CHANGED_LOG, "member/wal"),
+    ):
+        execute(
+            node, "systemctl stop etcd; cp /var/lib/etcd/member/snap/db /srv/old.db; systemctl start etcd"
+        )
+        write(node, keys + 1, keys + 15)
+        keys += 15
+        damage(node, how)
+        done = drive.must(lab, *power_damage.advised_command(lab, file))
+        assert re.search(
+            rf"{keys} keys at revision \d+ can be recovered. No acknowledged write is lost", done.err
+        ), done
+        assert count(node) == keys
+
+    # The cluster now stems from a restore, so its log alone has only a part of the keys.
+    write(node, 46, 50)
+    drive.must(lab, "backup")
+    write(node, 51, 60)
+    damage(node, power_damage.EMPTY_DATABASE)
+    command = power_damage.advised_command(lab, "member/snap/db")
+    backups = lab.inventory.parent / "backups"
+    hidden = backups.rename(backups.with_name("hidden"))
+    refused = drive.run(lab, *command, "-o", "json")
+    assert (refused.code, refused.json()["error_code"]) == (4, "nothing-to-salvage")
+    partial = drive.run(lab, "backup", "--partial")
+    assert (partial.code, "does not count" in partial.err, "15 keys at" in partial.err) == (1, True, True), (
+        partial
+    )
+    backups.rename(backups.with_name("partial"))
+    hidden.rename(backups)
+    assert "60 keys at revision" in drive.must(lab, *command).err
+    assert count(node) == 60
+    drive.assert_converged(lab)
+
+
+def test_three_damaged_members_are_saved_and_recovered(lab3):
+    saved_cluster.restore(lab3)
+    write(lab3.nodes[0], 1, 10)
+    drive.must(lab3, "stop", "--confirm", lab3.name)
+    for node, how in zip(
+        lab3.nodes, (power_damage.ZEROED_ROOT, power_damage.CHANGED_LOG, power_damage.NO_LOG), strict=True
+    ):
+        damage(node, how)
+    power_damage.advised_command(lab3, "member/wal")
+    command = power_damage.advised_command(lab3, "member/snap/db")
+    saved = drive.run(lab3, "backup")
+    assert (saved.code, "were salvaged" in saved.err, "test restore passed" in saved.out) == (
+        1,
+        True,
+        True,
+    ), saved
+    done = drive.must(lab3, *command)
+    print(saved, done)
+    assert "No acknowledged write is lost" in done.err
+    assert [count(node) for node in lab3.nodes] == [10] * 3
+    drive.assert_converged(lab3)

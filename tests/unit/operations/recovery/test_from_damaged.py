@@ -1,0 +1,49 @@
+"""A recovery from salvaged data on the simulator, killed before each step."""
+
+import pytest
+
+from etcdctl_remote.backups.drill import Restored
+from etcdctl_remote.backups.manifest import Content
+from etcdctl_remote.errors import Refused
+from etcdctl_remote.operations.backups.damaged_members import SalvagedMember
+from etcdctl_remote.operations.recovery import from_damaged
+from etcdctl_remote.operations.recovery.recover import recover
+from etcdctl_remote.salvage.method import Outcome
+from etcdctl_remote.salvage.salvage import Salvaged
+from tests.simulation.consent import unattended_consent
+from tests.simulation.rebuilds import WORLDS, new_operator
+
+
+def simulated_salvage(session, state, folder, request):
+    path = folder / "salvaged.db"
+    path.touch()
+    session.world.snapshots[path] = [*session.world.lying("n1", state.installed["n1"].data)[1], "salvaged"]
+    proof = Restored(Content(3, 0, 3, 0), (), auth=False, where="laptop", seconds=0)
+    result = Salvaged(path, Outcome.EVERYTHING, proof, (), had_all_writes=True)
+    return SalvagedMember("n1", 1, 1, session.cluster.version, result)
+
+
+def salvage(operator):
+    return recover(operator.session(), unattended_consent([], confirm="demo"), operator.folder, salvage=True)
+
+
+@pytest.fixture(params=WORLDS)
+def operator(request, tmp_path, monkeypatch):
+    monkeypatch.setattr(from_damaged, "salvage_best_member", simulated_salvage)
+    return new_operator(request.param, tmp_path, monkeypatch, size=1)
+
+
+def test_a_plain_recover_continues_a_killed_salvage(operator):
+    operator.world.stop("n1")
+    for killed in operator.killed_everywhere(salvage):
+        if killed.note() is None:
+            salvage(killed)
+        elif not killed.note().done:
+            killed.recover()
+        killed.assert_serves("first", "second", "salvaged")
+        assert ["first", "second"] in [log for _, log in killed.world.kept.values()]
+
+
+def test_a_cluster_with_a_quorum_is_not_salvaged(operator):
+    with pytest.raises(Refused, match="has a quorum"):
+        salvage(operator)

@@ -1,0 +1,127 @@
+"""Input that `salvage` refuses, and the decisions that real data directories seldom reach."""
+
+import shutil
+import sys
+import tarfile
+from contextlib import nullcontext
+from dataclasses import replace
+
+import pytest
+
+from etcdctl_remote.backups import packed
+from etcdctl_remote.errors import Problem
+from etcdctl_remote.etcd_api.protobuf import message
+from etcdctl_remote.etcd_files import wal
+from etcdctl_remote.etcd_files.bbolt import Malformed
+from etcdctl_remote.etcd_files.bbolt_writer import write_database
+from etcdctl_remote.etcd_files.database_check import check_state
+from etcdctl_remote.etcd_files.wal_entries import MemberLog
+from etcdctl_remote.operations.recovery.salvage_copy import CopyRequest, salvage_copy
+
+
+def database(path, values):
+    """`values` are by revision."""
+    keys = [
+        (revision.to_bytes(8) + b"_" + bytes(8), message({1: b"/key", 3: revision, 5: value}))
+        for revision, value in values.items()
+    ]
+    return write_database(path, {b"key": keys, b"meta": [(b"consistent_index", (9).to_bytes(8))]})
+
+
+@pytest.fixture
+def refusal(tmp_path, monkeypatch):
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
+    (tmp_path / "data/member/snap").mkdir(parents=True)
+    database(tmp_path / "data/member/snap/db", {2: b"value"})
+    request = CopyRequest(tmp_path / "data", tmp_path / "saved.db", etcd=tmp_path)
+
+    def refuse(**changes):
+        with pytest.raises(Problem) as caught:
+            salvage_copy(replace(request, **changes), lambda *stage: nullcontext(int), print)
+        assert not request.out.exists()
+        return caught.value.message
+
+    return refuse
+
+
+def archive(folder, *names):
+    with tarfile.open(folder / "data.tar", "w") as tar:
+        for name in names:
+            tar.add(folder / "data/member/snap/db", name)
+    return folder / "data.tar"
+
+
+def test_wrong_paths(refusal, tmp_path):
+    assert "is no data directory" in refusal(source=tmp_path / "data/member/snap")
+    assert "not a whole tar archive" in refusal(source=tmp_path / "data/member/snap/db")
+    assert "no such file or folder" in refusal(source=tmp_path / "missing")
+    assert "exists already" in refusal(out=tmp_path / "data/member/snap/db")
+    assert "lies in the damaged data" in refusal(out=tmp_path / "data/saved.db")
+
+
+def test_wrong_archives(refusal, tmp_path, monkeypatch):
+    assert "a path that leaves it" in refusal(source=archive(tmp_path, "../member/snap/db"))
+    assert "in several places" in refusal(source=archive(tmp_path, "a/member/snap/db", "b/member/snap/db"))
+    monkeypatch.setattr(packed, "LARGEST", 1000)
+    assert "more than the limit" in refusal(source=archive(tmp_path, "member/snap/db"))
+
+
+def test_too_little_room(refusal, tmp_path, monkeypatch):
+    full = shutil.disk_usage(tmp_path)._replace(free=1000)
+    monkeypatch.setattr(shutil, "disk_usage", lambda path: full)
+    assert "are needed" in refusal(source=archive(tmp_path, "member/snap/db"))
+
+
+def test_a_computer_that_cannot_run_etcd(refusal, monkeypatch):
+    assert "cannot run etcd" in refusal()
+    monkeypatch.setattr(sys, "platform", "darwin")
+    assert "its system is darwin" in refusal()
+
+
+@pytest.mark.parametrize(
+    "ending", [bytes(2000), bytes(8), b'\x1a\0"\0'], ids=["zeros", "a counter", "Kubernetes"]
+)
+def test_zeros_that_clients_wrote_are_no_damage(tmp_path, ending):
+    state = database(
+        tmp_path / "db", {revision: b"x" * (2000 + revision) + ending for revision in range(2, 700)}
+    )
+    assert check_state(tmp_path / "db", state, int).index == 9
+
+
+def test_a_sector_of_zeros_in_a_value_and_a_missing_revision_are_damage(tmp_path):
+    path = tmp_path / "db"
+    with pytest.raises(Malformed, match="revision 3 is missing"):
+        check_state(path, database(path, {2: b"a", 4: b"b"}), int)
+    state = database(path, {2: b"x" * 3000})
+    with path.open("r+b") as file:
+        file.seek(2 * 4096 + 1024)
+        file.write(bytes(512))
+    with pytest.raises(Malformed, match="page 2 has a sector of zeros"):
+        check_state(path, state, int)
+
+
+def entry(term, index, data=b""):
+    return wal.ENTRY, message({1: 0, 2: term, 3: index, 4: data})
+
+
+def extent_of(path, *records):
+    """A record with `spoil` in it is damaged."""
+    content = b""
+    checksum = 0
+    for kind, data in ((wal.CRC, b""), *records):
+        frame, checksum = wal.encode_record(kind, data, checksum)
+        content += frame
+    path.write_bytes(content.replace(b"spoil", b"SPOIL") + bytes(100))
+    return MemberLog([path]).extent
+
+
+def test_an_entry_that_a_new_leader_may_have_replaced_in_damaged_records_is_not_used(tmp_path):
+    committed = (entry(1, 1), entry(2, 2), (wal.STATE, message({1: 2, 3: 2})))
+    extent = extent_of(tmp_path / "wal", *committed, entry(2, 3), entry(3, 3, b"spoil"), entry(3, 4))
+    assert extent.stretches == (range(1, 3), range(4, 5))
+
+
+def test_a_damaged_record_before_the_first_election_may_be_that_of_a_restore(tmp_path):
+    committed = (entry(1, 1), (wal.STATE, message({1: 1, 3: 1})))
+    assert extent_of(tmp_path / "wal", *committed, entry(2, 2)).began_empty
+    assert not extent_of(tmp_path / "wal", *committed, (wal.SNAPSHOT, b"spoil"), entry(2, 2)).began_empty
