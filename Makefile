@@ -122,6 +122,7 @@ matrix-plans:
 bench:
 	@scripts/setup check
 	$(BIN)/python -m bench
+	$(BIN)/python -m bench.salvage
 
 pictures:
 	@scripts/setup check

@@ -94,7 +94,7 @@ def replay_on_host(host: Host, programs: str, folder: Path) -> None:
             tar.add(folder / name, name)
             (folder / name).unlink()
     need = 2 * upload.stat().st_size + MARGIN
-    words = (programs, f"{Layout.OWN}/salvage", str(need >> 10), "-")
+    words = (programs, f"{Layout.OWN}/salvage.new", str(need >> 10), "-")
     command = Command(scripts.load("salvage/replay"), words, "replay the log", timeout=restore_timeout(need))
     errors = ErrorTail()
     with upload.open("rb") as stdin, (folder / RESULT).open("wb") as result:

@@ -32,6 +32,7 @@ def backup_save(
     inventory: str = "",
     output: str = "text",
     accept: bool = False,
+    partial: bool = False,
 ) -> None:
     """Take a backup of the cluster's data.
 
@@ -64,7 +65,7 @@ def backup_save(
     with progress(out) as listen, work_folder() as folder:
         ui = user_interface(out, listen)
         with session(path, looking("backup", "command"), ui=ui, arguments=noted) as opened:
-            found = operation(opened, stores, folder, BackupRequest(drill, node, pki, accept))
+            found = operation(opened, stores, folder, BackupRequest(drill, node, pki, accept, partial))
             if found.problems and opened.journal:
                 opened.journal.exit = 1
     for warning in (*found.problems, *found.warnings):

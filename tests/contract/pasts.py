@@ -11,9 +11,10 @@ from contextlib import closing, contextmanager, nullcontext
 from dataclasses import dataclass, field
 from pathlib import Path
 from random import Random
+from typing import Any
 
 from etcdctl_remote.etcd_api import protobuf
-from etcdctl_remote.etcd_files.bbolt import Database, read_states
+from etcdctl_remote.etcd_files.bbolt import Database, DatabaseState, read_states
 from etcdctl_remote.etcd_files.revisions import Revisions
 from etcdctl_remote.etcd_files.wal_records import read_records
 from etcdctl_remote.salvage.files import in_folder
@@ -73,7 +74,7 @@ class Past:
                 process.terminate()
                 process.wait()
 
-    def ask(self, path, **body):
+    def ask(self, path: str, **body: object) -> Any:
         self.connection.request("POST", f"/v3/{path}", json.dumps(body), self.headers)
         response = self.connection.getresponse()
         answer = json.load(response)
@@ -94,7 +95,7 @@ class Past:
         self.auth = True
         self.log_in()
 
-    def put(self, key=None, **more):
+    def put(self, key: bytes = b"", **more: object) -> dict[str, object]:
         key = key or b"/key/%02d" % self.random.randrange(60)
         value = self.random.randbytes(self.random.choice((20, 300, 500, 500, 3000))).hex().encode()
         return {"key": text(key), "value": text(value), **more}
@@ -227,13 +228,13 @@ def assert_everything(past, result):
     assert leases == sorted(past.leases)
 
 
-def overwrite(path, offset, content):
+def overwrite(path: Path, offset: int, content: bytes) -> None:
     with path.open("r+b") as file:
         file.seek(offset)
         file.write(content)
 
 
-def newest_state(data):
+def newest_state(data: Path) -> DatabaseState:
     with (data / DATABASE).open("rb") as file:
         return read_states(file)[0]
 

@@ -52,10 +52,11 @@ from ..session.cache import work_folder
 from ..session.progress import StageReporter
 from ..session.session import Session
 from .baselines import baseline_of, newest_backups, observed_fall, read_baselines
+from .damaged_members import SalvageRequest
 from .drill import DrillSite, compared
 from .publish import Saved, SnapshotFile, publish
 from .source import Taken, choose_member, from_majority, from_member
-from .without_quorum import from_best_member
+from .without_quorum import from_remains
 
 
 @dataclass(frozen=True)
@@ -68,6 +69,7 @@ class BackupRequest:
     """The encrypted certificate store to keep with the backup."""
     accept: bool = False
     """Whether a fallen revision is no objection."""
+    partial: bool = False
 
 
 def backup(
@@ -80,7 +82,7 @@ def backup(
     baselines = read_baselines(cluster, earlier)
     now = settled(session)
     doing = StageReporter(session, 2 + now.has_quorum + request.drill)
-    found = _take(doing, now, request.node, folder)
+    found = _take(doing, now, request, folder)
     path = folder / found.name
     problems: tuple[Coded, ...] = ()
     snapshot = SnapshotFile(session, path)
@@ -111,7 +113,7 @@ def back_up_stopped_member(session: Session, state: ClusterState, node: str, tak
     with work_folder() as folder:
         path = folder / name_of(cluster.name, taken_at)
         with doing.stage("save the data of another side", node):
-            taken = from_best_member(session, state, path, node, with_log=True)
+            taken = from_remains(session, state, path, SalvageRequest("backup", node), with_log=True)
         manifest = replace(_manifest(session, taken, taken_at), counted=_count_keys(session, path))
         saved = publish(doing, opened(cluster, session.ui.password), manifest, SnapshotFile(session, path))
     if not saved.stored:
@@ -255,7 +257,7 @@ def sealed_pki(cluster: ClusterSpec) -> bytes:
     return encrypt(pack(found), cluster.backup.encrypt)
 
 
-def _take(doing: StageReporter, now: ClusterState, node: str, folder: Path) -> Manifest:
+def _take(doing: StageReporter, now: ClusterState, request: BackupRequest, folder: Path) -> Manifest:
     session = doing.session
     apart = clock_offset_note(now, datetime.now(UTC))
     if apart:
@@ -264,10 +266,13 @@ def _take(doing: StageReporter, now: ClusterState, node: str, folder: Path) -> M
     path = folder / name_of(session.cluster.name, taken_at)
     began = time.monotonic()
     if now.has_quorum or now.denied:
-        taken = from_majority(doing, now, path, node)
+        taken = from_majority(doing, now, path, request.node)
     else:
         with doing.stage("save a member's data without a quorum"):
-            taken = from_best_member(session, now, path, node, with_log=has_programs(session.cluster))
+            remains = SalvageRequest("backup", request.node, request.partial)
+            taken = from_remains(
+                session, session.observer.examined(now), path, remains, with_log=has_programs(session.cluster)
+            )
     return replace(_manifest(session, taken, taken_at), seconds=round(time.monotonic() - began, 3))
 
 

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Restore a snapshot in a temporary directory, start an etcd on it that listens on sockets there, and print what
-# it holds. It also runs on the operator's computer.
+# it holds. Then test a write. It also runs on the operator's computer.
 # Arguments: $1 the folder of the programs, $2 what `lib/temporary_root.sh` takes, $3 the snapshot, or - for standard
 # input (plain or gzip), $4 bytes that have to be free, $5 where to work, $6 the revision to compact to first, or 0, $7 where former
 # releases worked.
@@ -108,7 +108,7 @@ start_etcd() {
     exec 4>&-
     # shellcheck disable=SC2016,SC2086 # the inner shell expands its script; `$idle` as above
     alone ETCD_UNSUPPORTED_ARCH=arm64 sh -c 'echo $$ >pid; exec "$@"' sh \
-      nice -n 19 $idle "$programs/etcd" --name=drill --data-dir=data \
+      nice -n 19 $idle "$programs/etcd" --name=drill --data-dir=data --quota-backend-bytes=-1 \
       --listen-client-urls=unixs://localhost:0 --advertise-client-urls=unixs://localhost:0 --listen-peer-urls=unix://peer:0 \
       --initial-cluster=drill=http://drill:1 --initial-advertise-peer-urls=http://drill:1 --client-cert-auth \
       --cert-file="$pki/server.crt" --key-file="$pki/server.key" --trusted-ca-file="$pki/ca.crt"
@@ -142,6 +142,12 @@ print_content() {
   ! ask --user=etcdctl-remote-probe:none get x 2>&1 | grep -q 'authentication failed' || echo 'Authentication Status: true'
 }
 
+# A member can serve reads from data on which every write times out. An alarm rejects writes, but is no damage.
+test_write() {
+  set -- put /etcdctl-remote/drill ok
+  ask "$@" >/dev/null 2>said || { ask alarm disarm && ask "$@"; } >/dev/null 2>said || failed
+}
+
 programs=$1
 root=$2
 snapshot=$3
@@ -159,4 +165,5 @@ temporary_root "$root" || exit 28
 restore_snapshot
 start_etcd
 print_content
+test_write
 exit 0

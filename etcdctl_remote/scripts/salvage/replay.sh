@@ -5,6 +5,7 @@
 # both files, or - for a tar archive of them on standard input.
 # Writes: $2, removed at the end. The database goes to salvaged.db in $4, or to standard output.
 
+. lib/durable.sh
 . lib/temporary_etcd.sh
 
 # A command of etcd's with the flags of the temporary member. A signal ends it at once.
@@ -26,7 +27,7 @@ folder=$4
 tool=$programs/etcdutl
 [ -x "$tool" ] || tool=$programs/etcdctl
 umask 077
-mkdir -p -- "${place%/*}" || exit 1
+durable_mkdir "${place%/*}" || exit 1
 make_place
 require_room "$3"
 cd -- "$place" || exit 1

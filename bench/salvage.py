@@ -1,0 +1,62 @@
+"""Measure `salvage` of 1 GiB, beside a restore and a start of the sound file: `python -m bench.salvage`."""
+
+from __future__ import annotations
+
+import json
+import subprocess
+import sys
+import tarfile
+import tempfile
+import time
+from pathlib import Path
+from random import Random
+
+from etcdctl_remote.lab import releases
+from tests.contract import pasts
+from tests.contract.plain_member import running_etcd, wait_for_leader
+
+from .program import CHECKOUT
+from .sizes import KEYS
+from .snapshots import snapshot_with
+from .timing import LAUNCH
+
+
+def restore_and_start(programs: Path, snapshot: Path, data: Path) -> float:
+    """Return the seconds until the member serves."""
+    began = time.monotonic()
+    restore = [str(programs / "etcdutl"), "snapshot", "restore", str(snapshot), f"--data-dir={data}"]
+    subprocess.run(restore, check=True, capture_output=True)
+    with running_etcd(programs, data) as (process, address):
+        if not wait_for_leader(process, address):
+            raise RuntimeError("etcd does not start with the sound file")
+        return time.monotonic() - began
+
+
+def measure(folder: Path) -> str:
+    """The newest root page is zeroed, and the last thousand writes are only in the log."""
+    with tarfile.open(releases.ensure(releases.FOR_TESTS[0])) as tar:
+        tar.extractall(folder, filter="data")
+    programs = next(folder.glob("etcd-v*"))
+    past = pasts.Past(programs, folder, Random(1))  # noqa: S311
+    snapshot = snapshot_with(KEYS["1GiB"], programs)
+    subprocess.run(["cat", str(snapshot)], stdout=subprocess.DEVNULL, check=True)
+    plain = restore_and_start(programs, snapshot, past.data)
+    with past.running(*pasts.LAZY, "--snapshot-count=10000", killed=True):
+        for number in range(1000):
+            past.ask("kv/put", **past.put(b"/last/%d" % number))
+    pasts.overwrite(past.data / pasts.DATABASE, pasts.newest_state(past.data).root * 4096, bytes(4096))
+
+    flags = ("--from", str(past.data), "--out", "saved.db", "--etcd", str(programs), "-o", "json")
+    command = [sys.executable, "-IS", str(LAUNCH), "used.json", *CHECKOUT, "salvage", *flags]
+    result = json.loads(subprocess.run(command, cwd=folder, check=True, stdout=subprocess.PIPE).stdout)
+    used = json.loads((folder / "used.json").read_text())
+    return (
+        f"salvage of {snapshot.stat().st_size / 2**30:.2f} GiB ({result['outcome']}, {result['keys']:,} keys): "
+        f"{used['seconds']:.1f} s, {used['own_peak'] / 2**20:.0f} MiB of our own. Restore and start of the sound file: "
+        f"{plain:.1f} s. Ratio: {used['seconds'] / plain:.1f}"
+    )
+
+
+if __name__ == "__main__":
+    with tempfile.TemporaryDirectory() as place:
+        print(measure(Path(place)))
