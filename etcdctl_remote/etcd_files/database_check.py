@@ -31,6 +31,8 @@ REVISION = re.compile(rb".{8}_.{8}t?", re.DOTALL)
 """The name of an entry in the bucket `key`. A deletion has the `t`."""
 _SECTOR = 512
 _ZERO_SECTOR = bytes(_SECTOR)
+_END_OF_REVISION = b"_" + bytes(8)
+"""In etcd 3.4, the revision of a compaction ends the root page."""
 _ZEROS = re.compile(rb"\0*")
 _KEY = 1
 _MODIFIED = 3
@@ -52,6 +54,8 @@ class Applied:
     """The minor version that the members had agreed on; 0 if unknown."""
     last_put: tuple[bytes, bytes] = field(default=(b"", b""), repr=False)
     """Its key and value."""
+    ends_with_put: bool = False
+    """Whether that put is the last revision, and no compaction can have removed a later one."""
 
 
 def check_state(path: Path, state: DatabaseState, sent: Callable[[int], None]) -> Applied:
@@ -70,7 +74,8 @@ def check_state(path: Path, state: DatabaseState, sent: Callable[[int], None]) -
     meta = {key: int.from_bytes(value[:8]) for key, value in small[b"meta"].items()}
     if not (history.exists and meta.get(b"consistent_index")):
         raise Malformed("it is empty")
-    if history.last_missing > meta.get(b"scheduledCompactRev", 0):
+    compacted = meta.get(b"scheduledCompactRev", 0)
+    if history.last_missing > compacted:
         raise Malformed(f"revision {history.last_missing} is missing")
     minor = _MINOR.match(small[b"cluster"].get(b"clusterVersion", b""))
     last_put = protobuf.whole(history.last_put)
@@ -80,6 +85,7 @@ def check_state(path: Path, state: DatabaseState, sent: Callable[[int], None]) -
         members=frozenset(int(id, 16) for id in small[b"members"] if _MEMBER_ID.fullmatch(id)),
         minor=int(minor[1]) if minor else 0,
         last_put=(protobuf.bytes_at(last_put, _KEY), protobuf.bytes_at(last_put, _VALUE)),
+        ends_with_put=protobuf.number_at(last_put, _MODIFIED) == history.revision > compacted,
     )
 
 
@@ -105,17 +111,17 @@ class _History:
     """The bucket `key`. Only a compaction leaves gaps between its revisions."""
 
     exists = False
+    revision = 1
     last_missing = 0
     last_put = b""
 
     def read(self, bucket: Iterable[Entry]) -> None:
         self.exists = True
-        previous = 1
         for name, message, _ in bucket:
             revision = int.from_bytes(name[:8])
-            if revision > previous + 1:
+            if revision > self.revision + 1:
                 self.last_missing = revision - 1
-            previous = revision
+            self.revision = revision
             if message:  # a restore raises the revision by an empty entry
                 key_of(name, message)
                 if not is_deletion(name):
@@ -180,7 +186,7 @@ class _ZeroRuns:
         self._page = 0
 
     def look_at(self, number: int, filled: bytes) -> None:
-        for start, end in _zero_runs(filled):
+        for start, end in _zero_runs(filled.removesuffix(_END_OF_REVISION)):
             length = min(end - start, _SECTOR)
             on_border = start % _SECTOR == 0 or (end % _SECTOR == 0 and end < len(filled))
             if not on_border:

@@ -49,14 +49,14 @@ class MemberLog:
         self.cluster_id = 0
         self.member_id = 0
         self.minor = 0
-        """The highest minor version that an entry gives the cluster."""
+        """The last minor version that an entry gives the cluster."""
         self.member_changes = 0
         self.first_damaged: Path | None = None
         self._indexes = array("Q")
         self._terms = array("Q")
         self._file_numbers = array("I")
         self._offsets = array("I")
-        self._committed = 0
+        self.committed = 0
         self._committed_before_gap: int | None = None
         """None unless records are missing since the last entry."""
         self._checksum = 0
@@ -76,7 +76,7 @@ class MemberLog:
         last_was_open = self._last_read == len(self.files) - 1 and has_unused_end(self.files[-1])
         return LogExtent(
             tuple(stretches),
-            reached=max([self._committed, *self._indexes[-1:]]),
+            reached=max([self.committed, *self._indexes[-1:]]),
             ends_cleanly=self._committed_before_gap is None and last_was_open,
             began_empty=self.term_at(1) == _FIRST_TERM and self._had_leader and not self._may_be_restored,
         )
@@ -111,7 +111,7 @@ class MemberLog:
             self.member_id = number_at(fields, 1)
             self.cluster_id = number_at(fields, 2)
         elif record.kind == STATE:
-            self._committed = number_at(fields, 3)
+            self.committed = number_at(fields, 3)
         elif record.kind == SNAPSHOT:
             self._take_snapshot(index=number_at(fields, 1), term=number_at(fields, 2))
         elif record.kind == ENTRY:
@@ -122,14 +122,14 @@ class MemberLog:
     def _note_gap(self) -> None:
         self._may_be_restored |= not self._had_leader
         if self._committed_before_gap is None:
-            self._committed_before_gap = self._committed
+            self._committed_before_gap = self.committed
 
     def _take_snapshot(self, index: int, term: int) -> None:
         self._may_be_restored |= term == _FIRST_TERM
         if (
-            index > self._committed and self.term_at(index) != term
+            index > self.committed and self.term_at(index) != term
         ):  # it came from the leader, in place of this log
-            self._drop_from(self._committed + 1)
+            self._drop_from(self.committed + 1)
 
     def _take_entry(self, entry: dict[int, int | bytes], file_number: int, offset: int) -> None:
         term = number_at(entry, 2)
@@ -150,7 +150,7 @@ class MemberLog:
         if number_at(entry, 1):
             self.member_changes += 1
         elif (version := _VERSION.search(request, 0, 100)) and not changes_data(request):
-            self.minor = max(self.minor, int(version[1]))
+            self.minor = int(version[1])
 
     def _drop_from(self, index: int) -> None:
         if self._indexes and self._indexes[-1] >= index:

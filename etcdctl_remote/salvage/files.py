@@ -7,7 +7,7 @@ import os
 import re
 import tarfile
 import zlib
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path, PurePosixPath
 
@@ -77,17 +77,22 @@ def in_folder(data: Path, wal: Path | None = None) -> MemberFiles:
     return _require_data(MemberFiles(by_name), data)
 
 
-def in_archive(archive: Path, into: Path, sent: Callable[[int], None]) -> MemberFiles:
-    """Unpack etcd's files only, and choose the outermost data directory. No folder's name becomes a path."""
+def in_archive(
+    archive: Path, into: Path, sent: Callable[[int], None], folders: Collection[str] = ("snap", "wal")
+) -> MemberFiles:
+    """Unpack etcd's files from these `folders`, and choose the outermost data directory.
+
+    So copies such as `snap.bak` stay out. No folder's name becomes a path.
+    """
     directories: dict[PurePosixPath, dict[str, Path]] = {}
     try:
         with tarfile.open(archive) as tar:
             for number, entry in enumerate(_checked_entries(archive, tar)):
                 name = PurePosixPath(entry.name)
-                if entry.isfile() and _NAME.fullmatch(name.name):
+                if entry.isfile() and _NAME.fullmatch(name.name) and name.parent.name in folders:
                     path = into / str(number) / name.name
                     _unpack(tar, entry, path, sent)
-                    directories.setdefault(name.parent.parent, {})[name.name] = path
+                    directories.setdefault(_data_directory(name), {})[name.name] = path
     except (OSError, EOFError, ValueError, zlib.error, lzma.LZMAError, tarfile.TarError) as error:
         reason = line(str(error).partition(":\n")[0], 200)
         raise unchanged(Damaged(f"{archive} is not a whole tar archive: {reason}", _EXPECTED)) from error
@@ -97,6 +102,11 @@ def in_archive(archive: Path, into: Path, sent: Callable[[int], None]) -> Member
         names = ", ".join(line(name, 100) for name in outermost[: packed.NAMED])
         raise _unpack_yourself(archive, f"has etcd's files in several places ({names})")
     return _require_data(MemberFiles(directories[outermost[0]] if outermost else {}), archive)
+
+
+def _data_directory(file: PurePosixPath) -> PurePosixPath:
+    above = file.parent.parent
+    return above.parent if above.name == "member" else above
 
 
 def _checked_entries(archive: Path, tar: tarfile.TarFile) -> Iterator[tarfile.TarInfo]:

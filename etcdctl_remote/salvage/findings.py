@@ -112,7 +112,10 @@ def _add_bases(findings: Examination, path: Path, title: str, sent: Sent) -> Non
         except Malformed as damage:
             findings.lines.append(f"{state_title} is damaged ({damage})")
             continue
-        if _is_foreign(applied, findings.log) or not (is_own or _last_write_fits(applied, findings.log)):
+        must_be_in_log = not is_own or _may_precede_restore(applied, findings.extent)
+        if _is_foreign(applied, findings.log) or (
+            must_be_in_log and not _last_write_fits(applied, findings.log)
+        ):
             findings.lines.append(f"{state_title} does not belong to this log")
         else:
             findings.lines.append(f"{state_title} is sound, and ends at entry {applied.index}")
@@ -127,6 +130,11 @@ def _is_foreign(applied: Applied, log: MemberLog) -> bool:
     return other_members or len(terms) > 1
 
 
+def _may_precede_restore(applied: Applied, extent: LogExtent) -> bool:
+    """Whether the log can show that someone has copied an older snapshot over the member's database."""
+    return applied.ends_with_put and not extent.began_empty and extent.end_after(0) >= applied.index
+
+
 def _last_write_fits(applied: Applied, log: MemberLog) -> bool:
     """Whether the log has the value that was put last. After a restore by hand, even the member's ID may be the same."""
     key, value = applied.last_put
@@ -136,17 +144,20 @@ def _last_write_fits(applied: Applied, log: MemberLog) -> bool:
         if key in keys and value in request:
             return True
         has_writes |= bool(keys)
-    return bool(log.member_id) and not has_writes
+    return bool(log.files) and not has_writes
 
 
 def _consider_uncut_log(findings: Examination, sent: Sent) -> None:
     """etcd takes a lost sector for the end of the log, cuts it there, and keeps the original."""
     uncut = MemberLog(findings.files.uncut_log, sent)
-    if not uncut.files:
+    original = uncut.extent
+    if not original.stretches:
         return
-    if any(base.applied.index > findings.log.extent.reached for base in findings.bases):
+    present_end = findings.log.extent.reached
+    database_is_ahead = any(base.applied.index > present_end for base in findings.bases)
+    if database_is_ahead and original.reached > present_end:
         findings.log = uncut
         findings.extent = _extent(findings.files, uncut)
-    elif len(uncut.extent.stretches) > 1:
+    elif original.reached > original.stretches[0][-1]:
         findings.cut_off = uncut
         findings.extent = replace(findings.extent, ends_cleanly=False)

@@ -55,4 +55,6 @@ def choose_method(bases: Sequence[Base], log: LogExtent, *, partial: bool = Fals
     last = log.end_after(base.applied.index)
     # A database that is ahead of the log shows that the log has lost its end.
     complete = log.ends_cleanly and last == log.reached
+    if partial and base is EMPTY and not complete:  # the damaged database may hold far more
+        return SalvageMethod(Outcome.PARTIAL)
     return SalvageMethod(Outcome.EVERYTHING if complete else Outcome.EARLIER_STATE, base, last)

@@ -56,6 +56,8 @@ class Salvaged:
     later_keys: tuple[bytes, ...]
     had_all_writes: bool
     """Whether no other member can have acknowledged a write without this one."""
+    is_committed: bool = True
+    """Whether the cluster is known to have accepted the last entry. A leader that was cut off has logged more."""
 
     @property
     def amount(self) -> str:
@@ -78,6 +80,8 @@ class Salvaged:
             auth = "on" if self.proof.auth else "off"
             return f"The cluster never had this state: {PARTIAL}. In this data, etcd's auth is {auth}"
         lost = "The cluster really had this state, but any later write is lost"
+        if not self.is_committed:
+            lost = "The member's log leads to this state, whose last write may be unacknowledged. Any later write is lost"
         if not self.later_keys:
             return lost
         names = " ".join(map(untrusted.key, self.later_keys[:NAMED_KEYS]))
@@ -90,6 +94,8 @@ def describe(findings: Examination) -> Iterator[str]:
     """Say what is sound, in one sentence for each state and one for the log."""
     yield from findings.lines
     yield _describe_log(findings, findings.method())
+    if findings.method().outcome is Outcome.EARLIER_STATE and findings.method().base is EMPTY:
+        yield f"with `--partial`, the readable pages of the database may give more, but {PARTIAL}"
 
 
 def _describe_log(findings: Examination, method: SalvageMethod) -> str:
@@ -149,7 +155,15 @@ def salvage(
     if method.outcome is Outcome.PARTIAL and not proof.content.keys:
         raise unchanged(NothingTrue("not one key can be read", "restore a backup"))
     later_keys = findings.later_keys() if method.outcome is Outcome.EARLIER_STATE else []
-    return Salvaged(folder / replay.RESULT, method.outcome, proof, tuple(later_keys), findings.is_only_member)
+    committed = max(findings.log.committed, method.base.applied.index)
+    return Salvaged(
+        folder / replay.RESULT,
+        method.outcome,
+        proof,
+        later_keys=tuple(later_keys),
+        had_all_writes=findings.is_only_member,
+        is_committed=findings.is_only_member or method.last <= committed,
+    )
 
 
 def _write_partial_base(findings: Examination, folder: Path, stage: Stage) -> int:

@@ -122,6 +122,13 @@ def test_the_log_of_a_restored_cluster_needs_a_backup_from_after_the_restore(dam
     )
 
 
+def test_a_database_from_before_a_restore_is_no_base_in_the_members_own_place(past_of, tmp_path):
+    past = past_of("restored", CURRENT)
+    data = pasts.copy(past.data, tmp_path / "data")
+    shutil.copy(past.folder / "before-restore" / DATABASE, data / DATABASE)
+    assert salvaged(past, data, tmp_path / "none") is None
+
+
 def test_only_partial_saves_the_other_pages(damaged, tmp_path):
     past, data = damaged("restored", zeroed_shared_leaf)
     assert salvaged(past, data, tmp_path / "none") is None
@@ -202,7 +209,7 @@ def test_a_host_sends_its_files_and_replays_the_log(past_of, tmp_path):
     host = LocalHost("n1", rename=lambda word: word.replace(Layout.OWN, str(tmp_path / "own")))
     sent = host.run(Command(scripts.load("salvage/send_files"), (str(past.data), ""), "send"))
     (tmp_path / "n1.tar").write_bytes(sent.stdout)
-    findings = examine(in_archive(tmp_path / "n1.tar", tmp_path, int), int)
+    findings = examine(in_archive(tmp_path / "n1.tar", tmp_path, int, folders=[""]), int)
     replay.write_base(findings.method().base, tmp_path)
     replay.write_log(findings.log.requests(after=findings.method().base.applied.index), tmp_path)
     replay.replay_on_host(host, str(past.programs), tmp_path)

@@ -284,5 +284,5 @@ def advise_recovery(cluster: ClusterSpec, now: ClusterState) -> str:
     if with_data(now):
         return f"run `recover --confirm {cluster.name}` to rebuild the cluster from the data that is left"
     if needs_salvage(now):
-        return f"run `recover --confirm {cluster.name}`, which salvages what is sound, and keeps the damaged files"
+        return f"run `recover --confirm {cluster.name}`, which salvages what is sound. Delete no file"
     return f"run {RESTORE}"

@@ -10,6 +10,7 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 
 from ...desired.inventory.model import ClusterSpec
+from ...local.installed import page
 from ...values.codes import Coded
 from ..host.disk import full
 from ..state import ClusterState, HostState, quorum
@@ -18,6 +19,7 @@ from .remedies import Remedy, wording_of
 
 WAIT = 5
 """Seconds for a test write, as etcdctl gives it by default. etcd itself gives up a little later."""
+_SALVAGE = f"To keep the writes that only a .wal.broken has, see {page('docs/salvage.md')} first"
 _CUT = "etcd has cut a damaged log, and kept the original as"
 
 
@@ -76,7 +78,7 @@ def silent_fault(cluster: ClusterSpec, node: str, cut_log: str) -> WriteFault:
         f"it runs, but does not answer us. {_CUT} {cut_log}. If the trouble began at that file's date, etcd skips new log "
         "entries, so that logins or its own start cannot finish",
         "run `backup`, which saves the database file and calls it unconfirmed. If its test restore passes, run "
-        f"`restore --from NAME --confirm {cluster.name}` with that backup's name",
+        f"`restore --from NAME --confirm {cluster.name}` with that backup's name. {_SALVAGE}",
     )
 
 
@@ -116,7 +118,7 @@ def _describe_skipping(cut_log: str) -> str:
 def _advise_repair(cluster: ClusterSpec, state: ClusterState, node: str, skipping: Collection[str]) -> str:
     """Replace a member if a majority is sound. Rebuild the cluster only if every voter skips entries."""
     if len(skipping) >= len(state.voters):
-        return f"run `backup`. If that succeeds, run `restore --from latest --confirm {cluster.name}`"
+        return f"run `backup`. If that succeeds, run `restore --from latest --confirm {cluster.name}`. {_SALVAGE}"
     if len(state.serving.keys() - set(skipping)) < quorum(len(state.voters)):
         return "start any stopped member, then run `compare`: the others may have writes that it lacks"
     return f"run {wording_of(cluster, state).say(Remedy.REPLACE, node)}"

@@ -82,6 +82,8 @@ def salvage_best_member(
         session.ui.warn(
             f"the backup {backup.name} has a higher revision, {backup.content.revision}: see `backup.list`"
         )
+        if result.outcome is Outcome.EVERYTHING and backup.cluster_id == findings.log.cluster_id:
+            result = replace(result, outcome=Outcome.EARLIER_STATE)  # the whole disk has gone back
     return SalvagedMember(node, findings.log.cluster_id, findings.log.member_id, version, result)
 
 
@@ -129,7 +131,11 @@ def _download(session: Session, state: ClusterState, node: str, folder: Path) ->
                 "If a file has changed, stop etcd there. Then run the task again",
                 rerun=True,
             )
-    files = in_archive(archive, folder, lambda size: None) if archive.stat().st_size else MemberFiles({})
+    files = (
+        in_archive(archive, folder, lambda size: None, folders=[""])
+        if archive.stat().st_size
+        else MemberFiles({})
+    )
     archive.unlink()
     return files
 

@@ -67,6 +67,8 @@ def _refuse_running(installation: Installation, state: ClusterState) -> None:
 def recover_salvaged(session: Session, consent: Consent, job: Rebuild, member: SalvagedMember) -> Plan:
     result = member.result
     outcome = f"{result.amount} can be recovered. {result.loss}"
+    if not result.is_lossless and (sound := sorted(set(with_data(job.state)) - {member.node})):
+        outcome += f". No damage is known on {', '.join(sound)}: see what `recover --node {sound[0]} --dry-run` keeps"
     plan = Plan(
         f"recover {job.cluster.name} from the salvaged data of {member.node}",
         (*_before_stop(job), *_switch(job)),

@@ -335,7 +335,7 @@ def loss_note(
         more = last.tail.index - best.tail.index
         many = f"log entries: {more}" if more > 0 else f"log entries of the later term {last.rank[0]}"
         fix = (
-            "its data is damaged"
+            "its data is damaged, but `recover --salvage` may keep them"
             if data_loss.describe_damage(now.hosts[last.node])
             else f"to keep them, run `recover --node {last.node}`"
         )

@@ -66,5 +66,5 @@ def test_database_file_is_saved_if_no_log_is_left(lab3):
     for node in lab3.nodes:
         execute(node, "rm -r /var/lib/etcd/member/wal")
     saved = unconfirmed(lab3)
-    assert "database file" in saved["agreement"]["why"]
+    assert "any later write is lost" in saved["agreement"]["why"]
     assert restored(lab3, saved) == "acknowledged"

@@ -20,7 +20,7 @@ from ....values import untrusted
 from ...rollout import apply
 from ...rollout.checks.safety import refuse_unreachable
 from ...rollout.restart_member import runner_of
-from ...rollout.restore_state import MovedAside, RestoreNote
+from ...rollout.restore_state import SALVAGED, MovedAside, RestoreNote
 from ...rollout.stability import look_again, settled
 from ..discovery.locate import Located
 from ..interface import Installation, MemberSettings
@@ -176,9 +176,8 @@ class AttachedInstallation(Installation):
                 present = state.hosts[name].marker
                 between_renames = old.data is Data.MEMBER and prepared[name].data is Data.MEMBER
                 empty = between_renames and present is not None and present.cluster_id not in made_by_restores
-                moved[name] = MovedAside(
-                    old.data is Data.MEMBER, old.marker.cluster_id if old.marker else 0, empty
-                )
+                had_data = old.data is Data.MEMBER or (old.data is Data.NO_LOG and note.source == SALVAGED)
+                moved[name] = MovedAside(had_data, old.marker.cluster_id if old.marker else 0, empty)
         return moved
 
     def _refuse(self, message: str, check: Check, state: ClusterState, nodes: Collection[str]) -> None:
