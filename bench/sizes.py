@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import shutil
 import time
 from collections.abc import Sequence
@@ -34,6 +35,7 @@ def measure_sizes(bench: Bench, sizes: Sequence[str]) -> None:
         database = _Database(bench, size)
         database.deploy()
         database.restore_by_ssh()
+        bench.watch.run(bench.floor.backup())  # so that both ways find the files in memory
         database.measure("ssh backup", bench.floor.backup())
         database.measure("backup", bench.program.backup())
         database.measure("restore", bench.program.restore())
@@ -83,6 +85,7 @@ class _Database:
         )
 
     def _run(self, argv: Sequence[str]) -> Sample:
+        os.sync()  # nobody pays for the writes of the measurement before
         received_before, sent_before = self._traffic()
         sample = self.bench.watch.run(argv)
         received, sent = self._traffic()

@@ -126,7 +126,9 @@ def asked(at: DrillSite, source: HostState, mine: Content) -> tuple[Content | No
         return None, ""  # without a quorum; the manifest's agreement says so
     host = at.session.fleet.hosts[source.node]
     # For the revision of a compaction, etcd repeats an older hash. `source.from_majority` has compared the values anyway.
-    hashed = mine.revision > mine.compacted and not prepare_hash(host, at.now)
+    is_after_compaction = mine.revision > mine.compacted
+    obstacle = prepare_hash(host, at.now) if is_after_compaction else ""
+    hashed = is_after_compaction and not obstacle
     try:
         found = drill.content_at(host, source.installed.client, mine.revision, hashed=hashed)
     except drill.Compacted:
@@ -136,7 +138,10 @@ def asked(at: DrillSite, source: HostState, mine: Content) -> tuple[Content | No
         )
     except (Failed, Unreachable) as problem:
         return None, f"the backup was not compared with {source.node}: {problem.message}"
-    return found if hashed else replace(found, hash=mine.hash, compacted=mine.compacted), ""
+    if hashed:
+        return found, ""
+    note = obstacle and f"HashKV was not compared with {source.node}: {obstacle}"
+    return replace(found, hash=mine.hash, compacted=mine.compacted), note
 
 
 def describe(content: Content) -> str:

@@ -10,7 +10,7 @@ from dataclasses import dataclass, replace
 
 from ...errors import Failed, Unreachable, bare
 from ...observed.host.unit_state import UnitConfig
-from ...observed.state import ClusterState
+from ...observed.state import ClusterState, clock
 from ...plan.requests.choice import member_on
 from ...remote.host import Host
 from ..session.session import Session
@@ -21,6 +21,8 @@ NEWEST = 0
 """The revision that a member has when it is asked."""
 ROUNDS = 3
 """How often the members are asked. A compaction between two answers spoils a round."""
+OVERRUN = 5.0
+"""Seconds for one answer that prove the estimate of the stall wrong. Snapshots then decide."""
 
 
 @dataclass(frozen=True)
@@ -40,9 +42,11 @@ def by_hashes(session: Session, now: ClusterState, found: Comparison) -> Compari
     names = [name for name in names if name not in obstacles]
     if len(names) == 1:
         obstacles[names.pop()] = "no other member can compute a hash"
+    deadline = clock() + OVERRUN * len(names)
     for _ in range(ROUNDS):
-        hashes, failed = _ask_each(session, now, names)
-        if not failed:
+        hashes, failed, spared = _ask_each(session, now, names)
+        obstacles |= spared
+        if spared or not failed or clock() > deadline:
             break
     groups: dict[Hash, list[str]] = {}
     for name in sorted(hashes):
@@ -61,10 +65,12 @@ def by_hashes(session: Session, now: ClusterState, found: Comparison) -> Compari
 
 def _ask_each(
     session: Session, now: ClusterState, names: list[str]
-) -> tuple[dict[str, Hash], dict[str, str]]:
-    """Return the hashes that are comparable with the first, and what the other members said."""
-    hashes, failed = dict[str, Hash](), dict[str, str]()
+) -> tuple[dict[str, Hash], dict[str, str], dict[str, str]]:
+    """Return the hashes that are comparable with the first, what other members said, and why the rest was spared."""
+    hashes: dict[str, Hash] = {}
+    failed: dict[str, str] = {}
     for name in names:
+        began = clock()
         first = next(iter(hashes.values()), None)
         # For the revision of a compaction, etcd repeats the hash that it saved then, and would hide later damage.
         revision = first.revision if first and first.revision > first.compacted else NEWEST
@@ -72,12 +78,15 @@ def _ask_each(
             answer = hashed(session.fleet.hosts[name], now.installed[name], revision)
         except (Failed, Unreachable) as problem:
             failed[name] = bare(name, problem)
-            continue
-        if first and (answer.revision, answer.compacted) != (first.revision, first.compacted):
-            failed[name] = "its hash covers other revisions than those of the other members"
         else:
-            hashes[name] = answer
-    return hashes, failed
+            if first and (answer.revision, answer.compacted) != (first.revision, first.compacted):
+                failed[name] = "its hash covers other revisions than those of the other members"
+            else:
+                hashes[name] = answer
+        if (seconds := clock() - began) > OVERRUN:
+            reason = f"the hash of {name} took {seconds:.0f} s, and may have delayed its writes"
+            return hashes, failed, dict.fromkeys(names[names.index(name) + 1 :], reason)
+    return hashes, failed, {}
 
 
 def hashed(host: Host, config: UnitConfig, revision: int) -> Hash:

@@ -37,7 +37,12 @@ def verify_members(
     reached = min(endpoint.revision for endpoint in now.endpoints.values())
     revision = first_revision(backup.revision, command) if backup else reached
     obstacles = (prepare_hash(session.fleet.hosts[name], now) for name in clients)
-    may_hash = not any(obstacles)
+    obstacle = next(filter(None, obstacles), "")
+    if obstacle:
+        session.ui.tell(
+            f"the members are compared only by their number of keys, because on one of them {obstacle}"
+        )
+    may_hash = not obstacle
     try:  # one at a time: a member accepts no writes while it hashes
         found = {
             name: content_at(session.fleet.hosts[name], clients[name], revision, hashed=may_hash)

@@ -3,9 +3,12 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from itertools import count
 
 import pytest
 
+from etcdctl_remote.operations.compare import hashes
+from etcdctl_remote.operations.compare.compare import compare_hashes
 from etcdctl_remote.operations.compare.stall import Resources, obstacle_to_hash
 from tests.unit.observed.host_states import serving_host
 
@@ -28,3 +31,11 @@ def test_free_pages_cost_memory_but_no_time():
 )
 def test_size_keys_and_cpu_quota_each_lengthen_the_stall(facts):
     assert "would delay its writes" in obstacle(**facts)
+
+
+def test_after_a_hash_that_took_too_long_no_other_member_is_asked(make_deployment, monkeypatch):
+    deployment = make_deployment()
+    monkeypatch.setattr(hashes, "clock", count(step=6).__next__)
+    comparison = compare_hashes(deployment.session(), deployment.world.observe())
+    assert comparison.spared == {"n2", "n3"}
+    assert "the hash of n1 took 6 s" in comparison.skipped["n2"]
