@@ -96,18 +96,23 @@ def preflight(
     A fault of a node that leaves is no reason to refuse: it may be why the node leaves. Nor are healthy
     members in other directories than the inventory's a reason to refuse a replacement: they are replaced next.
     """
-    cluster = replace(want.cluster, nodes=tuple(n for n in want.cluster.nodes if n.name in now.hosts))
-    fleet = replace(session.fleet, hosts={n: h for n, h in session.fleet.hosts.items() if n in now.hosts})
+    # During an adoption, a member under its old unit would look like a foreign process on our ports.
+    checked = session.among([name for name, host in now.hosts.items() if not host.old_unit]).fleet
+    cluster = replace(
+        want.cluster, nodes=tuple(node for node in want.cluster.nodes if node.name in checked.hosts)
+    )
     elsewhere = [name for name, host in now.serving.items() if not in_place(cluster, host)]
     added = {step.host: now.largest_database for step in todo.steps if isinstance(step, JoinAsLearner)}
-    checks.refuse_failing(
-        cluster,
-        want.generation,
-        fleet,
-        checks.Scope(units=unit.customised(cluster, turnover.joining), joining=added),
-        cleared=(*turnover.leaving, *elsewhere) if turnover.leaving else (),
-        leaving=set(turnover.leaving) - set(turnover.joining),
-    )
+    # A host with an old unit has been a member until now, so it needs no checks to join again.
+    if checked.hosts.keys() >= set(turnover.joining):
+        checks.refuse_failing(
+            cluster,
+            want.generation,
+            checked,
+            checks.Scope(units=unit.customised(cluster, turnover.joining), joining=added),
+            cleared=(*turnover.leaving, *elsewhere) if turnover.leaving else (),
+            leaving=set(turnover.leaving) - set(turnover.joining),
+        )
     refuse_unstartable(session, want, now, turnover.joining)
 
 
