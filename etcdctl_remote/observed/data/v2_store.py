@@ -15,8 +15,8 @@ from ...errors import Failed
 from ...etcd_api import protobuf
 from ...etcd_api.gateway import ERRORS, Gateway
 from ...remote.host import Command, Host
+from ...scripts import sections
 from ...values import untrusted
-from ..host.answer import sections
 from ..state import ClusterState, HostState
 
 SNAPSHOT_COUNT = 100

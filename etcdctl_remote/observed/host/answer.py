@@ -16,7 +16,7 @@ from ...desired.etcd.release import arch_of
 from ...desired.host import identity
 from ...desired.inventory import words
 from ...desired.layout import Layout
-from ...scripts import sections as sections
+from ...scripts import sections
 from ...values import untrusted
 from ..data.directory import log_ids, read_contents
 from ..data.location import DataLocation, former, found, places

@@ -21,8 +21,8 @@ from ...desired.inventory.ssh_target import SshTarget
 from ...errors import Problem, Refused
 from ...observed.diagnosis.first_identity import keeps_first_identity, started_alone
 from ...observed.state import ClusterState
-from ...plan.events import Baseline
-from ...plan.journal import Journal, beside
+from ...plan.entries import Baseline, beside
+from ...plan.journal import Journal
 from ...remote.fleet import Fleet
 from ...values import untrusted
 from ..adoption.inventory import parsed, ssh_section
