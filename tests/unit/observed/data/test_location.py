@@ -31,7 +31,7 @@ def member(place: Path, ids: tuple[int, int], log: Path | None = None) -> None:
     (place / "member" / "snap" / "db").write_bytes(b"something")
     log = log / "wal" if log else place / "member" / "wal"
     log.mkdir(parents=True)
-    head, _ = wal._record(wal.METADATA, protobuf.message({1: ids[1], 2: ids[0]}), 0)
+    head, _ = wal.encode_record(wal.METADATA, protobuf.message({1: ids[1], 2: ids[0]}), 0)
     (log / "0000000000000000-0000000000000000.wal").write_bytes(head + b"entries" * 1000)
 
 
