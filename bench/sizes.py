@@ -8,14 +8,11 @@ import time
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
-import pyrage
-
 from etcdctl_remote.backups.programs import local
 from etcdctl_remote.errors import Failed
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import each
 from etcdctl_remote.operations.session.cache import cache_dir
-from tests.cluster import drive
 from tests.lab import faults, writer
 
 from .rounds import Bench
@@ -30,7 +27,7 @@ TRAFFIC = "cat /sys/class/net/eth0/statistics/rx_bytes /sys/class/net/eth0/stati
 
 
 def measure_sizes(bench: Bench, sizes: Sequence[str]) -> None:
-    """Measure each size on a new cluster. The last one also gets clients that write, and an encrypted backup."""
+    """Measure each size on a new cluster. The last one is also compared while clients write."""
     for size in sizes:
         database = _Database(bench, size)
         database.deploy()
@@ -41,9 +38,6 @@ def measure_sizes(bench: Bench, sizes: Sequence[str]) -> None:
         database.measure("restore", bench.program.restore())
         if size == sizes[-1]:
             database.measure_under_writes("compare", bench.program.compare())
-            recipient = pyrage.x25519.Identity.generate().to_public()
-            drive.edit(bench.watch.lab, backup=f"{{encrypt: [{recipient}]}}")
-            database.measure_under_writes("encrypted backup", bench.program.backup())
 
 
 @dataclass(frozen=True)

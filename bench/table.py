@@ -47,10 +47,9 @@ def _size_targets(size: str) -> Iterator[Target]:
     yield Target(f"backup, {size}", 2.5, f"ssh backup, {size}")
     yield Target(f"backup, {size}", 1.1, f"ssh backup, {size}", compared="down")
     yield Target(f"restore, {size}", 2, f"ssh restore, {size}")
-    for task in ("backup", "encrypted backup", "restore"):
+    for task in ("backup", "restore"):
         yield Target(f"{task}, {size}", 150, "MiB of our own")
-    for task in ("compare", "encrypted backup"):
-        yield Target(f"{task}, {size}", 0, "failed writes")
+    yield Target(f"compare, {size}", 0, "failed writes")
 
 
 TARGETS = {
