@@ -26,7 +26,7 @@ from ...plan.permit import Permit, disturbance
 from ...plan.quorum_gate import TEMPORARY, Risk
 from ...plan.starts import starting
 from ...plan.step import Fact, Plan, Stage
-from ...plan.steps.adoption import GiveBack
+from ...plan.steps.adoption import GiveBack, TakeOver
 from ...plan.steps.auth import ChangeAuth
 from ...plan.steps.keys import write_unchanged
 from ...plan.steps.reboot import Reboot
@@ -82,7 +82,9 @@ class PlannedOutage:
 
     def forecast(self, plan: Plan) -> Plan:
         """Decide whether the plan needs a pause, and return it with the notes that say so."""
-        if not (has_temporary_outage(plan) and serving(self.session)):
+        # `adopt` sees the old installation's members in its own way, and refuses unless they serve.
+        serves = serving(self.session) or any(isinstance(step, TakeOver) for step in plan.steps)
+        if not (serves and has_temporary_outage(plan)):
             return plan
         names = ["a Patroni that uses this cluster"]
         with suppress(Failed):
