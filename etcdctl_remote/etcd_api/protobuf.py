@@ -54,9 +54,9 @@ def bytes_at(values: Mapping[int, int | bytes], field: int) -> bytes:
 def message(values: Mapping[int, int | bytes]) -> bytes:
     """Write a message from its fields, by number."""
     return b"".join(
-        _varint(number << 3) + _varint(value)
+        varint(number << 3) + varint(value)
         if isinstance(value, int)
-        else _varint(number << 3 | 2) + _varint(len(value)) + value
+        else varint(number << 3 | 2) + varint(len(value)) + value
         for number, value in values.items()
     )
 
@@ -74,7 +74,7 @@ def _read_varint(data: bytes, at: int) -> tuple[int, int]:
     return value, at
 
 
-def _varint(value: int) -> bytes:
+def varint(value: int) -> bytes:
     written = bytearray()
     while value > 0x7F:
         written.append(value & 0x7F | 0x80)

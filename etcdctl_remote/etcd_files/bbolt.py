@@ -135,14 +135,15 @@ def entries(page: bytes, flags: int, room: int) -> Iterator[Entry]:
     if kind != LEAF:
         raise Malformed("a page is neither a branch nor a leaf")
     table = list(ELEMENT.iter_unpack(elements(page)))
-    filled = sum(ELEMENT.size + key + value for _, _, key, value in table)
+    filled = sum(ELEMENT.size + key + value for _, _, key, value in table) if room else 0
     end = PAGE.size + count * ELEMENT.size
     for number, (own_flags, offset, key, value) in enumerate(table):
         start = PAGE.size + number * ELEMENT.size + offset
         if own_flags != flags or start < end or start + key + value > len(page):
             raise Malformed("an entry lies outside its place")
         end = start + key + value
-        share = round((ELEMENT.size + key + value) * (room or filled) / filled)
+        size = ELEMENT.size + key + value
+        share = round(size * room / filled) if room else size
         yield page[start : start + key], page[start + key : end], share
 
 

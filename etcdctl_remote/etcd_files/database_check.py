@@ -7,9 +7,11 @@ for sectors of zeros. Other changed bytes inside a key or a value cannot be seen
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
+from functools import lru_cache
 from itertools import islice
+from operator import itemgetter
 from pathlib import Path
 from typing import BinaryIO
 
@@ -33,10 +35,17 @@ _SECTOR = 512
 _ZERO_SECTOR = bytes(_SECTOR)
 _END_OF_REVISION = b"_" + bytes(8)
 """In etcd 3.4, the revision of a compaction ends the root page."""
+_FEW_ZEROS = bytes(64)
+"""Python finds these much faster than a whole sector."""
 _ZEROS = re.compile(rb"\0*")
 _KEY = 1
 _MODIFIED = 3
 _VALUE = 5
+_PUT_NAME = 17
+_NUMBER = rb"[\x80-\xff]{0,9}[\0-\x7f]"
+_AFTER_KEY = re.compile(rb"\x10%b\x18(%b)\x20%b\x2a(%b)" % (4 * (_NUMBER,)))
+"""The revision of its creation, this revision, its version, and the size of its value."""
+_varint = lru_cache(maxsize=10_000)(protobuf.varint)
 _SMALL_BUCKETS = (b"meta", b"members", b"cluster")
 _MINOR = re.compile(rb"3\.([0-9]{1,3})")
 _MEMBER_ID = re.compile(rb"[0-9a-f]{1,16}")
@@ -103,8 +112,15 @@ def key_of(name: bytes, message: bytes) -> bytes:
     return key
 
 
+def _is_plain_put(message: bytes, revision: int) -> bool:
+    """Recognise a sound put with a short key and no lease, several times faster than `key_of` decodes it."""
+    has_short_key = b"\x0a\x00" < message[:2] < b"\x0a\x80"
+    fields = _AFTER_KEY.match(message, 2 + message[1]) if has_short_key else None
+    return fields is not None and fields.groups() == (_varint(revision), _varint(len(message) - fields.end()))
+
+
 def is_deletion(name: bytes) -> bool:
-    return name[17:] == b"t"
+    return name[_PUT_NAME:] == b"t"
 
 
 class _History:
@@ -122,7 +138,9 @@ class _History:
             if revision > self.revision + 1:
                 self.last_missing = revision - 1
             self.revision = revision
-            if message:  # a restore raises the revision by an empty entry
+            if len(name) == _PUT_NAME and _is_plain_put(message, revision):
+                self.last_put = message
+            elif message:  # a restore raises the revision by an empty entry
                 key_of(name, message)
                 if not is_deletion(name):
                     self.last_put = message
@@ -150,17 +168,19 @@ class _CheckedDatabase(Database):
         for number, page in self.pages(root):
             self._sent(len(page))
             try:
-                children = _children(page) if is_branch(page) else {}
-                leaf = [] if children else list(entries(page, flags, 0))
+                if is_branch(page):
+                    children = _children(page)
+                    first_keys |= children
+                    first_key = next(iter(children.values()))
+                else:
+                    leaf = list(entries(page, flags, 0))
+                    first_key = leaf[0][0] if leaf else b""
+                    zeros.look_at(number, page, leaf)
+                    yield from leaf
             except Malformed as error:
                 raise Malformed(f"page {number}: {error}") from error
-            first_key = leaf[0][0] if leaf else next(iter(children.values()), b"")
             if first_keys.pop(number, first_key) != first_key:
                 raise Malformed(f"page {number} does not fit its branch")
-            first_keys |= children
-            if leaf:
-                zeros.look_at(number, page[: PAGE.size + sum(size for _, _, size in leaf)])
-            yield from leaf
         zeros.refuse_lost_sector()
 
 
@@ -174,6 +194,8 @@ def _children(branch: bytes) -> dict[int, bytes]:
             raise Malformed("a key lies outside its place")
         end = start + size
         children[child] = branch[start:end]
+    if not children:
+        raise Malformed("a branch is empty")
     return children
 
 
@@ -185,7 +207,10 @@ class _ZeroRuns:
         self._longest_on_border = 0
         self._page = 0
 
-    def look_at(self, number: int, filled: bytes) -> None:
+    def look_at(self, number: int, page: bytes, leaf: Sequence[Entry]) -> None:
+        filled = page[: PAGE.size + sum(map(itemgetter(2), leaf))]
+        if not leaf or (filled[-1] and _FEW_ZEROS not in filled):
+            return
         for start, end in _zero_runs(filled.removesuffix(_END_OF_REVISION)):
             length = min(end - start, _SECTOR)
             on_border = start % _SECTOR == 0 or (end % _SECTOR == 0 and end < len(filled))

@@ -75,7 +75,7 @@ def _records(requests: Iterable[bytes]) -> Iterator[tuple[int, bytes]]:
 
 
 def replay_here(programs: Path, folder: Path) -> None:
-    """Turn the base and the log in a folder into its result."""
+    """Turn the base and the log in a folder into its result. That still lacks the checksum of a snapshot."""
     words = (str(programs), str(folder / "replay"), "0", str(folder))
     seconds = restore_timeout((folder / BASE).stat().st_size + (folder / LOG).stat().st_size)
     command = Command(scripts.load("salvage/replay"), words, "replay the log", timeout=seconds)
@@ -87,7 +87,7 @@ def replay_here(programs: Path, folder: Path) -> None:
 
 
 def replay_on_host(host: Host, programs: str, folder: Path) -> None:
-    """Do the same on a host, for a computer that cannot run etcd."""
+    """Do the same on a host, for a computer that cannot run etcd, and add the checksum."""
     upload = folder / "upload.tar"
     with tarfile.open(upload, "w") as tar:
         for name in (BASE, LOG):
@@ -108,10 +108,11 @@ def replay_on_host(host: Host, programs: str, folder: Path) -> None:
             raise _failure(host.name, said(str(errors)))
     upload.unlink()
     _finish(folder / RESULT, str(errors))
+    complete(folder / RESULT)
 
 
 def _finish(result: Path, errors: str) -> None:
-    """Prove that etcd has applied the last entry, and make its database a snapshot."""
+    """Prove that etcd has applied the last entry, and cut off the unused end of its database."""
     try:
         with result.open("rb") as file:
             database = Database(file)
@@ -121,7 +122,6 @@ def _finish(result: Path, errors: str) -> None:
     if b"%x" % _MEMBERS[0] not in removed:
         raise _failure(result.name, f"it stopped before the last entry: {said(errors)}")
     os.truncate(result, database.state.pages * database.state.page_size)
-    complete(result)
 
 
 def _failure(where: str, reason: str) -> Failed:

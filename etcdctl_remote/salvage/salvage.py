@@ -9,6 +9,7 @@ Dangers, and what is done about them:
 
 from __future__ import annotations
 
+import hashlib
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager
 from dataclasses import dataclass
@@ -19,6 +20,7 @@ from ..backups.drill import ROOM, Restored, drill_locally
 from ..backups.spool import refuse_full
 from ..errors import Refused, unchanged
 from ..etcd_files.loose_pages import collect_pages
+from ..local.background import started
 from ..values import untrusted
 from ..values.quantities import counted
 from . import replay
@@ -42,8 +44,17 @@ class TemporaryEtcd:
     def here(cls, programs: Path) -> TemporaryEtcd:
         return cls(
             replay=partial(replay.replay_here, programs),
-            prove=lambda snapshot: drill_locally(programs, snapshot, snapshot.parent),
+            prove=partial(_prove_here, programs),
         )
+
+
+def _prove_here(programs: Path, database: Path) -> Restored:
+    """Meanwhile compute the checksum that makes the database a snapshot. A local drill does not read it."""
+    with database.open("r+b") as file:
+        checksum = started(hashlib.file_digest, file, "sha256")
+        proof = drill_locally(programs, database, database.parent)
+        file.write(checksum.result().digest())
+    return proof
 
 
 @dataclass(frozen=True)

@@ -8,6 +8,7 @@ import shutil
 import subprocess
 import sys
 from collections.abc import Callable
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -150,6 +151,11 @@ def _cannot_run_etcd(reason: str) -> Refused:
 
 def _write(snapshot: Path, out: Path) -> None:
     """The file gets its name only when it is complete."""
+    with suppress(OSError), snapshot.open("rb") as file:  # on one file system, it needs no copy
+        durable.sync(file.fileno())
+        out.hardlink_to(snapshot)
+        durable.sync_folder(out.parent)
+        return
     need = snapshot.stat().st_size
     free = shutil.disk_usage(out.parent).free
     if free < need:
