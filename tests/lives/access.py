@@ -38,10 +38,9 @@ def delivered(life, name):
 
 
 def endpoints(life):
-    """Return the client URLs in etcd's member list."""
-    return sorted(
-        line.split(", ")[4] for line in execute(life.member(0), "etcdctl.sh member list").splitlines()
-    )
+    """Return the voters' client URLs in etcd's member list."""
+    rows = [line.split(", ") for line in execute(life.member(0), "etcdctl.sh member list").splitlines()]
+    return sorted(url for *_, url, is_learner in rows if is_learner == "false")
 
 
 def may(life, folder, urls, *words, patience=20):

@@ -115,12 +115,14 @@ def _managed(life, birth, program):
         if "schedule" in birth.options:
             life.run("backup.schedule --every 1d")
 
+        deployed = life.inventory
         life.program = present
         _add_clients(life, birth)
         if "shared" in birth.options:
             key = {"recipients": [life.recipient], "identity": f"{life.place}/identity"}
             life.edit(pki={"shared": {"at": f"{life.place}/shared", **key}})
-        life.run("deploy")
+        if program != present or life.inventory != deployed:
+            life.run("deploy")
         if birth.origin == "0.1.0" and "shared" in birth.options:
             life.run(
                 "backup"

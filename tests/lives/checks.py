@@ -7,7 +7,7 @@ from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import each
 from tests.cluster import attached, drive
 
-from . import access
+from . import access, changes
 from .life import PREFIX, REFUSED
 
 READING = (
@@ -36,17 +36,23 @@ journalctl --sync; journalctl -q -t etcd-backup -n 20 -o cat | grep -v ^removed 
 
 def keys(life):
     """Every member has what was acknowledged, less what a restore announced."""
-    for node in life.members:
-        words = execute(node, 'etcdctl.sh get --prefix "$1"', PREFIX).split()
-        assert dict(zip(words[::2], words[1::2], strict=True)) == life.model.keys, node.name
+    nodes = life.usable()
+    life.settle_keys()
+    for node in nodes:
+        assert life.keys_on(node) == life.model.keys, node.name
+    if life.change is not changes.RESTORE:
+        assert len(nodes) >= len(life.members) - 1, f"only these serve: {nodes}"
 
 
 def clients(life):
-    """Each has all endpoints, and exactly its access."""
+    """Each has all endpoints, and exactly its access. It gets new endpoints when a member change ends."""
+    if not life.usable():
+        return
     unrestricted, urls = not life.inventory.get("auth"), access.endpoints(life)
     for name, client in life.inventory.get("clients", {}).items():
         files, own = access.delivered(life, name), f"{client['prefix']}key"
-        assert sorted((files / "endpoints").read_text().strip().split(",")) == urls, name
+        if life.change is not changes.MEMBER_CHANGE:
+            assert sorted((files / "endpoints").read_text().strip().split(",")) == urls, name
         allowed = {
             ("get", own): True,
             ("put", own, "1"): unrestricted or client.get("access") != "read",
@@ -57,7 +63,7 @@ def clients(life):
 
 def revoked(life):
     """Revoked certificates stay out, also if they trust today's CA."""
-    for files in life.model.revoked:
+    for files in life.model.revoked if life.usable() else ():
         config = life.inventory.get("paths", {}).get("config", "/etc/etcd")
         (files / "ca.crt").write_text(execute(life.member(0), 'cat "$1/pki/current/ca.crt"', config))
         assert not access.may(life, files, access.endpoints(life), "get", "/guest/key", patience=1), (
@@ -79,7 +85,14 @@ def plan(life):
 
 
 def status(life):
-    assert life.complaints() == []
+    """During an open change, it is enough that `last_lines` finds the change in its advice."""
+    complaints = life.complaints()
+    assert life.change or complaints == []
+
+
+def last_lines(life):
+    """Every task has reported the open change, and none has reported a change that had ended."""
+    assert not life.unreported, "\n".join(life.unreported)
 
 
 def reading_tasks(life):
@@ -90,13 +103,15 @@ def reading_tasks(life):
     if life.attached:
         lines = [line for line in lines if runs_on_attached(line.split()[0])]
     ends = {line: life.attempt(line.format(node=life.member(0).name, place=life.place)) for line in lines}
-    failed = [f"{line}: {done}" for line, done in ends.items() if done.code != _exit_code(life, line)]
+    failed = [f"{line}: {done}" for line, done in ends.items() if done.code not in _exit_codes(life, line)]
     assert not failed, "\n".join(failed)
 
 
-def _exit_code(life, line):
-    """`may` says no to a restart of the only member."""
-    return REFUSED if line.startswith("may ") and len(life.members) == 1 else 0
+def _exit_codes(life, line):
+    """`may` says no to a restart of the only member. During an open change, any task may find a fault."""
+    if life.change:
+        return (0, 1, REFUSED)
+    return (REFUSED,) if line.startswith("may ") and len(life.members) == 1 else (0,)
 
 
 def schedule(life):
@@ -125,5 +140,11 @@ def backups(life):
         assert "backup" not in life.model.facts, "`backup.list --check` accepts no backup"
 
 
-CHECKS = (keys, clients, revoked, status, plan, reading_tasks, schedule, backups)
-ATTACHED_CHECKS = (keys, status, owners_files, reading_tasks, backups)
+def due(life):
+    """Return the checks for now. A cluster with an open change need not match its inventory."""
+    if life.change:
+        credentials = () if life.attached else (clients, revoked)
+        return (status, reading_tasks, keys, *credentials, last_lines)
+    if life.attached:
+        return (keys, status, owners_files, reading_tasks, backups, last_lines)
+    return (keys, clients, revoked, status, plan, reading_tasks, schedule, backups, last_lines)

@@ -4,20 +4,26 @@ from __future__ import annotations
 
 import shlex
 import shutil
+from collections.abc import Callable
 from dataclasses import dataclass, field
+from itertools import takewhile
 from pathlib import Path
 
 import yaml
 
 from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import Lab
+from etcdctl_remote.lab.model import Lab, each
 from etcdctl_remote.tasks import namespace
 from tests.cluster import adopting, drive, follow_advice
+
+from .changes import Change
 
 PREFIX = "/data/"
 REFUSED = 4
 HARMLESS = {"even-voters", "no-tls", "store-outdated", "inventory-outdated"}
 """Advice that `status` rightly gives about a sound cluster."""
+UNFINISHED = "unfinished: "
+_SERVES = "systemctl is-active -q etcd && etcdctl.sh --command-timeout=3s get none && echo yes || :"
 
 
 @dataclass
@@ -28,6 +34,10 @@ class Model:
     """See `steps.step`."""
     keys: dict = field(default_factory=dict)
     before_restore: dict = field(default_factory=dict)
+    swapped_in: dict | None = None
+    """The keys that a killed restore or undo may have put in place. They count once a member has served them."""
+    in_use: dict | None = None
+    """Those keys from then on. The rerun of their restore must keep the newer writes."""
     backups: dict = field(default_factory=dict)
     """The keys in each backup, by its name."""
     revoked: list = field(default_factory=list)
@@ -49,6 +59,14 @@ class Life:
     model: Model = field(default_factory=Model)
     recipient: str = ""
     steps_left: int = 0
+    change: Change | None = None
+    """What was paused or killed, until the step `finish`. Following advice may end it earlier."""
+    complete: Callable | None = None
+    """Reaches the goal of that change, if ending it has not."""
+    status: dict | None = None
+    """The answer of `status`, while no other task has run since. A check need not ask again."""
+    unreported: list = field(default_factory=list)
+    """The runs whose last lines were wrong about an open change."""
 
     @property
     def inventory(self):
@@ -67,7 +85,33 @@ class Life:
         return f"--confirm {self.here.name}"
 
     def member(self, number):
-        return self.members[number % len(self.members)]
+        """Pick a member: one that serves, if there is any."""
+        nodes = self.usable() or self.members
+        return nodes[number % len(nodes)]
+
+    def usable(self):
+        """Return the members to read from and write to. Only an open change excuses one."""
+        return self.serving() if self.change else self.members
+
+    def serving(self):
+        nodes = self.members
+        answers = each(nodes, lambda node: execute(node, _SERVES))
+        return [node for node, answer in zip(nodes, answers, strict=True) if answer]
+
+    def keys_on(self, node):
+        words = execute(node, 'etcdctl.sh get --prefix "$1"', PREFIX).split()
+        return dict(zip(words[::2], words[1::2], strict=True))
+
+    def settle_keys(self):
+        """After a killed restore, either data is right. The data that is served first must stay."""
+        model = self.model
+        if model.swapped_in is None or not (serving := self.serving()):
+            return
+        if self.keys_on(serving[0]) == model.swapped_in:
+            model.before_restore = model.keys
+            model.keys = dict(model.swapped_in)
+            model.in_use = model.swapped_in
+        model.swapped_in = None
 
     def edit(self, **sections):
         """Change the inventory. A mapping is merged into its section, and None removes a key there."""
@@ -79,6 +123,7 @@ class Life:
 
     def move_to(self, name):
         """Continue in a folder. The inventory comes along, as through git; the certificate store does not."""
+        self.status = None
         if self.folders[name] != self.here:
             shutil.copy(self.here.inventory, self.folders[name].inventory)
             self.here = self.folders[name]
@@ -88,7 +133,10 @@ class Life:
             print(text, file=transcript)
 
     def write_keys(self, number):
-        """Create one key, change one and delete one."""
+        """Create one key, change one and delete one, unless an open change has stopped the cluster."""
+        if not self.usable():
+            return
+        self.settle_keys()
         written, deleted = (f"{PREFIX}{number}", f"{PREFIX}last"), f"{PREFIX}{number - 5}"
         lines = "".join(f"put {key} {number}\n" for key in written) + f"del {deleted}\n"
         execute(self.member(number), 'printf %s "$1" | etcdctl.sh txn', f"\n{lines}\n\n")
@@ -97,44 +145,90 @@ class Life:
 
     def attempt(self, line, program=None):
         """Run a task to any end. Say yes, type the cluster's name if asked, and catch up if the store is outdated."""
+        self.status = None
         words = shlex.split(line)
         flags = {flag.name for flag in namespace[words[0]].get_arguments()}
         asks = "yes" in flags and words[0] != "backup"  # it never asks, and 0.1.0 refuses the flag
+        if self.model.in_use is not None and not self.change.is_open(self):
+            self.model.in_use = None
         done = drive.run(self.here, *words, *(["-y"] if asks else []), program=program or self.program)
-        self.log(f"$ {line}\n{done}")
+        self.log(f"$ {line}    # {done.seconds:.1f} s\n{done}")
         if done.code == 2 and f"to confirm, give {self.confirm}" in done.err:
             return self.attempt(f"{line} {self.confirm}", program)
         if done.code == REFUSED and "`certs.restore --from FILE" in done.err + done.out and self._catch_up():
             return self.attempt(line, program)
         self._update_model(words, done)
+        if done.code >= 0 and self.program == drive.PROGRAM and not self._reports_truly(words[0], done):
+            self.unreported.append(f"{line}: {done}")
         return done
 
-    def run(self, line, advice=follow_advice.LIMIT):
-        """Run a task that must succeed: at once, or after the commands that its refusals print."""
-        done = self.attempt(line)
-        if done.code == REFUSED and advice and (command := self.advised(follow_advice.error_lines(done))):
-            self.run(command, advice - 1)
-            return self.run(line, advice - 1)
-        assert done.code == 0, f"{line}: {done}"
+    def run(self, line, waiting=()):
+        """Run a task that must succeed: at once, or after the commands that its refusals print.
+
+        `waiting` are the refused commands whose advice led here. Advice that leads back to one of them is a circle.
+        """
+        chain = (*waiting, line.removesuffix(f" {self.confirm}"))
+        assert chain[-1] not in waiting, f"a circle of advice: {' → '.join(chain)}"
+        followed = []
+        while (done := self.attempt(line)).code == REFUSED:
+            message = [text for text in follow_advice.error_lines(done) if not text.startswith(UNFINISHED)]
+            command = self.advised(message, followed)
+            assert command, f"{line} is refused after {followed}, and names nothing else: {done}"
+            assert len(waiting) + len(followed) <= follow_advice.LIMIT, f"too much advice: {chain}: {done}"
+            self.run(command, chain)
+            followed.append(command)
+        # `start` ends a restore even if it has to leave out a lost member.
+        partial_start = (
+            self.change and line == "start" and done.code == 1 and " is not started: " in str(done)
+        )
+        assert done.code == 0 or partial_start, f"{line}: {done}"
         return done
 
-    def advised(self, message):
-        """Return the first task that a message tells to run, unless it only looks."""
-        command = follow_advice.next_command(message, self.here)
-        return command.text if command and not command.looks else ""
+    def advised(self, message, followed=()):
+        """Return the next task that a message tells to run, unless it only looks."""
+        lines = [line.replace(f" -i {self.here.inventory}`", "`") for line in message]
+        command = follow_advice.next_command(lines, self.here, followed)
+        if command is None or command.looks:
+            return ""
+        return command.text
 
-    def complaints(self):
-        status = self.run("status -o json").json()
+    def complaints(self, but=()):
+        """Return the advice of `status`, except that with these codes."""
+        status = self.status or self.run("status -o json").json()
+        self.status = status
+        assert set(status["advice_codes"]) - HARMLESS or status["state"] == "healthy", status
         advice = zip(status["advice_codes"], status["advice"], strict=True)
-        found = [text for code, text in advice if code not in HARMLESS]
-        assert found or status["state"] == "healthy", status
-        return found
+        return [text for code, text in advice if code not in (*HARMLESS, *but)]
 
     def repair(self):
-        """After a mishap, do what `status` says."""
+        """After a mishap, do what `status` says. One command must be enough, unless a change is open."""
         complaints = self.complaints()
-        assert self.advised(complaints), f"`status` names no repair: {complaints}"
-        self.run(self.advised(complaints))
+        command = self.advised(complaints)
+        assert command, f"`status` names no repair: {complaints}"
+        self.run(command)
+        if self.change:
+            self.follow_status(but=self.change.codes)
+
+    def follow_status(self, but=()):
+        """Do what `status` says, until it has only advice with these codes."""
+        followed = []
+        while complaints := self.complaints(but):
+            command = self.advised(complaints)
+            assert command, f"`status` names no repair: {complaints}"
+            assert command not in followed, f"a circle of advice: {' → '.join((*followed, command))}"
+            assert len(followed) < follow_advice.LIMIT, f"not well after {followed}: {complaints}"
+            self.run(command)
+            followed.append(command)
+
+    def _reports_truly(self, task, done):
+        """Whether a run's last lines name the command for an open change. The advice of `status` or of a refusal counts."""
+        lines = list(takewhile(lambda line: line.startswith(UNFINISHED), reversed(done.err.splitlines())))
+        if self.change is None:
+            return bool(done.code) or not lines
+        report = "".join(lines) + (done.out if task == "status" else "")
+        if done.code == REFUSED:
+            report += follow_advice.error_lines(done)[0]
+        return any(f"`{name}" in report for name in self.change.tasks) or not self.change.is_open(self)
 
     def _catch_up(self):
         """Bring the other folder's store here, as the refusal says. False if that has been done already."""
@@ -149,12 +243,16 @@ class Life:
     def _update_model(self, words, done):
         """Keys change only between tasks, so a new backup has the present ones. A restore names its backup."""
         model = self.model
+        if done.code == 0:
+            self.settle_keys()
         for manifest in (self.place / "backups").glob("*.json"):
             model.backups.setdefault(manifest.name.partition(".db")[0], dict(model.keys))
         if words[0] != "restore" or "--dry-run" in words or done.code:
             return
         if "--undo" in words:
-            model.keys = model.before_restore
+            model.keys = model.before_restore if model.in_use is None else model.keys
+            return
+        if model.in_use == model.backups[max(model.backups)] and "--prefix" not in words:
             return
         said = done.out + done.err
         announced = min((name for name in model.backups if name in said), key=said.index)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 import traceback
 from contextlib import contextmanager
 from dataclasses import replace
@@ -12,7 +13,7 @@ from tests.cluster import compatibility, drive
 from tests.lab.fixture_types import NEWEST
 
 from .birth import born
-from .checks import ATTACHED_CHECKS, CHECKS
+from .checks import due
 from .life import Life
 from .steps import STEPS, second_address
 
@@ -43,7 +44,7 @@ def faults(request, script, release=""):
 
     with _new_life(request, script.birth, release) as life:
         for count, event in enumerate(script.events, 1):
-            life.log(f"=== step {count}: {event}")
+            life.log(f"=== step {count}: {event}, at {time.strftime('%X')}")
             with recorded("a step", count):
                 life.move_to(event.folder)
                 life.write_keys(count)
@@ -52,7 +53,7 @@ def faults(request, script, release=""):
                 break
             life.model.facts = STEPS[event.step].after(life.model.facts)
             life.steps_left = len(script.events) - count
-            for check in ATTACHED_CHECKS if life.attached else CHECKS:
+            for check in due(life):
                 with recorded(check.__name__, count):
                     check(life)
     return found

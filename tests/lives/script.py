@@ -7,12 +7,14 @@ from hashlib import sha256
 from random import Random
 
 from .birth import Birth
-from .steps import STEPS
+from .steps import MISHAPS, STEPS
 
 SERIES = 10
 """Seeds that differ only in their last digit avoid each other's pairs of steps."""
 NEAR = 3
 """Two steps have met if one came at most so many steps after the other."""
+OPEN_FOR = (0, 1, 1, 2, 2, 3, 3)
+"""How many steps may come between a paused or killed change and its `finish`."""
 
 
 @dataclass(frozen=True)
@@ -83,10 +85,25 @@ def _choose(seed, length, met):
         lot = sha256(f"{seed} {len(names)} {name}".encode()).digest()
         return len(pairs(name) - met), -names.count(name), name not in seen, lot
 
-    for _ in range(length):
-        fitting = [name for name, step in STEPS.items() if step.fits(facts)]
-        best = max(fitting, key=rank)
+    finish_at = None
+    for index in range(length):
+        fitting = _candidates(random, facts, is_last=index == length - 1)
+        best = "finish" if index == finish_at else max(fitting, key=rank)
+        if STEPS[best].opens:
+            finish_at = min(index + 1 + random.choice(OPEN_FOR), length - 1)
         met |= pairs(best)
         names.append(best)
         facts = STEPS[best].after(facts)
     return Script(birth, tuple(Event(name, random.choice("ab"), random.randrange(10)) for name in names))
+
+
+def _candidates(random, facts, *, is_last):
+    """Name the steps that fit. One time in three, name only those that open a change, or the mishaps during one."""
+    fitting = [name for name, step in STEPS.items() if step.fits(facts) and name != "finish"]
+    if is_last:
+        return [name for name in fitting if not STEPS[name].opens]
+    if random.randrange(3):
+        return fitting
+    if "open" in facts:
+        return [name for name in fitting if name in MISHAPS]
+    return [name for name in fitting if STEPS[name].opens]

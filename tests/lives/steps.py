@@ -1,6 +1,7 @@
 """All that can happen to a cluster: tasks, changes of the inventory, and mishaps.
 
 A step gets a number, with which it picks its member, its value, or the point at which a run is killed.
+A paused or killed change gives the fact `open`, which holds until the step `finish`.
 """
 
 from __future__ import annotations
@@ -8,6 +9,7 @@ from __future__ import annotations
 import shutil
 from collections.abc import Callable
 from dataclasses import dataclass
+from functools import partial
 
 import pyrage
 
@@ -16,7 +18,7 @@ from etcdctl_remote.lab.model import each
 from etcdctl_remote.plan.journal import beside
 from tests.cluster import drive, follow_advice, invariants, killing, secrets
 
-from . import access, checks
+from . import access, changes, checks
 from .life import PREFIX, REFUSED
 
 EXCUSED = {
@@ -49,6 +51,10 @@ class Step:
     tasks: list
     needs: list
     gives: list
+
+    @property
+    def opens(self):
+        return "open" in self.gives
 
     def fits(self, facts):
         if "attached" in facts and not all(map(checks.runs_on_attached, self.tasks)):
@@ -89,7 +95,7 @@ command("restart", "restart")
 command("reboot", "reboot --node {node}", needs="!readdressed")  # a lab node forgets an added address
 command("stop-start", "stop {confirm}", "start")
 command("move-leader", "move-leader", needs="!alone")
-command("backup", "backup.save", gives="backup")
+command("backup", "backup.save", needs="!restoring", gives="backup")
 command("prune", "backup.verify", "backup.prune", needs="backup")
 command("schedule", "backup.schedule --every 1d", needs="!schedule", gives="schedule")
 command("unschedule", "backup.schedule --remove", needs="schedule", gives="!schedule")
@@ -99,17 +105,16 @@ command("destroy-undo", "destroy {confirm}", "destroy --undo {confirm}", gives="
 command("renew", "rotate-certs --force")
 command("renew-back", "rotate-certs --force --node {node}", "rotate-certs --back")
 command("passwords", "rotate-certs --passwords", needs="auth clients")
-command("remove-node", "remove-node --name {node}", needs="four", gives="!four")
+command("remove-node", "remove-node --name {node}", needs="four !resizing", gives="!four")
 command("finish-adoption", "adopt --finish", needs="adopted", gives="!adopted")
-command("upgrade-3.5", "upgrade --to 3.5.37", needs="3.4", gives="!3.4 3.5")
-command("upgrade-3.6", "upgrade --to 3.6.18", needs="3.5", gives="!3.5 3.6")
-command("upgrade-3.7", "upgrade --to 3.7.5", needs="3.6", gives="!3.6 3.7")
-command("downgrade-3.6", "downgrade --to 3.6", needs="3.7", gives="!3.7 3.6 !backup")
-command("downgrade-3.5", "downgrade --to 3.5", needs="3.6", gives="!3.6 3.5 !backup")
-command("downgrade-3.5.37", "downgrade --to 3.5.37", needs="3.6", gives="!3.6 3.5 !backup")
+command("upgrade-3.6", "upgrade --to 3.6.18", needs="3.5 !upgrading", gives="!3.5 3.6")
+command("upgrade-3.7", "upgrade --to 3.7.5", needs="3.6 !upgrading", gives="!3.6 3.7")
+command("downgrade-3.6", "downgrade --to 3.6", needs="3.7 !upgrading", gives="!3.7 3.6 !backup")
+command("downgrade-3.5", "downgrade --to 3.5", needs="3.6 !upgrading", gives="!3.6 3.5 !backup")
+command("downgrade-3.5.37", "downgrade --to 3.5.37", needs="3.6 !upgrading", gives="!3.6 3.5 !backup")
 
 
-@step("compact defrag")
+@step("compact defrag", needs="!restoring")
 def compact(life, number):
     execute(life.member(number), f"{_LARGE}; {_LARGE}; etcdctl.sh del /large")
     revision = invariants.ask_member(life.member(number), "get", "none")["header"]["revision"]
@@ -124,7 +129,7 @@ def diagnose(life, number):
     assert "error" not in done.json(), done
 
 
-@step("restore backup.save", needs="undo", gives="!undo backup")
+@step("restore backup.save", needs="undo !upgrading !restoring", gives="!undo backup")
 def undo(life, number):
     """Later steps may have taken the old data away. After a downgrade it advises an upgrade, which is taken back here."""
     line, minor = f"restore --undo {life.confirm}", _minor(life)
@@ -154,10 +159,10 @@ def replace_ca(life, number):
     life.run(f"rotate-certs --ca {life.confirm}")
 
 
-@step("certs.issue certs.export certs.revoke", needs="!http !auth")
+@step("certs.issue certs.export certs.revoke", needs="!http !auth !restoring")
 def revoke(life, number):
     files = life.place / f"revoked-{len(life.model.revoked)}"
-    life.run("plan")  # a certificate from an outdated store would be lost when that catches up
+    life.attempt("plan")  # a certificate from an outdated store would be lost when that catches up
     life.run("certs.issue --name client")
     life.run(f"certs.export --name client --out {files}")
     assert access.may(life, files, access.endpoints(life), "get", "/guest/key")
@@ -171,12 +176,12 @@ def _add_spare(life):
     return spare.name
 
 
-@step("add-node", needs="!four", gives="four")
+@step("add-node", needs="!four !resizing", gives="four")
 def add_node(life, number):
     life.run(f"add-node --name {_add_spare(life)}")
 
 
-@step("replace-node", needs="!four !attached")
+@step("replace-node", needs="!four !resizing !attached")
 def replace_host(life, number):
     old = life.member(number).name
     life.run(f"replace-node --name {old} --with {_add_spare(life)}")
@@ -253,7 +258,7 @@ def tls_on(life, number):
 
 @step("certs.init", needs="!encrypted-ca", gives="encrypted-ca")
 def encrypt_ca(life, number):
-    life.run("plan")
+    life.attempt("plan")
     key = {"protect": "age", "recipients": [life.recipient], "identity": f"{life.place}/identity"}
     secrets.opened_by(pyrage.x25519.Identity.from_str((life.place / "identity").read_text()))
     life.edit(pki={"ca_key": key})
@@ -261,6 +266,17 @@ def encrypt_ca(life, number):
 
 
 # -- mishaps -------------------------------------------------------------------------------
+
+MISHAPS = (
+    "stopped-member",
+    "started-empty",
+    "lost-disk",
+    "lost-majority",
+    "lost-half",
+    "lost-hosts",
+    "full-database",
+    "lost-laptop",
+)
 
 
 @step("start", needs="attached")
@@ -272,6 +288,7 @@ def stopped_member(life, number):
 @step("restore", needs="alone", gives="!undo")
 def started_empty(life, number):
     execute(life.member(number), f"{_WIPE}; systemctl start etcd")
+    life.model.in_use = None
     life.repair()
 
 
@@ -284,18 +301,30 @@ def lost_disk(life, number):
 @step("recover", needs="!alone", gives="!undo")
 def lost_majority(life, number):
     checks.keys(life)  # the survivor has received the last write
-    each([node for node in life.members if node != life.member(number)], lambda node: execute(node, _WIPE))
+    survivor = life.member(number)
+    each([node for node in life.members if node != survivor], lambda node: execute(node, _WIPE))
+    life.repair()
+
+
+@step("recover", needs="four !resizing !restoring", gives="!undo")
+def lost_half(life, number):
+    """Two survive. During an upgrade, their versions differ."""
+    checks.keys(life)
+    nodes = life.usable()
+    first = number % len(nodes)
+    oldest, *_, newest = sorted(nodes[first:] + nodes[:first], key=changes.version_on)
+    each([node for node in life.members if node not in (oldest, newest)], lambda node: execute(node, _WIPE))
     life.repair()
 
 
 @step("restore", needs="backup !attached", gives="!undo !schedule !adopted")
 def lost_hosts(life, number):
-    life.run("plan")  # blank hosts cannot tell a folder that it is outdated
+    life.attempt("plan")  # blank hosts cannot tell a folder that it is outdated
     each(life.members, lambda node: execute(node, _REINSTALL))
     life.repair()
 
 
-@step("alarms.resolve", needs="small-quota")
+@step("alarms.resolve", needs="small-quota !restoring")
 def full_database(life, number):
     assert "database space exceeded" in execute(life.member(number), _FILL)
     life.repair()
@@ -318,38 +347,119 @@ def _kill(life, number, line):
     return done.code != 0
 
 
-@step("deploy")
+@step("deploy", needs="!open")
 def killed_deploy(life, number):
     life.edit(settings={"snapshot-count": 5000 + number})
     _kill(life, number, "deploy")
     life.run("deploy")
 
 
-@step("restore", needs="backup", gives="!undo")
-def killed_restore(life, number):
-    line = f"restore --from latest {life.confirm}"
-    if _kill(life, 2 * number, line):
-        life.run(line)
+# -- changes that stay open ----------------------------------------------------------------
 
 
-@step("restore", needs="undo attached", gives="!undo")
-def killed_undo(life, number):
-    """It is killed before its last step, which ends the record."""
-    life.attempt(
-        f"restore --undo {life.confirm}",
-        (*killing.CUT, "any", str(number * len(life.members) * 2 // 3), "after"),
+@step("", needs="open", gives="!open !upgrading !restoring !resizing")
+def finish(life, number):
+    """With an even number, do what `status` says. With an odd one, first type the same command again."""
+    if number % 2 == 0:
+        life.follow_status()
+    life.complete()
+    assert not life.change.is_open(life)
+    life.settle_keys()
+    life.change = None
+    life.model.in_use = None
+
+
+def _open(life, change, line, is_due=None):
+    """Announce a change. `finish` types its line again if it is still open, or `is_due`."""
+
+    def complete():
+        if change.is_open(life) or (is_due and is_due()):
+            life.run(line)
+
+    life.change = change
+    life.complete = complete
+
+
+def _open_upgrade(version, life, number):
+    """Pause it after one member or after two. From the number 5 on, kill it at the next restart instead."""
+    line = f"upgrade --to {version}"
+    _open(life, changes.UPGRADE, line, lambda: life.inventory["version"] != version)
+    for _ in range(number % 2):
+        life.run(f"{line} --pause")
+    if number < 5:
+        life.run(f"{line} --pause")
+    else:
+        done = life.attempt(line, (*killing.CUT, "all", "restart etcd*", "after"))
+        assert done.code == killing.KILLED, done
+
+
+for _old, _new, _version in (("3.4", "3.5", "3.5.37"), ("3.5", "3.6", "3.6.18"), ("3.6", "3.7", "3.7.5")):
+    STEPS[f"open-upgrade-{_new}"] = Step(
+        partial(_open_upgrade, _version),
+        ["upgrade"],
+        needs=[_old, "!open"],
+        gives=[f"!{_old}", _new, "open", "upgrading"],
     )
-    undo(life, number)
 
 
-@step("replace-node", needs="!alone")
+def _kill_restore(life, number, line, keys):
+    _open(life, changes.RESTORE, line)
+    if _kill(life, number * len(life.members) * 2 // 3, line):
+        life.model.swapped_in = dict(keys)
+
+
+@step("restore", needs="backup !open", gives="!undo open restoring")
+def killed_restore(life, number):
+    backups = life.model.backups
+    _kill_restore(life, number, f"restore --from latest {life.confirm}", backups[max(backups)])
+
+
+@step("restore", needs="attached !open", gives="!undo open restoring")
+def killed_undo(life, number):
+    """The restore is part of the step, so that its old data is still there."""
+    life.run(f"restore --from latest {life.confirm}")
+    _kill_restore(life, number, f"restore --undo {life.confirm}", life.model.before_restore)
+
+
+@step("replace-node", needs="!alone !open", gives="open")
 def killed_replacement(life, number):
     line = f"replace-node --name {life.member(number).name} {life.confirm}"
-    if _kill(life, number, line):
-        life.run(line)
+    _open(life, changes.MEMBER_CHANGE, line, partial(changes.member_change_is_noted, life))
+    _kill(life, number, line)
 
 
-@step("rotate-certs")
+@step("add-node", needs="!four !open", gives="four open resizing")
+def killed_addition(life, number):
+    line = f"add-node --name {_add_spare(life)}"
+    _open(life, changes.MEMBER_CHANGE, line, lambda: True)
+    _kill(life, number, line)
+
+
+@step("remove-node", needs="four !open", gives="!four open resizing")
+def killed_removal(life, number):
+    node = life.member(number)
+    line = f"remove-node --name {node.name}"
+    _open(life, changes.MEMBER_CHANGE, line, lambda: node in life.members)
+    _kill(life, number // 2, line)
+
+
+def _open_ca_replacement(life):
+    def complete():
+        life.attempt("plan")  # only a current store knows of it
+        if life.change.is_open(life):
+            replace_ca(life, 0)
+
+    life.change = changes.CA_REPLACEMENT
+    life.complete = complete
+
+
+@step("rotate-certs", needs="!open", gives="open")
+def paused_ca_replacement(life, number):
+    _open_ca_replacement(life)
+    life.run(f"rotate-certs --ca --pause-before-{'drop' if number % 2 else 'leaves'} {life.confirm}")
+
+
+@step("rotate-certs", needs="!open", gives="open")
 def killed_ca_replacement(life, number):
-    if _kill(life, 3 * number, f"rotate-certs --ca {life.confirm}"):
-        replace_ca(life, number)
+    _open_ca_replacement(life)
+    _kill(life, 3 * number, f"rotate-certs --ca {life.confirm}")

@@ -30,7 +30,7 @@ def test_ten_seeds_have_every_step_and_repeat_no_pair(scripts):
     lives = [[event.step for event in script.events] for script in scripts]
     # An attached cluster has too few steps to avoid each earlier pair.
     managed = [steps for seed, steps in enumerate(lives) if not is_attached(seed)]
-    pairs = [pair for steps in managed for pair in pairwise(steps)]
+    pairs = [pair for steps in managed for pair in pairwise(steps) if "finish" not in pair]
     assert set().union(*lives) == set(STEPS)
     assert len(set(pairs)) == len(pairs)
 
@@ -44,3 +44,14 @@ def test_a_third_of_the_births_are_attached_and_some_of_those_have_one_member():
     births = [chosen(seed, 0).birth for seed in range(30)]
     hosts = [birth.hosts for birth in births if "attached" in birth.facts]
     assert (len(hosts), set(hosts)) == (10, {1, 3})
+
+
+def test_a_change_stays_open_for_up_to_three_steps_which_include_mishaps(scripts):
+    overlaps = []
+    for script in scripts:
+        names = [event.step for event in script.events]
+        for index, name in enumerate(names):
+            if STEPS[name].opens:
+                overlaps.append(names[index + 1 : names.index("finish", index)])
+    assert set(map(len, overlaps)) == {0, 1, 2, 3}
+    assert {"lost-disk", "lost-majority", "lost-hosts", "lost-laptop"} <= set().union(*overlaps)

@@ -21,12 +21,14 @@ LIVES = {
     "undo-after-downgrade": "deployed,3.6.18 restore downgrade-3.5 undo",
     "undo-after-new-address": "deployed,3.4.23 restore readdress undo",
     "undo-with-lost-password": "percona,3.5.37,auth restore replace-ca lost-laptop undo",
+    "half-lost-during-upgrade": "deployed,3.5.37 add-node open-upgrade-3.6 lost-half",
 }
-FOUND_IN_0_3_0 = {
-    "restored-database": ("a step", "is not a sound database of etcd: a revision has no key"),
-    "lost-laptop": ("a step", "rotate-certs --ca"),
-    "schedule": ("schedule", "FAILED"),
-    "downgrade": ("backups", "was saved by etcd 3.6.18"),
+FOUND_IN_RELEASES = {
+    "restored-database": ("0.3.0", "a step", "is not a sound database of etcd: a revision has no key"),
+    "lost-laptop": ("0.3.0", "a step", "rotate-certs --ca"),
+    "schedule": ("0.3.0", "schedule", "FAILED"),
+    "downgrade": ("0.3.0", "backups", "was saved by etcd 3.6.18"),
+    "half-lost-during-upgrade": ("0.4.0", "a step", "a circle of advice: recover → upgrade"),
 }
 
 
@@ -35,7 +37,7 @@ def test_the_fault_is_gone(request, name):
     live(request, Script.parse(LIVES[name]))
 
 
-@pytest.mark.parametrize("name", FOUND_IN_0_3_0)
+@pytest.mark.parametrize("name", FOUND_IN_RELEASES)
 def test_the_checks_find_the_fault_in_the_release_that_had_it(request, name):
-    check, text = FOUND_IN_0_3_0[name]
-    assert text in faults(request, Script.parse(LIVES[name]), release="0.3.0")[check]
+    release, check, text = FOUND_IN_RELEASES[name]
+    assert text in faults(request, Script.parse(LIVES[name]), release=release)[check]

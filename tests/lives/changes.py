@@ -1,0 +1,78 @@
+"""The changes that can stay open. The hosts and the store show whether one still is: the program is not asked."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass
+
+from etcdctl_remote.desired.inventory.reader import load
+from etcdctl_remote.desired.layout import Layout
+from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.operations.installation.attached import record
+from etcdctl_remote.pki.store import Store
+from tests.cluster import invariants
+
+
+@dataclass(frozen=True)
+class Change:
+    """One kind of them."""
+
+    tasks: tuple
+    """A task's last lines must name one of these."""
+    codes: tuple
+    """What `status` may say about it."""
+    is_open: Callable
+
+
+def version_on(node):
+    return invariants.ask_member(node, "endpoint", "status")[0]["Status"]["version"]
+
+
+def _versions_differ(life):
+    return len(set(map(version_on, life.serving()))) > 1
+
+
+def _store_has_two_cas(life):
+    generation = Store.beside(load(life.here.inventory)).load()
+    return bool(generation and generation.rotation)
+
+
+def _restore_is_noted(life):
+    cluster = load(life.here.inventory)
+    if life.attached:
+        return bool(_texts(life, record.path_of(cluster, "unfinished")))
+    notes = [text.split() for text in _texts(life, cluster.paths.restore_note)]
+    finished = {words[0] for words in notes if "done" in words}
+    return bool(notes) and max(words[0] for words in notes) not in finished
+
+
+def _member_is_half_way(life):
+    """A learner, or a noted change that has taken a voter away. Without a quorum nobody can know."""
+    serving = life.serving()
+    if not serving:
+        return False
+    listed = invariants.ask_member(serving[0], "member", "list")["members"]
+    if any(member.get("isLearner") for member in listed):
+        return True
+    return len(listed) < len(life.members) and member_change_is_noted(life)
+
+
+def member_change_is_noted(life):
+    return bool(_texts(life, Layout.PENDING_CHANGE))
+
+
+def _texts(life, path):
+    """Read a file on each host that has it."""
+    return [text for node in life.members if (text := execute(node, 'cat "$1" || :', path))]
+
+
+UPGRADE = Change(
+    ("upgrade",), ("mixed-versions", "downgrade-unfinished", "upgrade-unfinished"), _versions_differ
+)
+CA_REPLACEMENT = Change(("rotate-certs",), ("ca-replacement-unfinished",), _store_has_two_cas)
+RESTORE = Change(("start", "restore"), ("restore-unfinished",), _restore_is_noted)
+MEMBER_CHANGE = Change(
+    ("add-node", "remove-node", "replace-node"),
+    ("member-change-unfinished", "learner", "never-started", "not-a-member"),
+    _member_is_half_way,
+)
