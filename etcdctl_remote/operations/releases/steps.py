@@ -74,12 +74,15 @@ class ReleaseChange:
 
 
 def certificates(session: Session) -> Generation:
-    """Return the certificates in use; Refused where some have to be issued first."""
+    """Return the certificates in use; Refused where some have to be issued first.
+
+    `deploy` would issue them too, but it refuses while the members' versions differ.
+    """
     found = session.certs.prepare()
     if found.issued or found.pending:
         raise Refused(
             f"{session.cluster.name} needs new certificates first; nothing was changed",
-            "run `deploy` or `rotate-certs`, then run the task again",
+            "run `rotate-certs`, then run the task again",
             dict.fromkeys(found.news, "needs new certificates"),
         )
     return found
