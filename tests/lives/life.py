@@ -23,6 +23,14 @@ REFUSED = 4
 HARMLESS = {"even-voters", "no-tls", "store-outdated", "inventory-outdated"}
 """Advice that `status` rightly gives about a sound cluster."""
 UNFINISHED = "unfinished: "
+NO_LAST_LINES = {
+    "overview": "it has one row for a cluster",
+    **dict.fromkeys(
+        ("audit", "monitoring", "backup.list", "backup.prune", "backup.verify"), "it needs no host"
+    ),
+    **dict.fromkeys(("certs.init", "certs.issue", "certs.export", "certs.restore"), "it works on the store"),
+}
+"""The tasks that need not report an open change, and why."""
 _SERVES = "systemctl is-active -q etcd && etcdctl.sh --command-timeout=3s get none && echo yes || :"
 
 
@@ -159,6 +167,7 @@ class Life:
             return self.attempt(line, program)
         self._update_model(words, done)
         if done.code >= 0 and self.program == drive.PROGRAM and not self._reports_truly(words[0], done):
+            self.log(f"=== wrong last lines: {line}")
             self.unreported.append(f"{line}: {done}")
         return done
 
@@ -222,6 +231,8 @@ class Life:
 
     def _reports_truly(self, task, done):
         """Whether a run's last lines name the command for an open change. The advice of `status` or of a refusal counts."""
+        if task in NO_LAST_LINES:
+            return True
         lines = list(takewhile(lambda line: line.startswith(UNFINISHED), reversed(done.err.splitlines())))
         if self.change is None:
             return bool(done.code) or not lines
