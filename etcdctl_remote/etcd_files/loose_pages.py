@@ -38,6 +38,13 @@ def collect_pages(damaged: Path, into: Path, sent: Callable[[int], None]) -> int
     return int.from_bytes(dict(others.get(b"meta", [])).get(b"consistent_index", b"")[:8])
 
 
+def highest_revision(damaged: Path) -> int:
+    """Return the highest revision on any readable page; 0 if there is none."""
+    with damaged.open("rb") as file:
+        names = (name for _, leaf in _leaves(file, lambda size: None) for name, _, _ in _revisions(leaf))
+        return int.from_bytes(max(names, default=b"")[:8])
+
+
 def _other_buckets(file: BinaryIO) -> _Buckets:
     """Take each from the newest state in which it can be read whole."""
     buckets: _Buckets = {}

@@ -9,11 +9,12 @@ from pathlib import Path
 
 from ..etcd_files.bbolt import Malformed, read_states
 from ..etcd_files.database_check import Applied, check_state
+from ..etcd_files.loose_pages import highest_revision
 from ..etcd_files.requests import written_keys
 from ..etcd_files.stored_cluster import stored_cluster
 from ..etcd_files.wal_entries import LogExtent, MemberLog
 from .files import MemberFiles
-from .method import EMPTY, Base, SalvageMethod, choose_method
+from .method import EMPTY, Base, Outcome, SalvageMethod, choose_method
 
 Sent = Callable[[int], None]
 _STATE_TITLES = ("the newest state of the database", "the state before it")
@@ -81,7 +82,21 @@ def examine(files: MemberFiles, sent: Sent) -> Examination:
     _consider_uncut_log(findings, sent)
     for path in files.received_databases:
         _add_bases(findings, path, path.name, sent)
+    _doubt_first_start(findings)
     return findings
+
+
+def _doubt_first_start(findings: Examination) -> None:
+    """If the log is deleted, etcd begins a new one, as at its first start. An entry adds at most one revision."""
+    method = findings.method()
+    database = findings.files.database
+    if method.outcome is not Outcome.EVERYTHING or method.base is not EMPTY or database is None:
+        return
+    if (revision := highest_revision(database)) > method.last:
+        findings.lines.append(
+            f"a page of the database has revision {revision}, so this log is not its whole past"
+        )
+        findings.extent = replace(findings.extent, began_empty=False)
 
 
 def add_backup(findings: Examination, backup: Path, sent: Sent) -> None:
@@ -116,7 +131,11 @@ def _add_bases(findings: Examination, path: Path, title: str, sent: Sent) -> Non
         if _is_foreign(applied, findings.log) or (
             must_be_in_log and not _last_write_fits(applied, findings.log)
         ):
-            findings.lines.append(f"{state_title} does not belong to this log")
+            findings.lines.append(
+                f"{state_title} is from another cluster than the log, or from before its restore"
+            )
+            if is_own:  # then nothing shows which of the two is the right one
+                findings.extent = replace(findings.extent, began_empty=False)
         else:
             findings.lines.append(f"{state_title} is sound, and ends at entry {applied.index}")
             findings.bases.append(Base(state_title, applied, (path, state)))

@@ -93,6 +93,7 @@ class Salvaged:
         lost = "The cluster really had this state, but any later write is lost"
         if not self.is_committed:
             lost = "The member's log leads to this state, whose last write may be unacknowledged. Any later write is lost"
+        lost += ", also one of users or auth"
         if not self.later_keys:
             return lost
         names = " ".join(map(untrusted.key, self.later_keys[:NAMED_KEYS]))
@@ -106,7 +107,7 @@ def describe(findings: Examination) -> Iterator[str]:
     yield from findings.lines
     yield _describe_log(findings, findings.method())
     if findings.method().outcome is Outcome.EARLIER_STATE and findings.method().base is EMPTY:
-        yield f"with `--partial`, the readable pages of the database may give more, but {PARTIAL}"
+        yield "compare the results with and without `--partial`: either the pages or the log may have more keys"
 
 
 def _describe_log(findings: Examination, method: SalvageMethod) -> str:

@@ -12,6 +12,8 @@ import pytest
 from etcdctl_remote import scripts
 from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.etcd_files.wal_records import read_records
+from etcdctl_remote.observed.diagnosis.log_patterns import Topic
+from etcdctl_remote.observed.diagnosis.log_reader import find_failure
 from etcdctl_remote.remote.host import Command
 from etcdctl_remote.salvage import replay
 from etcdctl_remote.salvage.files import in_archive
@@ -23,12 +25,20 @@ from tests.contract.plain_member import running_etcd, wait_for_leader
 from tests.reporting import SUMMARY_LINE
 from tests.shells import runs
 from tests.simulation.fake_hosts import LocalHost
+from tests.unit.observed.failed_starts import entry
 from tests.unit.program import run
 
 pytestmark = [pytest.mark.contract, pytest.mark.slow]
 
 CURRENT = "3.6.18"
 VERSIONS = ("3.4.23", "3.5.37", CURRENT, "3.7.5")
+OTHERWISE = {
+    (
+        "3.4.23",
+        "zeroed_root",
+    ): "an empty transaction leaves both states with one root page, so this is a refusal",
+    ("3.7.5", "empty_snap_files"): "this version starts without them",
+}
 
 
 @pytest.fixture(scope="module")
@@ -38,15 +48,24 @@ def past_of(programs, tmp_path_factory):
     )
 
 
-@pytest.fixture(params=[CURRENT, pytest.param("3.5.37", marks=pytest.mark.long)])
+@pytest.fixture(
+    params=[
+        pytest.param(version, marks=() if version == CURRENT else pytest.mark.long) for version in VERSIONS
+    ]
+)
 def damaged(request, past_of, tmp_path):
     def damage_and_start_twice(kind, damage):
+        if reason := OTHERWISE.get((request.param, damage.__name__)):
+            pytest.skip(reason)
         past = past_of(kind, request.param)
         data = pasts.copy(past.data, tmp_path / "data")
         damage(past, data)
         for _ in range(2):
             with running_etcd(past.programs, data) as (process, client):
                 assert not wait_for_leader(process, client)
+        log = (tmp_path / "log").read_text()
+        failure = find_failure("n1", map(entry, log.splitlines()))
+        assert failure.kind is Topic.DATA, log[-3000:]  # so `status` advises a salvage
         return past, data
 
     return damage_and_start_twice
@@ -126,6 +145,16 @@ def test_a_database_from_before_a_restore_is_no_base_in_the_members_own_place(pa
     past = past_of("restored", CURRENT)
     data = pasts.copy(past.data, tmp_path / "data")
     shutil.copy(past.folder / "before-restore" / DATABASE, data / DATABASE)
+    assert salvaged(past, data, tmp_path / "none") is None
+
+
+def test_a_log_that_began_after_the_old_one_was_deleted_is_not_the_whole_past(past_of, tmp_path):
+    past = past_of("auth", CURRENT)
+    data = tmp_path / "data"
+    with running_etcd(past.programs, data) as (process, client):
+        assert wait_for_leader(process, client)
+    shutil.copy(past.data / DATABASE, data / DATABASE)
+    zeroed_shared_leaf(past, data)
     assert salvaged(past, data, tmp_path / "none") is None
 
 

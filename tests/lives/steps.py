@@ -16,7 +16,8 @@ import pyrage
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import each
 from etcdctl_remote.plan.journal import beside
-from tests.cluster import drive, follow_advice, invariants, killing, secrets
+from tests.cluster import drive, follow_advice, invariants, killing, power_damage, secrets
+from tests.waiting import until
 
 from . import access, changes, checks
 from .life import PREFIX, REFUSED
@@ -274,6 +275,7 @@ MISHAPS = (
     "lost-majority",
     "lost-half",
     "lost-hosts",
+    "damaged-databases",
     "full-database",
     "lost-laptop",
 )
@@ -314,6 +316,20 @@ def lost_half(life, number):
     first = number % len(nodes)
     oldest, *_, newest = sorted(nodes[first:] + nodes[:first], key=changes.version_on)
     each([node for node in life.members if node not in (oldest, newest)], lambda node: execute(node, _WIPE))
+    life.repair()
+
+
+@step("recover", needs="!3.4 !resizing !restoring", gives="!undo")
+def damaged_databases(life, number):
+    """A power cut spoils the newest state of every member's database. etcd 3.4 may have no older one."""
+    checks.keys(life)
+    each(life.members, lambda node: execute(node, "systemctl stop etcd"))
+    each(
+        life.members,
+        lambda node: execute(node, f"{power_damage.ZEROED_ROOT}; systemctl start --no-block etcd"),
+    )
+    until(lambda: "which salvages" in life.run("status").out, "the failed starts", pause=1.0)
+    life.status = None
     life.repair()
 
 

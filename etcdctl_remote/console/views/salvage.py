@@ -13,7 +13,10 @@ def salvage_text(result: Salvaged, file: Path) -> str:
     name = shlex.quote(str(file))
     lines = [f"{file} has {result.amount}. {result.loss}"]
     if result.proof.alarms:
-        lines.append("The data has an alarm. After the restore, etcd takes no writes until you disarm it.")
+        lines.append(
+            f"The data has an alarm ({result.proof.alarms[0]}). After the restore, etcd takes no writes until you run "
+            "`alarms.resolve`, or disarm it with etcdctl."
+        )
     lines.append(
         f"Next: keep the damaged files, and restore {name} as any snapshot, with `etcdutl snapshot restore` or your "
         f"platform's command. With an inventory, run `restore --from {name} --foreign`."

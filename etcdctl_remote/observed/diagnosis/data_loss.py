@@ -82,6 +82,8 @@ def runs_without_data_advice(cluster: ClusterSpec, state: ClusterState, host: Ho
 
 def rescue_commands(cluster: ClusterSpec, state: ClusterState, name: str) -> str:
     """Name the tasks that save the keys of a member that runs without its data, and give it new data."""
+    if not (state.has_quorum or state.denied) and needs_salvage(state):
+        return f"`recover --confirm {cluster.name}`, which salvages what is sound. Delete no file"
     if state.size(len(cluster.nodes)) == 1:
         return (
             f"`backup`, then {RESTORE}. If the backup fails, first read out the keys that older backups lack"

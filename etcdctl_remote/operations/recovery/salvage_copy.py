@@ -54,12 +54,14 @@ def salvage_copy(request: CopyRequest, stage: Stage, tell: Tell) -> Salvaged:
                 add_backup(findings, request.backup, sent)
         for sentence in describe(findings):
             tell(f"{sentence[0].upper()}{sentence[1:]}.")
+        if not files.log:
+            tell(
+                "If the member has a `wal-dir`, give that folder with `--wal DIR`, and a folder to `--from`."
+            )
         method = findings.method(partial=request.partial)
         if method.outcome is Outcome.NOTHING:
-            raise nothing_true(
-                "keep these files. If you have an older snapshot of this cluster, add `--backup FILE`. Otherwise "
-                f"`--partial` saves what can be read, but {PARTIAL}"
-            )
+            older = "" if request.backup else "If you have a snapshot of this cluster, add `--backup FILE`. "
+            raise nothing_true(f"keep these files. {older}`--partial` saves what can be read, but {PARTIAL}")
         programs = (
             _checked_programs(request.etcd, findings.minor)
             if request.etcd
@@ -143,9 +145,7 @@ def _checked_programs(folder: Path, minor: int) -> Path:
 
 
 def _cannot_run_etcd(reason: str) -> Refused:
-    advice = (
-        "use a computer or a container with Linux. There, `--etcd DIR` may name a folder with etcd's programs"
-    )
+    advice = "the task needs Linux, and `--etcd DIR` must name an unpacked release of etcd for its processor"
     return unchanged(Refused(f"this computer cannot run etcd to replay the log: {reason}", advice))
 
 
