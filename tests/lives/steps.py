@@ -27,6 +27,7 @@ EXCUSED = {
     "init": "it only writes a first inventory",
     "help": "it knows no cluster",
     "completion": "it knows no cluster",
+    "salvage": "it knows no cluster; `recover` salvages with the same code",
     "promote": "it is for learners that were added by hand; `add-node` promotes with the same code",
     **dict.fromkeys(("lab.up", "lab.list", "lab.down"), "it is about hosts, not about their cluster"),
 }
