@@ -22,7 +22,7 @@ FILES = (
     *(f"tests/unit/plan/{name}.py" for name in ("clusters", "gate_model", "gate_checks", "mutants")),
     "tests/matrix/gate/test_mutants.py",
 )
-REPORTS = ("StatusRow", "EndpointHealth")
+REPORTS = ("StatusRow", "EndpointHealth", "HealthReport")
 """The classes of `health.py` that only `status` and `health` use."""
 SUMS = "".join(f"{hashlib.sha256((ROOT / file).read_bytes()).hexdigest()}  {file}\n" for file in FILES)
 

@@ -68,6 +68,8 @@ def _still(node: ast.AST) -> list[ast.AST]:
             return list(node.decorator_list)
         case ast.Subscript(ast.Name("Literal")):
             return [node]
+        case ast.If(ast.Name("TYPE_CHECKING")) | ast.AnnAssign(annotation=ast.Name("TypeAlias")):
+            return [node]
         case ast.AnnAssign():
             return [node.annotation]
         case _:
