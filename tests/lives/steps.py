@@ -24,7 +24,6 @@ from .life import PREFIX, REFUSED
 
 EXCUSED = {
     "attach": "it only writes a first inventory",
-    "salvage": "it contacts no cluster",
     "init": "it only writes a first inventory",
     "help": "it knows no cluster",
     "completion": "it knows no cluster",
