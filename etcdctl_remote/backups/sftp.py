@@ -77,7 +77,8 @@ class SftpFolder:
     def get(self, name: str, into: Path, sent: Sent, check: Check | None = None) -> None:
         """Fetch a file; see `Store.get`. After a lost connection it resumes where it stopped."""
         with writing(into) as file, self._reporting(f"{name} cannot be fetched"):
-            take, path = piece_writer(file, into, sent, check), posixpath.join(self.folder, name)
+            take = piece_writer(file, into, sent, check)
+            path = posixpath.join(self.folder, name)
             self._retrying(lambda server: server.read(path, file.tell(), take), file.tell)
 
     def remove(self, name: str) -> None:

@@ -81,7 +81,9 @@ def saved(lines: Iterable[str]) -> tuple[tuple[str, ...], frozenset[str]]:
 
     An entry of `backup.verify` adds only a checksum: it does not show when that backup was taken.
     """
-    runs, made, sums = set[str](), list[str](), set[str]()
+    runs: set[str] = set()
+    made: list[str] = []
+    sums: set[str] = set()
     for entry in entries(line for line in lines if '"backup"' in line):
         if entry["event"] == "start" and entry.get("task") == "backup":
             runs.add(entry["run"])

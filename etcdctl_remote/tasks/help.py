@@ -80,7 +80,8 @@ def print_tasks(program: str) -> None:
 def print_task(program: str, name: str) -> None:
     """Print what one task does, and its flags."""
 
-    task, width = all_tasks()[name], min(100, shutil.get_terminal_size().columns)
+    task = all_tasks()[name]
+    width = min(100, shutil.get_terminal_size().columns)
     flags = {_spelled(each): each.help or "" for each in task.get_arguments()}
     column = max(map(len, flags)) + 2
     print(f"Usage: {program} {name} [FLAGS]\n\n{inspect.getdoc(task)}\n\nFlags:")

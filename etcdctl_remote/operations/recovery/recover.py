@@ -47,6 +47,7 @@ from ..backups.surviving_logs import (
 )
 from ..carry_out import carry_out
 from ..installation.choice import installation_of
+from ..installation.interface import Installation
 from ..patroni import old_keys
 from ..patroni.pause import Pause
 from ..rollout.checks.quota import refuse_beyond_quota
@@ -111,28 +112,35 @@ def recover(
         job, member = salvaged_rebuild(installation, state, folder, request)
         return recover_salvaged(session, consent, replace(job, earlier=earlier), member)
 
+    choice = _choose_survivor(session, state, node)
+    job = _rebuild_from(installation.with_release(state, dry_run=consent.dry_run), state, choice.best, folder)
+    job = replace(job, earlier=earlier)
+    todo = plan(job, choice, loss_note(cluster, state, choice.logs, choice.best, choice.sides))
+    carry_out(session, consent, todo, state, lambda ready: execute(ready, todo, job, choice), canary=False)
+    return todo
+
+
+def _choose_survivor(session: Session, state: ClusterState, node: str) -> Choice:
     logs = read_logs(session, state)
     best = best_log(session, state, logs, node)
-    refuse_beyond_quota(cluster, best.node, best.size)
-    keys = old_keys.on_host(session, best.node, state.installed[best.node].data)
-    refuse_newer_data(cluster, state, best.node, keys.cluster.minor)
-    choice = Choice(logs, best, bool(node), find_sides(session, state, logs, best.node))
+    refuse_beyond_quota(session.cluster, best.node, best.size)
+    return Choice(logs, best, bool(node), find_sides(session, state, logs, best.node))
 
+
+def _rebuild_from(installation: Installation, state: ClusterState, best: Survivor, folder: Path) -> Rebuild:
+    keys = old_keys.on_host(installation.session, best.node, state.installed[best.node].data)
+    refuse_newer_data(installation.cluster, state, best.node, keys.cluster.minor)
     at = datetime.now(UTC)
-    job = Rebuild(
+    return Rebuild(
         "recover",
-        installation.with_release(state, dry_run=consent.dry_run),
+        installation,
         state,
         folder / SNAPSHOT,
-        command=revisions.restore_command_with_bump(cluster, state, None, at),
+        command=revisions.restore_command_with_bump(installation.cluster, state, None, at),
         at=at,
-        earlier=earlier,
         origin=best.node,
         pause=Pause(keys, {}, folder),
     )
-    todo = plan(job, choice, loss_note(cluster, state, logs, best, choice.sides))
-    carry_out(session, consent, todo, state, lambda ready: execute(ready, todo, job, choice), canary=False)
-    return todo
 
 
 def best_log(session: Session, now: ClusterState, logs: Mapping[str, Survivor], node: str) -> Survivor:

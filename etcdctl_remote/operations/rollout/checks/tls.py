@@ -29,7 +29,8 @@ def tls_differs_everywhere(want: DesiredState, now: ClusterState) -> dict[str, s
 
 
 def _difference(want: DesiredState, now: ClusterState, host: HostState) -> str:
-    wanted, runs = want.cluster.tls, host.unit.tls
+    wanted = want.cluster.tls
+    runs = host.unit.tls
     listed = host.installed.listed if host.installed else ()
     if not now.has_quorum and wanted.peers == "on" and any("=http://" in each for each in listed):
         return "its peers do not use TLS, and turning it on needs a quorum: set `tls.peers: off`, then run `start`"
