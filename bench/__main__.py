@@ -50,7 +50,9 @@ def measure(wanted: argparse.Namespace) -> dict[str, table.Samples]:
         if not wanted.quiet:
             print(f"· {line}", file=sys.stderr, flush=True)
 
-    archive, near, far = releases.ensure(VERSION, say=say), Samples(), Samples()
+    archive = releases.ensure(VERSION, say=say)
+    near = Samples()
+    far = Samples()
     owners.sweep(say)
     command = tuple(shlex.split(wanted.program)) or CHECKOUT
     rounds = 0 if wanted.part == "sizes" else wanted.rounds

@@ -100,7 +100,8 @@ class Floor:
         return f"systemctl restart etcd && until {self._health(node)} 2>/dev/null; do sleep 0.1; done"
 
     def _deployed(self, node: LabNode) -> str:
-        user, data = self.cluster.user, self.cluster.paths.data
+        user = self.cluster.user
+        data = self.cluster.paths.data
         script = (
             f"tar -xz -C / --no-same-owner && useradd --system {user} && chown -R {user}: {data} && "
             f"chgrp -R {user} {self.cluster.paths.config} && systemctl enable --now etcd && {self._health(node)}"
@@ -156,5 +157,6 @@ def _repack(archive: Path, release: str, tar: tarfile.TarFile) -> None:
 
 def _entry(path: str, kind: bytes, mode: int) -> tarfile.TarInfo:
     entry = tarfile.TarInfo(path.lstrip("/"))
-    entry.type, entry.mode = kind, mode
+    entry.type = kind
+    entry.mode = mode
     return entry

@@ -31,7 +31,8 @@ def watch_memory(pid: int) -> int:
 
 def main(result: str, argv: list[str]) -> None:
     """Run `argv` to its end; its output stays where ours goes."""
-    before, began = started(), time.monotonic()
+    before = started()
+    began = time.monotonic()
     # A user's Python compiles a module once, whatever this shell says.
     env = {name: value for name, value in os.environ.items() if name != "PYTHONDONTWRITEBYTECODE"}
     pid = os.posix_spawnp(argv[0], argv, env)

@@ -15,7 +15,8 @@ class Noise:
     """A file of `size` random bytes, made as it is read."""
 
     def __init__(self, size: int) -> None:
-        self._left, self._random = size, random.Random(1)  # noqa: S311 (ballast)
+        self._left = size
+        self._random = random.Random(1)  # noqa: S311 (ballast)
 
     def read(self, size: int = PIECE) -> bytes:
         piece = self._random.randbytes(min(size, self._left))

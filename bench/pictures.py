@@ -19,13 +19,17 @@ from rich.text import Text
 from tests.cluster.screen import screen
 
 DOCS = Path(__file__).resolve().parents[1] / "docs"
-COLUMNS, CELL, LINE, MARGIN = 100, 8.4, 19, 14
+COLUMNS = 100
+CELL = 8.4
+LINE = 19
+MARGIN = 14
 
 
 def svg(shown: str) -> str:
     """Draw a terminal's text with its colours. Each piece is put at its column, whatever font the reader has."""
     lines = Text.from_ansi(re.sub(r"(\n(\x1b\[[0-9;]*m)*\$?\s*)+$", "", shown)).split()
-    width, height = COLUMNS * CELL + 2 * MARGIN, len(lines) * LINE + 2 * MARGIN
+    width = COLUMNS * CELL + 2 * MARGIN
+    height = len(lines) * LINE + 2 * MARGIN
     return "\n".join(
         (
             f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {width:g} {height}" width="{width:g}" '

@@ -97,9 +97,11 @@ class Bench:
 
     def far_round(self) -> None:
         """Measure once over the slow line."""
-        lab, version = self.watch.lab, str(self.floor.cluster.version)
+        lab = self.watch.lab
+        version = str(self.floor.cluster.version)
         with slow_line(lab, *HOME_LINE) as line, mirror_of(lab, version) as mirror:
-            watch, floor = replace(self.watch, line=line), replace(self.floor, ports=line.ports)
+            watch = replace(self.watch, line=line)
+            floor = replace(self.floor, ports=line.ports)
             far = replace(self, watch=watch, floor=floor, samples=self.far)
             far._from_nothing("deploy")
             far._random()
@@ -165,7 +167,8 @@ class Bench:
         self._text()
         if not self.program.knows("upgrade"):
             return
-        lab, path = self.watch.lab, self.watch.lab.state / "older.yaml"
+        lab = self.watch.lab
+        path = self.watch.lab.state / "older.yaml"
         path.write_text(access.inventory(lab, OLDER), "utf-8")
         releases.ensure(OLDER, say=self.say)
         older = replace(self.program, inventory=path)
@@ -192,7 +195,8 @@ class Bench:
             sample = self._measure("backup, not drilled", self.program.backup("--no-drill"))
             seconds, size = self.program.streamed()
             self.samples.add("snapshot streamed", replace(sample, seconds=seconds))
-            login, copied = self.watch.run(self.floor.login()), self.watch.run(self.floor.cat(size))
+            login = self.watch.run(self.floor.login())
+            copied = self.watch.run(self.floor.cat(size))
             self.samples.add("ssh cat", replace(copied, seconds=copied.seconds - login.seconds))
 
     def _gap(self) -> None:
@@ -209,7 +213,8 @@ class Bench:
     def big_archive(self, folder: Path, size: int) -> None:
         """Deploy an archive of `size` bytes once, for its memory alone."""
         self.say(f"memory: an archive of {size >> 20} MiB")
-        lab, archive = self.watch.lab, padded(self.floor.archive, folder, size)
+        lab = self.watch.lab
+        archive = padded(self.floor.archive, folder, size)
         path = lab.state / "big.yaml"
         text = access.inventory(lab, str(self.floor.cluster.version))
         path.write_text(text.replace(releases.pattern(), str(archive)), "utf-8")

@@ -51,7 +51,8 @@ class Stopwatch:
 
     def run(self, argv: Sequence[str]) -> Sample:
         """Run a program to its end; Failed with the end of what it said unless it exits with 0."""
-        result, said = self.folder / "result.json", self.folder / "said.txt"
+        result = self.folder / "result.json"
+        said = self.folder / "said.txt"
         before = self._burnt()
         if self.line:
             self.line.clear()
@@ -77,7 +78,8 @@ class Stopwatch:
         )
         if self.line is None:
             return sample
-        up, down = self.line.up.counted.total(), self.line.down.counted.total()
+        up = self.line.up.counted.total()
+        down = self.line.down.counted.total()
         return replace(sample, up=up, down=down, round_trips=self.line.chain.round_trips)
 
     def _burnt(self) -> float:

@@ -20,7 +20,9 @@ from tests.contract.plain_member import running_etcd, wait_for_leader
 from .program import CHECKOUT
 from .timing import LAUNCH
 
-REVISIONS, BATCH, ROUNDS = 1_000_000, 1000, 5
+REVISIONS = 1_000_000
+BATCH = 1000
+ROUNDS = 5
 FLAGS = (f"--max-txn-ops={BATCH}", f"--quota-backend-bytes={4 << 30}", "--unsafe-no-fsync")
 
 
@@ -28,7 +30,8 @@ def save_snapshot(folder: Path) -> Path:
     """Fill an etcd on loopback. Each key has a prefix of its own, which is the worst case for the tree."""
     with tarfile.open(releases.ensure(releases.FOR_TESTS[0])) as tar:
         tar.extractall(folder, filter="data")
-    programs, path = next(folder.glob("etcd-v*")), folder / "snapshot.db"
+    programs = next(folder.glob("etcd-v*"))
+    path = folder / "snapshot.db"
     values = [text(os.urandom(size)) for size in range(700, 900)]
     with running_etcd(programs, folder / "data", *FLAGS) as (process, address):
         wait_for_leader(process, address)
@@ -68,7 +71,8 @@ def measure(folder: Path, path: Path) -> str:
     for _ in range(ROUNDS):
         found = json.loads(subprocess.run(words, cwd=folder, check=True, capture_output=True).stdout)
         runs.append(json.loads((folder / "result.json").read_text()))
-    seconds, peak = statistics.median(run["seconds"] for run in runs), max(run["peak"] for run in runs)
+    seconds = statistics.median(run["seconds"] for run in runs)
+    peak = max(run["peak"] for run in runs)
     database = f"{found['size'] / 2**30:.2f} GiB, {found['tree']['revisions']:,} revisions"
     return f"usage of {database}: {seconds:.1f} s, {peak / 2**20:.0f} MiB"
 

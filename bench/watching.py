@@ -17,7 +17,9 @@ from tests.cluster.screen import screen
 
 from .program import CHECKOUT
 
-LAB, CLUSTERS, ROUNDS = "bench-watching", 20, 5
+LAB = "bench-watching"
+CLUSTERS = 20
+ROUNDS = 5
 
 
 def run(folder: Path, *words: str) -> float:

@@ -174,7 +174,10 @@ class CommandFailed(Failed):
     def __init__(self, host: str, about: str, exit_status: int, stderr: str, hint: str = "") -> None:
         seen = stderr.strip() or "no message"
         super().__init__(f"{host}: {about}: exit {exit_status}: {seen}", hint)
-        self.host, self.about, self.exit_status, self.stderr = host, about, exit_status, stderr
+        self.host = host
+        self.about = about
+        self.exit_status = exit_status
+        self.stderr = stderr
 
     def with_hint(self, hint: str) -> CommandFailed:
         """Return the same failure with other advice."""

@@ -65,8 +65,10 @@ def main() -> None:
     found = appeared()
     for line, releases in found.items():
         known = str(versions.newest(line if line in versions.lines() else None))
-        old, new = source(known), source(releases[-1])
-        before, after = options(old), options(new)
+        old = source(known)
+        new = source(releases[-1])
+        before = options(old)
+        after = options(new)
         print(f"{line}: {', '.join(releases)}")
         print(f"  added since {known}: {', '.join(sorted(after - before)) or 'no flag'}")
         print(f"  removed since {known}: {', '.join(sorted(before - after)) or 'no flag'}")

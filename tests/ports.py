@@ -10,7 +10,8 @@ import tempfile
 from itertools import count
 from pathlib import Path
 
-FIRST, MANY = 13000, 7000
+FIRST = 13000
+MANY = 7000
 """Below the ports that a trial start (`install/trial_etcd.sh`) or an outgoing connection could take first."""
 
 _taken = (Path(tempfile.gettempdir()) / f"etcdctl-remote-ports-{os.getuid()}").open("wb")

@@ -39,7 +39,8 @@ def sources(version: str, folder: Path) -> Path:
 
 def install(version: str, folder: Path) -> Installed:
     """Install a released version below a folder, unless it is there. Versions with one lock share the dependencies."""
-    source, environment = folder / version / "source", folder / version / "environment"
+    source = folder / version / "source"
+    environment = folder / version / "environment"
     python = str(environment / "bin/python")
     if not environment.exists():
         lock = sources(version, source) / "requirements.lock"

@@ -45,7 +45,8 @@ AT_A_TIME = 4
 """Parts uploaded in parallel."""
 PIECE = 16 << 20
 """Bytes that are fetched in one request."""
-WORD, LOAD = timedelta(seconds=20), timedelta(minutes=5)
+WORD = timedelta(seconds=20)
+LOAD = timedelta(minutes=5)
 """Timeouts for a request without data, and for one with a part. Four parts take that long at 1 Mbit/s."""
 PATIENCE = timedelta(seconds=30)
 """How long a request is retried after a lost connection. A request without data gets a third of that."""

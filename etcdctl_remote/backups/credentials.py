@@ -158,7 +158,8 @@ def _amazon_keys(
 
 def _profile_endpoint(place: StoreAddress, name: str, profile: Mapping[str, str], config: Path) -> str:
     """Return a profile's `endpoint_url`. Refuse if it names another server in a subsection: its keys belong there."""
-    endpoint, fix = profile.get("endpoint_url", ""), "export AWS_ENDPOINT_URL_S3="
+    endpoint = profile.get("endpoint_url", "")
+    fix = "export AWS_ENDPOINT_URL_S3="
     services = _section(config, f"services {profile['services']}") if "services" in profile else {}
     if services is None:
         raise UsageError(

@@ -46,7 +46,8 @@ class History:
     def read(cls, node: str, path: Path) -> History:
         """Read the whole file once. Raises Malformed if its structure is damaged."""
         marks = (value for name, value, _ in _bucket(path, b"meta") if name in _COMPACTIONS)
-        compacted, last = max(map(_number, marks), default=0), b""
+        compacted = max(map(_number, marks), default=0)
+        last = b""
         for name, _, _ in _bucket(path, b"key"):
             if name <= last:
                 raise Malformed("a revision is out of order")

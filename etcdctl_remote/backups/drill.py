@@ -33,7 +33,8 @@ from .manifest import Content
 
 ROOM = 160 << 20
 """Bytes that a member needs besides its database: two log segments, and its own writes."""
-BAD, NO_ROOM = 65, 28
+BAD = 65
+NO_ROOM = 28
 """Exit codes of the script: the snapshot cannot be restored; there is not enough free space."""
 
 
@@ -85,7 +86,8 @@ def drill_locally(programs: Path, snapshot: Path, place: Path, compact: int = 0)
 
 def _run(words: Sequence[str]) -> tuple[int, str, str]:
     """Run a command. On an interrupt, stop all its processes and wait until it has cleaned up."""
-    pipe, nothing = subprocess.PIPE, subprocess.DEVNULL
+    pipe = subprocess.PIPE
+    nothing = subprocess.DEVNULL
     run = subprocess.Popen(words, stdin=nothing, stdout=pipe, stderr=pipe, start_new_session=True)  # noqa: S603
     try:
         out, err = run.communicate()
@@ -174,7 +176,8 @@ def _content(hashed: str, keys: str) -> Content:
     """Parse the output of `holds`: the answers to `hashkv`, and to `get` at the newest revision."""
     _, compacted, hash = etcdctl.hashed(hashed)
     answer = json.loads(keys)
-    revision, count = answer["header"]["revision"], answer.get("count", 0)
+    revision = answer["header"]["revision"]
+    count = answer.get("count", 0)
     return Content(untrusted.number(revision, SIGNED), compacted, untrusted.number(count, SIGNED), hash)
 
 

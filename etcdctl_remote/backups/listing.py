@@ -47,7 +47,8 @@ def look(store: BackupStore, cluster: str, by: Provenance | None = None) -> List
     backups = {name: name for name in files}
     answers = Fleet({}).spread(backups, lambda name: known(store, name, files[name], by))
     _refuse_unresponsive(answers.values())
-    found, unknown = [], {}
+    found = []
+    unknown = {}
     for backup, answer in answers.items():
         if isinstance(answer, Manifest) and not (other := _other(answer, backup, cluster)):
             found.append(answer)

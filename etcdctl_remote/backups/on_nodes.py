@@ -97,7 +97,8 @@ def _manifests(lines: Iterable[str], now: datetime) -> tuple[tuple[Manifest, ...
 
     One that is dated in the future is skipped: it would always be the newest.
     """
-    found, passed = [], []
+    found = []
+    passed = []
     for each in lines:
         name, _, text = each.strip().partition(" ")
         try:

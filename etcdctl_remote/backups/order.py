@@ -58,7 +58,8 @@ def _raised(manifests: Iterable[Manifest], known: Mapping[str, datetime]) -> dic
     found = dict(known)
     opened = [(each.content.revision, each.taken_at, each) for each in manifests if each.content]
     for _, taken_at, each in sorted(opened, key=lambda one: one[:2]):
-        recorded, cluster = each.name in known, each.cluster_id
+        recorded = each.name in known
+        cluster = each.cluster_id
         lower = [latest[cluster, other] for other in {False, not recorded} if (cluster, other) in latest]
         found[each.name] = max([known.get(each.name, taken_at), *(date + _NEXT for date in lower)])
         latest[cluster, recorded] = max(found[each.name], latest.get((cluster, recorded), taken_at))

@@ -30,8 +30,11 @@ ENTRIES = 10_000
 NAMED = 5
 SPARE = 64 << 20
 """Bytes that stay free on this computer."""
-_GZIP, _ZIP = b"\x1f\x8b", (b"PK\3\4", b"PK\5\6")
-_TAR, _TAR_AT, _HEAD = b"ustar", 257, 512
+_GZIP = b"\x1f\x8b"
+_ZIP = (b"PK\3\4", b"PK\5\6")
+_TAR = b"ustar"
+_TAR_AT = 257
+_HEAD = 512
 _OTHERS = {
     b"\xfd7zXZ\0": "xz",
     b"BZh": "bzip2",

@@ -12,7 +12,8 @@ from pathlib import Path
 
 from ..etcd_files.bbolt import MAGIC
 
-_MAGIC, _AT = struct.pack("<I", MAGIC), 16
+_MAGIC = struct.pack("<I", MAGIC)
+_AT = 16
 """The bytes that bbolt writes after the header of its first page."""
 _SECTOR = 512
 

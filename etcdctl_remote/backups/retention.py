@@ -27,7 +27,9 @@ from .order import newest_first
 
 PERIODS = {"hourly": "%Y-%m-%d %H", "daily": "%Y-%m-%d", "weekly": "%G-%V", "monthly": "%Y-%m"}
 """What tells one period of each kind from another."""
-NEWEST, DRILLED, CERTIFICATES = "newest", "newest drilled", "newest certificates"
+NEWEST = "newest"
+DRILLED = "newest drilled"
+CERTIFICATES = "newest certificates"
 ALWAYS = frozenset({NEWEST, DRILLED, CERTIFICATES})
 """The reasons that keep a backup whatever the policy says."""
 BEFORE_LOSS = "last before a loss"

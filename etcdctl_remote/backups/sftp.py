@@ -137,7 +137,8 @@ class SftpFolder:
 
     def _retrying(self, do: Callable[[Sftp], T], moved: Callable[[], int] = lambda: 0) -> T:
         """Do something over SFTP. If the connection is lost, retry over a new one."""
-        waits, before = iter(self.pauses), moved()
+        waits = iter(self.pauses)
+        before = moved()
         while True:
             try:
                 with self._connected().sftp() as server:
@@ -146,7 +147,8 @@ class SftpFolder:
                 raise
             except Unreachable:
                 if moved() > before:
-                    waits, before = iter(self.pauses), moved()
+                    waits = iter(self.pauses)
+                    before = moved()
                 wait = next(waits, None)
                 if self._link is None or wait is None:
                     raise

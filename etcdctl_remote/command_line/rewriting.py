@@ -14,10 +14,12 @@ _EARLY = ("-i", "--inventory", "-o", "--output")
 
 def rewritten(words: Sequence[str]) -> list[str]:
     """Turn `-i FILE backup list` into `backup.list -i FILE`, and `help logs` into `help --topic logs`."""
-    rest, early = list(words), list[str]()
+    rest = list(words)
+    early = list[str]()
     while len(rest) > 1 and rest[0].partition("=")[0] in _EARLY:
         count = 1 if "=" in rest[0] else 2
-        early, rest = [*early, *rest[:count]], rest[count:]
+        early = [*early, *rest[:count]]
+        rest = rest[count:]
     if not rest:
         return early
     task, *rest = rest

@@ -70,7 +70,8 @@ def prometheus(
 
 def metrics_url(cluster: ClusterSpec, endpoint: str) -> str:
     """Return where other hosts get the metrics of the member with this client URL."""
-    own, port = urlsplit(endpoint), cluster.ports.metrics
+    own = urlsplit(endpoint)
+    port = cluster.ports.metrics
     for entry in cluster.listen.metrics or ([f"{OWN_ADDRESS}:{port}"] if port else []):
         parts = urlsplit(entry if "://" in entry else f"//{entry}")
         if not is_local(parts.hostname or ""):

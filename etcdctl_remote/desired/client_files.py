@@ -17,8 +17,11 @@ from .monitoring import files as monitoring
 CURRENT = "current"
 LOADED = "loaded"
 """The link to the set with which the client was last reloaded. So a killed run's reload is made up for."""
-CA, CERTIFICATE, KEY = "ca.crt", "client.crt", "client.key"
-ENDPOINTS, PASSWORD = "endpoints", "password"
+CA = "ca.crt"
+CERTIFICATE = "client.crt"
+KEY = "client.key"
+ENDPOINTS = "endpoints"
+PASSWORD = "password"  # noqa: S105 - a file name
 SOURCE = "source"
 """Names the cluster and the client, so that two never overwrite each other's files."""
 
@@ -63,7 +66,8 @@ def client_files(
         contents |= {
             name: Secret(f"{text}\n".encode()) for name, text in texts.items() if name == "patroni.yml"
         }
-    name, private = generation(contents), (0o640 if client.group else 0o600, "root", client.group or "root")
+    name = generation(contents)
+    private = (0o640 if client.group else 0o600, "root", client.group or "root")
     return ClientFiles(
         name,
         tuple(
@@ -77,7 +81,8 @@ def _config(
     cluster: ClusterSpec, client: ClientSpec, own: ClientSecrets, members: Mapping[str, str]
 ) -> dict[str, str]:
     """Return the pieces of configuration for the client's kind, by file name."""
-    place, endpoints = f"{client.to}/{CURRENT}", list(members.values())
+    place = f"{client.to}/{CURRENT}"
+    endpoints = list(members.values())
     files = TlsFiles(*(f"{place}/{name}" for name in (CA, CERTIFICATE, KEY)))
     if client.kind == "patroni":
         return {"patroni.yml": client_config.patroni(endpoints, files, own.login)}

@@ -21,8 +21,10 @@ class Layout:
     UNITS = "/etc/systemd/system"
     UNIT = f"{UNITS}/etcd.service"
     RELEASES = "/opt/etcd"
-    CURRENT, MARKER = "pki/current", "member"  # below `config`
-    TOKEN_KEY, LOGIN = "token.key", "login.key"  # among the certificates, with etcd's auth
+    CURRENT = "pki/current"
+    MARKER = "member"  # below `config`
+    TOKEN_KEY = "token.key"  # noqa: S105 - a file name
+    LOGIN = "login.key"  # among the certificates, with etcd's auth
     BACKUP_DROPIN = f"{UNITS}/etcd-backup.service.d/etcdctl-remote.conf"
     CLIENTS = "/etc/etcd-clients"
     BACKUPS = "/var/backups"
@@ -33,8 +35,10 @@ class Layout:
         "/etc/etcdctl-remote"  # `config` after `adopt`: others may read the old installation's /etc/etcd
     )
     ADOPTION = f"{OWN}/adoption"  # what `adopt --undo` needs; `scripts/lib/adoption.sh` describes it
-    STAGED_UNIT, ADOPTED_UNIT = f"{ADOPTION}/staged.service", f"{ADOPTION}/adopted.service"
-    OLD_UNIT_NAME, OBSOLETE = f"{ADOPTION}/unit", f"{ADOPTION}/obsolete"
+    STAGED_UNIT = f"{ADOPTION}/staged.service"
+    ADOPTED_UNIT = f"{ADOPTION}/adopted.service"
+    OLD_UNIT_NAME = f"{ADOPTION}/unit"
+    OBSOLETE = f"{ADOPTION}/obsolete"
     RESTORE_RELEASES = (
         "/opt/etcdctl-remote-restore"  # on an attached cluster, where `RELEASES` may be its owner's
     )

@@ -77,7 +77,8 @@ class Gateway:
     ) -> None:
         self._tunnel = tunnel
         self._stream = stream_over(tunnel, context, address, DIAL_SECONDS)
-        self._wait, began = wait, time.monotonic()
+        self._wait = wait
+        began = time.monotonic()
         self._stream.handshake()
         self._handshake = time.monotonic() - began if context else DIAL_SECONDS / ROUNDS
         tunnel.settimeout(self._patience)

@@ -57,9 +57,13 @@ class Grpc:
 
         `limit` is the size of the largest answer.
         """
-        self._limit, self._unread = limit, b""
-        self._tunnel, self._token, self._scheme = tunnel, token, "https" if context else "http"
-        self._stream, began = stream_over(tunnel, context, address, DIAL_SECONDS), time.monotonic()
+        self._limit = limit
+        self._unread = b""
+        self._tunnel = tunnel
+        self._token = token
+        self._scheme = "https" if context else "http"
+        self._stream = stream_over(tunnel, context, address, DIAL_SECONDS)
+        began = time.monotonic()
         self._stream.handshake()
         self._patience = max(wait, ROUNDS * (time.monotonic() - began) if context else DIAL_SECONDS)
         self._http = h2.connection.H2Connection(h2.config.H2Configuration(header_encoding=None))
@@ -141,7 +145,9 @@ class Grpc:
     ) -> tuple[dict[bytes, bytes], bytes]:
         """Send a request on the one open stream, and read the headers, trailers and data of its answer."""
         said: dict[bytes, bytes] = {}
-        data, moved, began = bytearray(), len(unsent), time.monotonic()
+        data = bytearray()
+        moved = len(unsent)
+        began = time.monotonic()
         while len(data) <= self._limit:
             unsent = self._send(number, unsent)
             for event in self._events(number):

@@ -19,7 +19,8 @@ class Incoming(io.RawIOBase):
     """A stream as a file, so that the standard library can read HTTP from it."""
 
     def __init__(self, stream: AnyStream) -> None:
-        self._stream, self._rest = stream, b""
+        self._stream = stream
+        self._rest = b""
 
     def readable(self) -> bool:
         return True
@@ -27,7 +28,8 @@ class Incoming(io.RawIOBase):
     def readinto(self, buffer: Any) -> int:
         view = memoryview(buffer).cast("B")
         data = self._rest or self._stream.receive()
-        given, self._rest = data[: len(view)], data[len(view) :]
+        given = data[: len(view)]
+        self._rest = data[len(view) :]
         view[: len(given)] = given
         return len(given)
 

@@ -14,7 +14,8 @@ from ..remote.host import Tunnel
 T = TypeVar("T")
 DEADLINE_FACTOR = 5
 """A whole handshake or response may take this many read timeouts, so that a slow trickle times out too."""
-_CHAIN, _DER = "get_unverified_chain", 2
+_CHAIN = "get_unverified_chain"
+_DER = 2
 
 
 class Stream:
@@ -23,7 +24,8 @@ class Stream:
     def __init__(self, tunnel: Tunnel, context: ssl.SSLContext, host: str | None, timeout: float) -> None:
         """With `host` we are the client and want the server's certificate to name it."""
         self._plain = PlainStream(tunnel, timeout)
-        self._in, self._out = ssl.MemoryBIO(), ssl.MemoryBIO()
+        self._in = ssl.MemoryBIO()
+        self._out = ssl.MemoryBIO()
         self._tls = context.wrap_bio(self._in, self._out, server_side=host is None, server_hostname=host)
 
     def begin(self, at_least: float = 0.0) -> None:
@@ -98,7 +100,8 @@ class PlainStream:
     certificate = chain = None
 
     def __init__(self, tunnel: Tunnel, timeout: float) -> None:
-        self.tunnel, self._timeout = tunnel, timeout
+        self.tunnel = tunnel
+        self._timeout = timeout
         self.tunnel.settimeout(timeout)
         self.begin()
 

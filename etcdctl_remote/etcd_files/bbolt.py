@@ -13,7 +13,8 @@ import struct
 from collections.abc import Iterator
 from typing import BinaryIO, NamedTuple
 
-MAGIC, VERSION = 0xED0CDAED, 2
+MAGIC = 0xED0CDAED
+VERSION = 2
 LARGEST_PAGE = 128 << 20
 """Bytes of a page with its overflow. bbolt leaves up to four values in one, and etcd advises against more than 10 MiB."""
 BRANCH = 1

@@ -17,7 +17,9 @@ from ..etcd_api import protobuf
 from ..values import untrusted
 from .bbolt import Database, Entry, Malformed
 
-_KEY, _VALUE, _LEASE = 1, 5, 6
+_KEY = 1
+_VALUE = 5
+_LEASE = 6
 _LEASE_BYTES = 11
 """The greatest length of that field: its tag, and a number."""
 _ANOTHER = "choose another backup from `backup.list`"

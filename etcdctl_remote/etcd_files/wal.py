@@ -19,8 +19,13 @@ import google_crc32c
 from ..etcd_api import protobuf
 from ..etcd_api.protobuf import bytes_at, number_at
 
-METADATA, ENTRY, STATE, CRC, SNAPSHOT = 1, 2, 3, 4, 5
-_FRAME, _SECTOR = 8, 512
+METADATA = 1
+ENTRY = 2
+STATE = 3
+CRC = 4
+SNAPSHOT = 5
+_FRAME = 8
+_SECTOR = 512
 LONGEST = 1 << 28
 """The most bytes to read of one file. etcd starts a new one after 64 MiB, so a much longer file is not valid."""
 
@@ -65,7 +70,8 @@ class Tail:
     @property
     def committing(self) -> bytes:
         """The records to write at `end`. They make this member a voter, commit all entries, and end the log."""
-        term, index = max(self.term, self.state.term), self.index + 1
+        term = max(self.term, self.state.term)
+        index = self.index + 1
         context = b'{"id":%d,"isPromote":true}' % self.member
         promoted = protobuf.message(
             {1: 1, 2: term, 3: index, 4: protobuf.message({3: self.member, 4: context})}
@@ -110,19 +116,24 @@ class Reading:
                 break
             if self._last:
                 self._of[self._last[1]] = self._last
-            self._before, self._last = self._last, record
-            self._begins, self._ends = self._ends, self._ends + whole
+            self._before = self._last
+            self._last = record
+            self._begins = self._ends
+            self._ends = self._ends + whole
             at += whole
         del self._held[:at]
 
     @property
     def tail(self) -> Tail:
         """Return where the log ends. Like etcd, ignore a partly written record and everything after it."""
-        last, end, of = self._last, self._ends, dict(self._of)
+        last = self._last
+        end = self._ends
+        of = dict(self._of)
         if last and _follows(last, self._before):
             of[last[1]] = last
         elif last:
-            last, end = self._before, self._begins
+            last = self._before
+            end = self._begins
         entry, state, snapshot, metadata = (
             dict(protobuf.fields(_data(of.get(type_, b"")))) for type_ in (ENTRY, STATE, SNAPSHOT, METADATA)
         )

@@ -51,7 +51,8 @@ def start_all(name: str, shape: Shape, folder: Path, images: Mapping[str, str]) 
     public = (folder / "id_ed25519.pub").read_text(encoding="ascii")
 
     def start(index: int) -> None:
-        address, address6 = str(subnet4[11 + index]), str(subnet6[0x11 + index]) if subnet6 else ""
+        address = str(subnet4[11 + index])
+        address6 = str(subnet6[0x11 + index]) if subnet6 else ""
         own = {f"{LABEL}.node": names[index], f"{LABEL}.address": address, f"{LABEL}.address6": address6}
         system = shape.systems[index % len(shape.systems)]
         node = client.api.create_container(
@@ -159,7 +160,10 @@ def _authorized(public: str) -> bytes:
     with tarfile.open(fileobj=packed, mode="w") as tar:
         for home, uid in homes.items():
             entry = tarfile.TarInfo(f"{home}/.ssh/authorized_keys")
-            entry.size, entry.mode, entry.uid, entry.gid = len(public), 0o600, uid, uid
+            entry.size = len(public)
+            entry.mode = 0o600
+            entry.uid = uid
+            entry.gid = uid
             tar.addfile(entry, io.BytesIO(public.encode("ascii")))
     return packed.getvalue()
 
@@ -274,7 +278,8 @@ def write(node: LabNode, path: str, content: bytes, mode: int = 0o644) -> None:
     packed = io.BytesIO()
     with tarfile.open(fileobj=packed, mode="w") as tar:
         entry = tarfile.TarInfo(place.name)
-        entry.size, entry.mode = len(content), mode
+        entry.size = len(content)
+        entry.mode = mode
         tar.addfile(entry, io.BytesIO(content))
     if not node.handle().put_archive(str(place.parent), packed.getvalue()):
         raise Failed(f"{node.name}: the container engine could not write {path}")

@@ -41,7 +41,8 @@ ONLY = {
     **dict.fromkeys(UUTILS, ("sudo-rs", "rust-coreutils", "curl", "wget", "strace")),
 }
 """Packages that not every system has."""
-OPS_UID, ADMIN_UID = 1000, 1001
+OPS_UID = 1000
+ADMIN_UID = 1001
 
 
 def ensure(os_name: str, say: Say = quiet) -> str:

@@ -88,7 +88,8 @@ def down(name: str, say: Say = quiet, *, state: Path = DEFAULT_STATE) -> bool:
     client = answering()
     if client is None:
         return False
-    folder, label = (state / name).resolve(), f"{LABEL}={name}"
+    folder = (state / name).resolve()
+    label = f"{LABEL}={name}"
     containers = [
         container
         for container in client.containers.list(all=True, ignore_removed=True, filters={"label": label})

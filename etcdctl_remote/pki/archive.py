@@ -69,7 +69,8 @@ def pack(archive: StoreArchive) -> Secret:
             entry = tarfile.TarInfo(f"{archive.cluster}/{name}")
             entry.mode = 0o600
             if isinstance(content, str):
-                entry.type, entry.linkname = tarfile.SYMTYPE, content
+                entry.type = tarfile.SYMTYPE
+                entry.linkname = content
                 tar.addfile(entry)
             else:
                 entry.size = len(content)

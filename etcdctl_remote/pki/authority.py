@@ -72,7 +72,8 @@ class Authority:
     @classmethod
     def until(cls, name: str, key_type: KeyType, now: datetime, end: datetime) -> Authority:
         """Create a self-signed CA that expires at `end`."""
-        key, serial = new_key(key_type), x509.random_serial_number()
+        key = new_key(key_type)
+        serial = x509.random_serial_number()
         subject = named(f"{name[:_CA_NAME]} {serial % 16**8:08x}")
         start = _seconds(now) - BACKDATE
         usage = _key_usage(key_cert_sign=True, crl_sign=True)
@@ -254,7 +255,8 @@ def requested_extensions(profile: Profile, key: PublicKey) -> list[tuple[x509.Ex
 
 def alternative_names(profile: Profile) -> list[x509.GeneralName]:
     """The subject alternative names of a leaf."""
-    dns, addresses = map(x509.DNSName, profile.dns), map(x509.IPAddress, profile.addresses)
+    dns = map(x509.DNSName, profile.dns)
+    addresses = map(x509.IPAddress, profile.addresses)
     return [*dns, *addresses, *map(x509.UniformResourceIdentifier, profile.uris)]
 
 
@@ -269,7 +271,8 @@ def new_key(kind: KeyType) -> PrivateKey:
 
 def key_pem(key: PrivateKey) -> Secret:
     """Write a key as PKCS#8 PEM, which etcd and everything else reads."""
-    encoding, layout = serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8
+    encoding = serialization.Encoding.PEM
+    layout = serialization.PrivateFormat.PKCS8
     return Secret(key.private_bytes(encoding, layout, serialization.NoEncryption()))
 
 

@@ -17,7 +17,8 @@ def forbidden(ca: x509.Certificate, profiles: Iterable[Profile]) -> Iterator[str
     limits = chain.extension(ca, x509.NameConstraints)
     if limits is None:
         return
-    allowed, excluded = list(limits.permitted_subtrees or ()), list(limits.excluded_subtrees or ())
+    allowed = list(limits.permitted_subtrees or ())
+    excluded = list(limits.excluded_subtrees or ())
     wanted = dict.fromkeys(name for profile in profiles for name in alternative_names(profile))
     if refused := [str(name.value) for name in wanted if not _may(name, allowed, excluded)]:
         yield f"forbids the names {', '.join(refused)} (nameConstraints)"

@@ -158,7 +158,8 @@ class RequestFolder:
 
     def tidy(self, saved: Collection[Credential]) -> None:
         """Remove answered requests and their pending keys, which are now stored with the certificates."""
-        keys, folder = {each.key_pem for each in saved}, self.store / PENDING
+        keys = {each.key_pem for each in saved}
+        folder = self.store / PENDING
         with writing("the requests", folder, _DISK_HINT):
             for path in sorted(folder.glob("*.key")):
                 if Secret(path.read_bytes()) in keys:

@@ -18,14 +18,12 @@ from .clients import issued, passwords
 from .generation import Generation
 
 FILE = "history.json"
-CAS, NODES, REVOCATIONS, SECRETS, CLIENTS, PASSWORDS = (
-    "cas",
-    "nodes",
-    "revocations",
-    "secrets",
-    "clients",
-    "passwords",
-)
+CAS = "cas"
+NODES = "nodes"
+REVOCATIONS = "revocations"
+SECRETS = "secrets"
+CLIENTS = "clients"
+PASSWORDS = "passwords"
 TITLES = {
     CAS: "CAs",
     NODES: "node certificates",

@@ -30,9 +30,11 @@ Opener = Callable[[bytes, str], Secret]
 
 HEADER = b"age-encryption.org/v1\n"
 _SCRYPT = b"-> scrypt "
-TRIES, PAUSE = 5, 1.0
+TRIES = 5
+PAUSE = 1.0
 """How often a busy computer tries to decrypt with a passphrase, and the seconds between tries."""
-ENOUGH, SEALINGS = 15, 3
+ENOUGH = 15
+SEALINGS = 3
 """The minimum work factor (log2) for a passphrase, and how often to try for it. The library picks the factor by
 measuring this computer, so it picks too little when the computer is busy."""
 _INVENTORY = "`pki.ca_key.passphrase`"
@@ -121,7 +123,8 @@ class Passphrase:
         return f"run the task from a terminal, or choose another source with {self.by}: env:NAME or fd:NUMBER"
 
     def _from_descriptor(self, number: int, what: str) -> Secret:
-        content, lacks = b"", self.why_not
+        content = b""
+        lacks = self.why_not
         if not lacks:
             try:
                 with os.fdopen(number, "rb", closefd=False) as stream:

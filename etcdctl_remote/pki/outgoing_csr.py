@@ -77,7 +77,8 @@ class KeyedCsr:
     def fits(self, profile: Profile) -> bool:
         """Whether this request still matches `profile` and its own key."""
         try:
-            csr, key = x509.load_pem_x509_csr(self.csr), load_key(self.key)
+            csr = x509.load_pem_x509_csr(self.csr)
+            key = load_key(self.key)
         except (ValueError, TypeError):
             return False
         wanted = requested_extensions(profile, key.public_key())

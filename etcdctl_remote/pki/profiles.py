@@ -105,7 +105,8 @@ def _listener(
     dns, addresses = split_names(names)
     if resolvable(node.name) and node.name.lower() not in dns:
         dns = (node.name.lower(), *dns)
-    pki, needed = cluster.pki, frozenset(str(name) for kind in split_names(needs) for name in kind)
+    pki = cluster.pki
+    needed = frozenset(str(name) for kind in split_names(needs) for name in kind)
     return Profile(
         common_name(prefix, node.name), dns, addresses, _BOTH, pki.leaf_days, pki.key, needs=needed
     )

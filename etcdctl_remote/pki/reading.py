@@ -49,7 +49,8 @@ def load(root: Path, opener: Opener) -> Generation | None:
     Encrypted keys stay encrypted; `opener` decrypts them when something has to be signed.
     """
     with explained():
-        directory, sets = current(root), numbered(root / "ca")
+        directory = current(root)
+        sets = numbered(root / "ca")
         if directory is None and not sets:
             return None
         held = (
@@ -121,7 +122,8 @@ def seen(root: Path) -> tuple[str, ...]:
 
 def current(root: Path) -> Path | None:
     """Find the current generation; None if there is none yet."""
-    link, found = root / "current", numbered(root / "generations")
+    link = root / "current"
+    found = numbered(root / "generations")
     if link.is_symlink():
         target = root / link.readlink()
         if target.parent.name != "generations" or target.name not in found:
@@ -156,7 +158,9 @@ def _only(names: tuple[str, ...], place: Path) -> str:
 
 def _generation(root: Path, directory: Path, opener: Opener) -> Generation:
     with record(directory / META) as meta:
-        token, signs, begun = str(meta["token"]), str(meta["signs"]), meta.get("rotation")
+        token = str(meta["token"])
+        signs = str(meta["signs"])
+        begun = meta.get("rotation")
         state, other = (State(begun["state"]), str(begun["other"])) if begun else (None, "")
     signers = authorities(root / "ca" / signs, opener)
     held = dict(_held(directory))
@@ -262,7 +266,9 @@ def authority(path: Path, opener: Opener) -> Authority:
 
 def _ca_key(path: Path, opener: Opener) -> tuple[Secret | Sealed | None, Path]:
     """Return a CA's key as stored, and its path. If a killed `certs.init` left two, use the unencrypted one."""
-    store, plain, sealed = path.parents[2], path.with_suffix(".key"), path.with_suffix(f".{SEALED}")
+    store = path.parents[2]
+    plain = path.with_suffix(".key")
+    sealed = path.with_suffix(f".{SEALED}")
     if (key := private_key(plain, store)) is not None:
         return key, plain
     content = private_key(sealed, store)
@@ -281,7 +287,8 @@ def _held(directory: Path) -> Iterator[tuple[Slot, tuple[Credential, Leaf]]]:
 def _pair(path: Path) -> tuple[Credential, Leaf] | None:
     """Read a leaf and its key; None if both are missing, because then a new leaf can be issued."""
     key_file = path.with_suffix(".key")
-    pem, key = _read(path), private_key(key_file, store=path.parents[3])
+    pem = _read(path)
+    key = private_key(key_file, store=path.parents[3])
     if pem is None and key is None:
         return None
     missing, other = (path, key_file) if pem is None else (key_file, path)

@@ -17,7 +17,8 @@ from .profiles import Kind, Profile, node_profiles, split_names
 from .reasons import Reason, Renewal, Trigger, why_renew
 
 IF_MOVING = "if you are moving the same cluster to new, empty hosts, run `restore --from latest`"
-_NEW, _ASKED = Reason(Trigger.NEW, "new"), Reason(Trigger.ASKED, "requested")
+_NEW = Reason(Trigger.NEW, "new")
+_ASKED = Reason(Trigger.ASKED, "requested")
 
 
 def begin(cluster: ClusterSpec, now: datetime) -> Generation:
@@ -53,7 +54,9 @@ def renewed(
         _refuse_other_peer_ca([held.authorities], cluster)
     if not moving:
         refuse_other_nodes(held, cluster)
-    credentials, leaves, changes = dict(held.credentials), dict(held.leaves), list(held.issued)
+    credentials = dict(held.credentials)
+    leaves = dict(held.leaves)
+    changes = list(held.issued)
     pending = dict(held.pending)
     placeholders: dict[Authority, Authority] = {}
     for slot, profile in _slots(cluster, due):
@@ -129,7 +132,8 @@ def _refuse_other_peer_ca(known: Collection[Authorities], cluster: ClusterSpec) 
 
 def refuse_other_signer(held: Generation, cluster: ClusterSpec) -> None:
     """Refuse CAs that differ from the inventory's: replacing them is a separate task."""
-    spec, known = cluster.pki.external, [held.authorities]
+    spec = cluster.pki.external
+    known = [held.authorities]
     if held.rotation:
         known.append(held.rotation.other)
     _refuse_other_peer_ca(known, cluster)

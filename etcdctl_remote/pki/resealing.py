@@ -74,7 +74,8 @@ def wrongly_protected(store: Store) -> tuple[Path, ...]:
 
 def _protections(path: Path) -> set[str]:
     """Return how a key is stored: in one way, in none (external or lost), or in two (after a killed run)."""
-    plain, sealed = path.with_suffix(".key"), path.with_suffix(f".{reading.SEALED}")
+    plain = path.with_suffix(".key")
+    sealed = path.with_suffix(f".{reading.SEALED}")
     found = {"none"} if plain.exists() else set()
     if sealed.exists():
         found.add("passphrase" if by_passphrase(sealed.read_bytes()) else "age")
@@ -92,7 +93,8 @@ def reseal(store: Store, paths: tuple[Path, ...]) -> None:
 
 
 def _reseal_key(store: Store, path: Path) -> None:
-    plain, sealed = path.with_suffix(".key"), path.with_suffix(f".{reading.SEALED}")
+    plain = path.with_suffix(".key")
+    sealed = path.with_suffix(f".{reading.SEALED}")
     opened = passwords.content(store) if path.name == passwords.FILE else None
     opened = opened or reading.authority(path, store.keys.open).opened
     if store.keys.spec.protect == "none":

@@ -84,7 +84,8 @@ def advanced(held: Generation) -> Generation:
 
     The leaves of the new CAs are issued by `renewal.renewed`, as those of any changed issuer.
     """
-    state, (old, new) = of(held).state, old_and_new(held)
+    state = of(held).state
+    old, new = old_and_new(held)
     if state is State.TRUST_BOTH:
         lines = [f"{_named(ca)} (signs from now on)" for ca in _new(old, new)]
         later = replace(held, authorities=new, rotation=Rotation(State.NEW_LEAVES, old))
@@ -92,7 +93,8 @@ def advanced(held: Generation) -> Generation:
         lines = [f"{_named(ca)} (no longer trusted)" for ca in _new(new, old)]
         later = replace(_trusting(held, new), rotation=Rotation(State.TRUST_NEW, old))
     else:
-        lines, later = ["the replacement of the CA is done"], replace(held, rotation=None)
+        lines = ["the replacement of the CA is done"]
+        later = replace(held, rotation=None)
     return replace(later, issued=(*held.issued, *lines))
 
 

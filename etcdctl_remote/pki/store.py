@@ -98,7 +98,8 @@ class Store:
 
     def former(self) -> Generation:
         """Return the previous state, to be saved as the next one; Refused if this cluster has none."""
-        held, found = self.load(), reading.former(self.root, self.keys.open)
+        held = self.load()
+        found = reading.former(self.root, self.keys.open)
         if held is None or found is None:
             raise Refused(
                 f"{self.root / 'generations'} has no earlier certificates",
@@ -268,7 +269,8 @@ class Store:
         return self._add("ca", files)
 
     def _authority_files(self, stem: str, authority: Authority) -> dict[str, bytes]:
-        files, key = {f"{stem}.crt": authority.certificate}, authority.key
+        files = {f"{stem}.crt": authority.certificate}
+        key = authority.key
         if authority.outside:
             return files | {f"{stem}.{reading.OUTSIDE}": _ELSEWHERE}
         if key is None:

@@ -15,8 +15,10 @@ from .profiles import Profile
 
 def temporary_root() -> str:
     """Create it, as one argument of a script. It is valid whatever a host's clock says; no cluster trusts it."""
-    key, profile = new_key("ecdsa-p256"), Profile("root", ("localhost",), (), ("server", "client"), 0)
-    start, end = datetime(1970, 1, 1, tzinfo=UTC), datetime(9999, 1, 1, tzinfo=UTC)
+    key = new_key("ecdsa-p256")
+    profile = Profile("root", ("localhost",), (), ("server", "client"), 0)
+    start = datetime(1970, 1, 1, tzinfo=UTC)
+    end = datetime(9999, 1, 1, tzinfo=UTC)
     builder = x509.CertificateBuilder(named("root"), named("root"), key.public_key(), 1, start, end)
     for extension, critical in requested_extensions(profile, key.public_key()):
         builder = builder.add_extension(extension, critical)

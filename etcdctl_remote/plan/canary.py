@@ -53,7 +53,8 @@ class _Streak:
         """Count the time since the last answer: always, or only if one was missed in between."""
         if self.last is not None and (always or self.missed):
             self.longest = max(self.longest, now - self.last)
-        self.last, self.missed = now, False
+        self.last = now
+        self.missed = False
 
     def until(self, now: float) -> float:
         """Return the longest time without an answer, including one that has not ended yet."""
@@ -64,8 +65,10 @@ class Tally:
     """Counts for several threads."""
 
     def __init__(self, nodes: Collection[str], clock: Callable[[], float]) -> None:
-        self._clock, self._lock = clock, threading.Lock()
-        self._writes, self._nodes = _Streak(), {name: _Streak() for name in nodes}
+        self._clock = clock
+        self._lock = threading.Lock()
+        self._writes = _Streak()
+        self._nodes = {name: _Streak() for name in nodes}
         self._stopped: dict[str, _Streak] = {}
         """Of nodes that were down when the connection to them was lost, as in a reboot."""
         self._leaders: dict[int, int] = {}

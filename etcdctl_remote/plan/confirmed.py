@@ -46,7 +46,8 @@ class ConfirmedPlan:
 
     def admit(self, part: Plan) -> Plan:
         """Return a part that is about to run, within the accepted risks. Refused if a step of it was not confirmed."""
-        listed, outside = Counter(map(_action, self.plan.steps)), {}
+        listed = Counter(map(_action, self.plan.steps))
+        outside = {}
         for step in part.steps:
             if isinstance(step, self.announced) or self._hands_over(step):
                 continue
@@ -74,7 +75,8 @@ class ConfirmedPlan:
         """
         if not isinstance(stage.gate, Permit):
             return stage
-        shown, routine = set(risks(self.plan)), set(ROUTINE)
+        shown = set(risks(self.plan))
+        routine = set(ROUTINE)
         kept = stage.gate.accepted & (shown | routine)
         return replace(stage, gate=replace(stage.gate, accepted=kept | (shown & routine)))
 

@@ -37,7 +37,8 @@ _NEEDED = {
     "backup": ("manifest",),
 }
 """The fields that later runs rely on, besides `run` and `event`."""
-_BEGINS, _ENDS = '{"run": ', "}"
+_BEGINS = '{"run": '
+_ENDS = "}"
 """How our lines begin and end. A line with this beginning but another end was truncated."""
 SHOWN = 60
 """Characters of a damaged line that are shown, so that the user can find it."""
@@ -131,7 +132,8 @@ def backwards(path: Path) -> Iterator[str]:
         if not path.exists():
             return
         with path.open("rb") as file:
-            at, rest = file.seek(0, os.SEEK_END), b""
+            at = file.seek(0, os.SEEK_END)
+            rest = b""
             while at:
                 size = min(at, max(BLOCK, len(rest)))
                 at = file.seek(at - size)

@@ -89,7 +89,8 @@ class Executor:
         """
         refuse_unpermitted(plan)
         refuse_recorded(self.fleet, plan)
-        last, after = seen, None
+        last = seen
+        after = None
         following = [*(isinstance(stage.gate, Permit) for stage in plan.stages[1:]), False]
         for number, (stage, permit) in enumerate(zip(plan.stages, following, strict=False), 1):
             self.still_ours()
@@ -113,7 +114,8 @@ class Executor:
         if stage.gate is None:
             return None
         began = self.clock()
-        end, latest = began + SETTLE, began + TRANSIENT
+        end = began + SETTLE
+        latest = began + TRANSIENT
         asked = itertools.count(1)
         while True:
             now, reason = self._asked(stage.gate, last)

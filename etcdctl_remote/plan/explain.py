@@ -13,7 +13,9 @@ FIX = "fix the error in etcd's log (`logs` shows all of it; settings are in the 
 
 def explain(cluster: ClusterSpec, now: ClusterState, reason: str) -> Problem:
     """Explain an examined observation. Members that only wait for the others give a fix if nobody else does."""
-    hosts, fixes, effects = dict(now.unreachable), [], []
+    hosts = dict(now.unreachable)
+    fixes = []
+    effects = []
     for name, host in now.hosts.items():
         if host.health.serves_reads:
             continue

@@ -49,7 +49,8 @@ def tolerates(now: ClusterState) -> int | None:
     if spare <= 0 or not broken_links(now):
         return max(spare, 0)  # the quorum may depend on a member that responds only to its peers
     voters = quorum_view(now).voters
-    live, need = [voter for voter in voters if voter.live], quorum(len(voters))
+    live = [voter for voter in voters if voter.live]
+    need = quorum(len(voters))
     for lost in range(1, spare + 1):
         survivors = combinations(live, len(live) - lost)
         if comb(len(live), lost) > TRIALS or any(len(together(left)) < need for left in survivors):
@@ -62,6 +63,7 @@ def describe(now: ClusterState) -> str:
     pairs = ", ".join(f"{cut.one} and {cut.other}" for cut in broken_links(now))
     if not pairs:
         return ""
-    spare, seen = tolerates(now), now.tolerates
+    spare = tolerates(now)
+    seen = now.tolerates
     costs = "" if spare == seen else f", so the cluster's failure tolerance is {spare} instead of {seen}"
     return f"{pairs} are healthy but cannot reach each other on the peer port{costs}"

@@ -122,7 +122,8 @@ def _against_quorum(act: Act, taken: tuple[MemberView, ...], on: QuorumView) -> 
     """Compare the remaining voters with the quorum. Only reliable voters that reach each other count."""
     others = tuple(voter for voter in on.voters if voter not in taken)
     left, voters = _afterwards(act, taken, others, on)
-    need, count = quorum(voters), len(together(left))
+    need = quorum(voters)
+    count = len(together(left))
     if count > need or (count == need and not _costs(act, taken)):
         return Verdict()
     if count == need:
@@ -187,7 +188,8 @@ def _unfit(act: Act, name: str, on: QuorumView) -> Iterator[Coded]:
 def _absent_voters(others: Collection[MemberView]) -> Iterator[Coded]:
     """Refuse because of voters that count for the quorum but cannot respond: a rollout would lose the quorum."""
     for member in others:
-        name, remove = member.name, f"run `remove-node --name {member.name}`"
+        name = member.name
+        remove = f"run `remove-node --name {member.name}`"
         if member.voter and not member.started:
             yield Coded("never-started", f"{name} is a voter that never started: {remove}, or start it")
         elif member.voter and not member.known:

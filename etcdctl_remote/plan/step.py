@@ -46,7 +46,8 @@ class Transient(str):
     def __new__(cls, text: str, seconds: float) -> Transient:
         """Take the text, and the seconds that the reason may last at most."""
         made = super().__new__(cls, text)
-        made.seconds, made.code = seconds, code_of(text)
+        made.seconds = seconds
+        made.code = code_of(text)
         return made
 
 

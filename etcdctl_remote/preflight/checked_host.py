@@ -10,7 +10,8 @@ from ..observed.host.findings import Finding, Grade
 from ..pki.generation import Generation
 from .facts import Facts
 
-MIB, GIB = 1 << 20, 1 << 30
+MIB = 1 << 20
+GIB = 1 << 30
 
 
 @dataclass(frozen=True)

@@ -204,7 +204,9 @@ def _read(cluster: ClusterSpec, node: str, raw: Mapping[str, list[str]]) -> Fact
     state = basics(node, raw)
     said = {name: [line for line in map(untrusted.clean, raw[name]) if line.strip()] for name in raw}
     lines = said.get
-    ids, system, init = lines("id", []), lines("os", []), lines("init", [])
+    ids = lines("id", [])
+    system = lines("os", [])
+    init = lines("init", [])
     active = dict(zip(FIREWALLS, lines("firewalls", []), strict=False))
     enforce = _one(said, "selinux")
     return Facts(
@@ -305,7 +307,8 @@ def _places(cluster: ClusterSpec, said: Mapping[str, list[str]]) -> dict[str, Fi
     rows = zip(*(said.get(name, []) for name in ("places", "inodes", "types")), strict=False)
     found: dict[str, FileSystem] = {}
     for path, (blocks, inodes, type_) in zip(wanted, rows, strict=False):
-        fields, mount = blocks.split(), blocks.partition("% ")[2]
+        fields = blocks.split()
+        mount = blocks.partition("% ")[2]
         _, kind, options = mounts.get(mount, ["", type_, ""])
         left = inodes.split()
         found[path] = FileSystem(

@@ -153,7 +153,8 @@ def _laptops(host: CheckedHost) -> str:
 
 
 def address(host: CheckedHost) -> Iterator[Finding]:
-    bind, facts = as_address(host.node.bind), host.facts
+    bind = as_address(host.node.bind)
+    facts = host.facts
     here = [(name, as_address(text.partition("/")[0]), text) for name, text in facts.addresses]
     found = next((name for name, one, _ in here if one == bind), None)
     if bind is not None and bind.is_unspecified:
@@ -172,7 +173,8 @@ def address(host: CheckedHost) -> Iterator[Finding]:
 
 
 def listeners(host: CheckedHost) -> Iterator[Finding]:
-    facts, taken = host.facts, False
+    facts = host.facts
+    taken = False
     for kind, port in ports(host.cluster).items():
         for found, owner in facts.other_listeners(port):
             if host.deployed and owner.pid and owner.pid == facts.unit.pid:
@@ -199,7 +201,8 @@ def listeners(host: CheckedHost) -> Iterator[Finding]:
 
 def service(host: CheckedHost) -> Iterator[Finding]:
     """Find an etcd.service that we did not install. Our unit file would override a packaged one."""
-    unit, fragment = host.facts.unit, host.facts.unit.fragment
+    unit = host.facts.unit
+    fragment = host.facts.unit.fragment
     if unit.running and not host.facts.runs_our_etcd and not host.deployed:
         text = f"an etcd that etcdctl-remote did not install runs from {fragment}: {STAYS}"
         yield host.says("service", Grade.FAIL, text)
@@ -246,7 +249,8 @@ def programs(host: CheckedHost) -> Iterator[Finding]:
 
 
 def memory(host: CheckedHost) -> Iterator[Finding]:
-    total, free = host.facts.memory.get("MemTotal"), host.facts.memory.get("MemAvailable")
+    total = host.facts.memory.get("MemTotal")
+    free = host.facts.memory.get("MemAvailable")
     if total is None or free is None:
         yield host.says("memory", Grade.WARN, "cannot be determined")
         return
@@ -298,7 +302,8 @@ def surroundings(host: CheckedHost) -> Iterator[Finding]:
         text = "SELinux is enforcing: if it denies etcd something, `ausearch -m avc -ts recent` shows it"
         yield host.says("selinux", Grade.PASS, text)
     if facts.firewalls:
-        peer, client = host.cluster.ports.peer, host.cluster.ports.client
+        peer = host.cluster.ports.peer
+        client = host.cluster.ports.client
         text = f"{', '.join(sorted(facts.firewalls))} is active: it must allow ports {client} and {peer} (see network)"
         yield host.says("firewall", Grade.PASS, text)
 

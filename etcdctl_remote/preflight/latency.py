@@ -16,7 +16,8 @@ from ..pki.profiles import Address
 from .sockets import as_address
 
 CHECK = "latency"
-BEAT, ELECTION = 100, 1000
+BEAT = 100
+ELECTION = 1000
 """etcd's defaults, in milliseconds."""
 LONGEST = 50_000
 """Milliseconds; the longest election timeout that etcd accepts."""
@@ -52,7 +53,8 @@ def latency(cluster: ClusterSpec, trips: Trips) -> Iterator[Finding]:
     (one, other), took = max(trips.items(), key=lambda trip: trip[1])
     if not too_far(cluster, took):
         return
-    (beat, election), better = timeouts(cluster), heartbeat_for(took)
+    beat, election = timeouts(cluster)
+    better = heartbeat_for(took)
     text = (
         f"a round trip to {other} takes {took:.0f} ms: with heartbeat-interval {beat} and election-timeout {election}, "
         "healthy members may lose their leader. Copy the `settings` below this table into the inventory"

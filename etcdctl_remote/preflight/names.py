@@ -36,7 +36,8 @@ def names(cluster: ClusterSpec, facts: Mapping[str, Facts]) -> Iterator[Finding]
 
 def misled(cluster: ClusterSpec, facts: Mapping[str, Facts], conn: Connection) -> Finding | None:
     """Explain a failed connection by the name that it used; None if that leads to the right host."""
-    seen, node = facts.get(conn.source), cluster.node(conn.target)
+    seen = facts.get(conn.source)
+    node = cluster.node(conn.target)
     if seen is None or conn.host.lower() != node.advertised.lower() or node.advertised not in seen.names:
         return None
     taken = {name: addresses(seen.names.get(name, ())) for name in host_names(cluster)}

@@ -108,7 +108,8 @@ def _opening_hints(
 ) -> dict[str, str]:
     """Say by host how to open a port, with all of that host's `commands`. Without any, fall back to `open_port`."""
     if not (nodes := _commands(cluster, facts, conns)):
-        target, sources = conns[0].target, [cluster.node(conn.source) for conn in conns]
+        target = conns[0].target
+        sources = [cluster.node(conn.source) for conn in conns]
         return {target: open_port(facts.get(target), sources, conns[0].port)}
     saved = (
         "then save the rules in that host's usual way, or a reboot restores the old ones. "
@@ -123,7 +124,8 @@ def _commands(
     """List by host the commands that allow these connections in each chain that may block them."""
     found: dict[str, dict[str, None]] = {}
     for conn in conns:
-        source, target = _end(cluster, facts, conn.source), _end(cluster, facts, conn.target)
+        source = _end(cluster, facts, conn.source)
+        target = _end(cluster, facts, conn.target)
         for node, command in opening(source, target, conn.port):
             found.setdefault(node, {})[command] = None
     return {node: list(commands) for node, commands in found.items()}

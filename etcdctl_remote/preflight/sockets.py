@@ -69,7 +69,8 @@ def as_address(text: str) -> Address | None:
 def grep(ports: Iterable[int], state: str = ESTABLISHED) -> str:
     """Build the extended regular expression for sockets in this state whose local or remote port is given."""
     wanted = "|".join(f"{port:04X}" for port in sorted(set(ports)))
-    ours, other = f"[0-9A-F]+:({wanted})", "[0-9A-F]+:[0-9A-F]+"
+    ours = f"[0-9A-F]+:({wanted})"
+    other = "[0-9A-F]+:[0-9A-F]+"
     return f": ({ours} {other}|{other} {ours}) {state} "
 
 

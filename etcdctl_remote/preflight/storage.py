@@ -29,7 +29,8 @@ QUOTA = 2 * GIB
 
 def data(host: CheckedHost) -> Iterator[Finding]:
     """The data directory must hold no other cluster's data, nor must a separate WAL directory."""
-    facts, paths = host.facts, host.cluster.paths
+    facts = host.facts
+    paths = host.cluster.paths
     marked = facts.marker is not None
     found = (sent for sent in facts.sent if host.deployed and (sent.holds or facts.data == "member"))
     if away := next(found, None):
@@ -59,7 +60,8 @@ def data(host: CheckedHost) -> Iterator[Finding]:
             text = f"{path} {HOLDS[holds]}, but this host had a member: {fix}. Never start the member without its data"
             yield host.says("data", Grade.FAIL, text)
         elif facts.misowned and facts.user_exists and holds == "member":
-            user, places = host.cluster.user, " ".join(f"{each}/" for each in paths.directories)
+            user = host.cluster.user
+            places = " ".join(f"{each}/" for each in paths.directories)
             fix = f"run `sudo chown {user}: {places} && {chown_command(user, paths)}`, then `deploy`"
             text = f"{facts.misowned[0]} is not owned by {user}: {fix}"
             # A running member works with these files, so a deploy may continue. Its next start may fail.
@@ -70,7 +72,8 @@ def data(host: CheckedHost) -> Iterator[Finding]:
 
 def _other_data_dir(host: CheckedHost, away: DataDirOverride) -> Finding:
     """Report a data directory that differs from the inventory's. Checking only the inventory's would be misleading."""
-    path, here = host.cluster.paths.data, host.facts.data == "member"
+    path = host.cluster.paths.data
+    here = host.facts.data == "member"
     text = f"{away.by} points etcd to {away.path}, but its data is in {path}"
     if here and away.holds:
         text = f"{away.by} points etcd to the data in {away.path}, but {path} holds data too"
@@ -82,7 +85,8 @@ def _other_data_dir(host: CheckedHost, away: DataDirOverride) -> Finding:
 
 def config(host: CheckedHost) -> Iterator[Finding]:
     """A shared directory keeps its owner and mode, so root's files must be safe there and etcd must be able to read them."""
-    path, user = host.cluster.paths.config, host.cluster.user
+    path = host.cluster.paths.config
+    user = host.cluster.user
     for place in host.facts.occupied:
         names = ", ".join(place.names[:3]) + (" and more" if len(place.names) > 3 else "")
         seen = f"{place.path} also holds other files ({names}), so it stays {place.rights}"
@@ -99,7 +103,8 @@ def config(host: CheckedHost) -> Iterator[Finding]:
 
 def access(host: CheckedHost) -> Iterator[Finding]:
     """etcd's user must pass every directory above its own. We change only the directories that we manage."""
-    cluster, facts = host.cluster, host.facts
+    cluster = host.cluster
+    facts = host.facts
     ours = {facts.links.get(path, path) for path in sandbox_paths(cluster) if path != cluster.paths.bin}
     closed = [path for path in facts.closed if path not in ours]
     if not closed:
@@ -116,7 +121,8 @@ def access(host: CheckedHost) -> Iterator[Finding]:
 
 def disk(host: CheckedHost) -> Iterator[Finding]:
     """Free space where we install and where etcd writes."""
-    paths, places = host.cluster.paths, host.facts.places
+    paths = host.cluster.paths
+    places = host.facts.places
     quota = int(host.node.settings.get("quota-backend-bytes", "0") or 0) or QUOTA
     wanted = [
         (
@@ -141,7 +147,8 @@ def disk(host: CheckedHost) -> Iterator[Finding]:
 
 def room_to_join(cluster: ClusterSpec, facts: Facts, database: int) -> Iterator[Finding]:
     """A new member receives the whole database. Without room for it, the leader sends it again and again."""
-    place, least = facts.places.get(cluster.paths.data), database + DATA_SPACE
+    place = facts.places.get(cluster.paths.data)
+    least = database + DATA_SPACE
     if place and place.free < least:
         text = (
             f"only {size(place.free)} free on {place.mount}, but a new member needs {size(least)} for the database of "
@@ -181,7 +188,8 @@ def sandbox_findings(host: CheckedHost) -> Iterator[Finding]:
     options = {key: (*host.cluster.service.get(key, ()), *extra.get(key, ())) for key in sandbox.OPTIONS}
     bad = False
     for path in sandbox_paths(host.cluster):
-        real, writes = host.facts.links.get(path, path), path in written(host.cluster)
+        real = host.facts.links.get(path, path)
+        writes = path in written(host.cluster)
         found = [one for at in (path, real) if (one := sandbox.restriction(at, options, writes=writes))]
         if found:
             bad = True
@@ -197,7 +205,8 @@ def sandbox_findings(host: CheckedHost) -> Iterator[Finding]:
 
 def mounts(host: CheckedHost) -> Iterator[Finding]:
     """Find file systems whose type or mount options do not suit etcd."""
-    paths, places = host.cluster.paths, host.facts.places
+    paths = host.cluster.paths
+    places = host.facts.places
     bad = [finding for place in places.values() for finding in _mount(host, place)]
     yield from bad
     if not bad and places:

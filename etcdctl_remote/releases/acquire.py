@@ -63,11 +63,13 @@ def for_hosts(release: ReleaseSpec, version: Version, arch: str, cache: Path, sa
     if not release.fetched_by_hosts:
         return acquire(release, version, arch, cache, say)
     if release.archive:
-        path, expected = (found := _local(release, version, arch)).path, found.sha256
+        path = (found := _local(release, version, arch)).path
+        expected = found.sha256
     else:
         path = _place(release, version, arch, cache)
         expected = names.pinned(release, version, arch) or _published_sum(release, version, path, say)
-    pinned, once = replace(release, sha256={path.name: expected}), threading.Lock()
+    pinned = replace(release, sha256={path.name: expected})
+    once = threading.Lock()
     attempt = functools.cache(lambda: started(acquire, pinned, version, arch, cache, say))
 
     def fallback() -> Archive:
@@ -142,9 +144,11 @@ def _local(release: ReleaseSpec, version: Version, arch: str) -> Archive:
     if not path.is_file():
         hint = "put the archive there, or fix `release.archive` ({version} and {arch} are filled in)"
         raise UsageError(f"{path}: there is no such archive (etcd {version}, {arch})", hint)
-    expected, origin = names.pinned(release, version, arch), "release.sha256"
+    expected = names.pinned(release, version, arch)
+    origin = "release.sha256"
     if expected is None:
-        expected, origin = _cached_sum(path), str(path.with_name(names.SUMS))
+        expected = _cached_sum(path)
+        origin = str(path.with_name(names.SUMS))
     if expected is None:
         hint = (
             f"put the release's {names.SUMS} beside the archive, or set `release.sha256: {{{path.name}: …}}`"

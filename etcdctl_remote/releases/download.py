@@ -91,7 +91,8 @@ class Download:
                 if isinstance(error, OSError) and error.errno in (errno.ENOSPC, errno.EDQUOT):
                     raise
                 failures = 0 if self._furthest > before else failures
-                problem, wanted = self._problem(error), _retry_after(error)
+                problem = self._problem(error)
+                wanted = _retry_after(error)
                 if (
                     not (self.retry and self._temporary(error))
                     or failures == len(PAUSES)
@@ -109,13 +110,15 @@ class Download:
             if not answer.headers.get("Content-Range", "").startswith(f"bytes {file.tell()}-"):
                 file.seek(0)
                 file.truncate()
-            total, reported_at = answer.length and file.tell() + answer.length, monotonic()
+            total = answer.length and file.tell() + answer.length
+            reported_at = monotonic()
             self.measured = total is not None or bool(answer.chunked)
             while file.tell() < most and (piece := answer.read1(CHUNK)):
                 file.write(piece)
                 self._furthest = max(self._furthest, file.tell())
                 if monotonic() - reported_at > PROGRESS_GAP:
-                    reported_at, name = monotonic(), self.url.rpartition("/")[2]
+                    reported_at = monotonic()
+                    name = self.url.rpartition("/")[2]
                     self.say(f"{name}: {size(file.tell())}{f' of {size(total)}' if total else ''}")
             if total and file.tell() < min(total, most):
                 raise http.client.IncompleteRead(b"", total - file.tell())
@@ -140,7 +143,9 @@ class Download:
 
     def _problem(self, error: Exception) -> Problem:
         """Describe a failure. A missing file or login is a usage error; anything else may be temporary."""
-        last, cause, code = self.visited[-1] if self.visited else self.url, _cause(error), _status(error)
+        last = self.visited[-1] if self.visited else self.url
+        cause = _cause(error)
+        code = _status(error)
         other = host_of(last) if host_of(last) != host_of(self.url) else ""
         if isinstance(error, http.client.InvalidURL) or "unknown url type" in str(cause):
             # `url` was checked, so the proxy is at fault; the error's text would quote its address

@@ -46,7 +46,9 @@ class _BasicAuth(urllib.request.BaseHandler):
     """
 
     def __init__(self, url: str, login: Login | None, visit: Visit) -> None:
-        self._mirror, self._login, self._visit = _origin(url), login, visit
+        self._mirror = _origin(url)
+        self._login = login
+        self._visit = visit
 
     def http_request(self, request: urllib.request.Request) -> urllib.request.Request:
         """Add the inventory's login, and keep a proxy's login from being passed on."""

@@ -51,14 +51,16 @@ def ask(release: ReleaseSpec, in_use: Collection[Version], seconds: float = SECO
     errors = dict.fromkeys(firsts, f"{release.url}: no complete answer in {seconds:g} s")
 
     def search(first: Version) -> None:
-        version, misses = first, 0
+        version = first
+        misses = 0
         try:
             while misses < AHEAD:
                 if (left := end - time.monotonic()) <= 0:
                     return
                 misses += 1
                 if _exists(release, version, left + 1):
-                    found[version.line], misses = version, 0
+                    found[version.line] = version
+                    misses = 0
                 version = replace(version, patch=version.patch + 1)
             errors[first] = ""
         except Problem as problem:
@@ -73,7 +75,8 @@ def ask(release: ReleaseSpec, in_use: Collection[Version], seconds: float = SECO
 
 def _exists(release: ReleaseSpec, version: Version, timeout: float) -> bool:
     """Whether the site has the checksums of a version; a Problem if its answer does not tell."""
-    url, text = names.sums_url(release, version), io.BytesIO()
+    url = names.sums_url(release, version)
+    text = io.BytesIO()
     try:
         Download(url, release.login, lambda line: None, timeout, retry=False).into(text, CHUNK)
     except Problem as problem:

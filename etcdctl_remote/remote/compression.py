@@ -28,7 +28,8 @@ SAMPLE = 1 << 20
 """The most bytes with which the line is timed. It takes at most a 64th of the snapshot."""
 WORTH = 0.8
 """gzip's time, and its output's time on the line, must each be at most this part of the plain data's time."""
-GZIP, FIRST_BYTE = 16 + zlib.MAX_WBITS, b"\x1f"
+GZIP = 16 + zlib.MAX_WBITS
+FIRST_BYTE = b"\x1f"
 TIMING = "time the line"
 
 Take = Callable[[bytes], None]
@@ -99,7 +100,10 @@ class _Compressed(io.RawIOBase):
     """A file as gzip would print it."""
 
     def __init__(self, file: BinaryIO, sent: Callable[[int], None] | None) -> None:
-        self._file, self._sent, self._waiting, self._ended = file, sent, bytearray(), False
+        self._file = file
+        self._sent = sent
+        self._waiting = bytearray()
+        self._ended = False
         self._gzip = zlib.compressobj(1, wbits=GZIP)
 
     def readable(self) -> bool:

@@ -81,11 +81,13 @@ class Link:
         so that time in which this computer slept does not count against the peer.
         """
         tick = min(1.0, self.patience.ask_after / 3)
-        silent, seen = 0.0, self.pulse.seen
+        silent = 0.0
+        seen = self.pulse.seen
         asking: threading.Thread | None = None
         while not self._over.wait(tick) and self.transport.is_active():
             heard = self.pulse.seen != seen
-            silent, seen = (0.0 if heard else silent + tick), self.pulse.seen
+            silent = 0.0 if heard else silent + tick
+            seen = self.pulse.seen
             if silent >= self.patience.lost_after:
                 self.give_up(f"no response for {self.patience.lost_after:g} s")
             elif self.unread > UNREAD:

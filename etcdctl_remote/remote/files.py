@@ -23,7 +23,8 @@ from ..values import untrusted
 from ..values.secret import Login
 from .host import Command, Host
 
-NO_SPACE, BAD_SUM = 28, 65
+NO_SPACE = 28
+BAD_SUM = 65
 """Exit codes of the scripts that write: ENOSPC's number, and EX_DATAERR."""
 UPLOAD_TIMEOUT = 3600.0
 """Seconds to upload a release archive over a slow link. A dead link is noticed long before."""
@@ -113,11 +114,14 @@ def archive(files: Sequence[FileSpec], links: Sequence[LinkSpec], aside: dict[st
     with tarfile.open(fileobj=buffer, mode="w", format=tarfile.GNU_FORMAT) as tar:
         for file in files:
             member = tarfile.TarInfo(temporary(file.path, aside).lstrip("/"))
-            member.size, member.mode = len(file.data), file.mode
+            member.size = len(file.data)
+            member.mode = file.mode
             tar.addfile(member, io.BytesIO(file.data))
         for link in links:
             member = tarfile.TarInfo(temporary(link.path, aside).lstrip("/"))
-            member.type, member.linkname, member.mode = tarfile.SYMTYPE, link.target, 0o777
+            member.type = tarfile.SYMTYPE
+            member.linkname = link.target
+            member.mode = 0o777
             tar.addfile(member)
     return buffer.getvalue()
 

@@ -238,8 +238,11 @@ class _Connector:
         patience: Timeouts | None,
         tell: Callable[[str], None],
     ) -> None:
-        self.tell, self.unchecked = tell, set[str]()
-        self.read_only, self.ask, self.patience = read_only, ask, patience
+        self.tell = tell
+        self.unchecked = set[str]()
+        self.read_only = read_only
+        self.ask = ask
+        self.patience = patience
         self.timeout = max((node.ssh.timeout for node in cluster.nodes), default=10.0)
         self.sudo = SudoPassword(lambda: ask("sudo password")) if ask else SudoPassword()
         self._lock = threading.Lock()

@@ -119,7 +119,8 @@ def hold_most(
     """
     with _lock(fleet, who, task, None, path) as lock:
         lock.left_out.update(unreachable)
-        nodes, waiting = len(unreachable) + len(fleet.hosts), sorted(fleet.hosts)
+        nodes = len(unreachable) + len(fleet.hosts)
+        waiting = sorted(fleet.hosts)
         while waiting and 2 * len(lock.left_out) < nodes:
             hosts = waiting if lock.held else waiting[:1]
             waiting = waiting[len(hosts) :]
@@ -135,7 +136,8 @@ def _lock(fleet: Fleet, who: str, task: str, now: datetime | None, path: str) ->
     since = (now or datetime.now(UTC)).isoformat(timespec="seconds")
     holder = json.dumps({"who": who, "task": task, "since": since, "run": secrets.token_hex(8)})
     lock = Lock(Fence(path, busy_file(path), holder))
-    patience, over = RELEASE, threading.Event()
+    patience = RELEASE
+    over = threading.Event()
     start_thread("lock-beat", lock.beat, over)
     try:
         yield lock
@@ -191,7 +193,9 @@ def _too_few(left_out: Mapping[str, Problem], nodes: int) -> Problem:
 
 def _take(lock: Lock, tell: Callable[[str], None], host: Host) -> None:
     """Take one host's lock, and wait for any command that an earlier run left running there."""
-    fence, end, announced = lock.fence, time.monotonic() + PATIENCE, False
+    fence = lock.fence
+    end = time.monotonic() + PATIENCE
+    announced = False
     args = (fence.lock, fence.busy, fence.holder, f"{SILENCE:g}")
     command = Command(scripts.load("lock/hold"), args, about=f"take the lock {fence.lock}", timeout=20.0)
     while True:

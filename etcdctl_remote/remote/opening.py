@@ -43,7 +43,8 @@ class Policy(paramiko.MissingHostKeyPolicy):
     """Let `host_keys` decide about every key: paramiko is given no known keys of its own."""
 
     def __init__(self, server: Server, host: str) -> None:
-        self.server, self.host = server, host
+        self.server = server
+        self.host = host
 
     def missing_host_key(self, client: paramiko.SSHClient, hostname: str, key: paramiko.PKey) -> None:
         verify(self.server, OfferedKey(key.get_name(), key.asbytes()), self.host)
@@ -103,7 +104,8 @@ def _by_paramiko(login: KeyLogin, patience: Timeouts, via: Link | None) -> Link:
     sshd drops connections at random when many start at once, and that must not fail a deploy. Retries last as long as the
     connect timeout.
     """
-    server, host = login.server, login.host
+    server = login.server
+    host = login.host
     end = time.monotonic() + patience.connect
     for attempt in itertools.count():
         try:
@@ -131,7 +133,8 @@ def _by_paramiko(login: KeyLogin, patience: Timeouts, via: Link | None) -> Link:
 
 def _open(login: KeyLogin, patience: Timeouts, via: Link | None) -> Link:
     """One attempt."""
-    server, host = login.server, login.host
+    server = login.server
+    host = login.host
     pulse = CountingSocket(
         via.dial(server.host, server.port, patience.connect) if via else dial(server, patience)
     )

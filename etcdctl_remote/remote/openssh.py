@@ -33,7 +33,11 @@ QUIET = (
     "UpdateHostKeys=no",
 )
 """No prompts, no local commands, no writes. INFO is needed: ssh does not log "no common algorithm" as an ERROR."""
-HELLO, VERSION, PROXY, PROXIED, TERMINATE = 1, 4, 0x1000000F, 0x8000000F, 0x10000005
+HELLO = 1
+VERSION = 4
+PROXY = 0x1000000F
+PROXIED = 0x8000000F
+TERMINATE = 0x10000005
 SHORT = "/tmp"  # noqa: S108 (a directory of our own in it)
 """The directory of the control socket. Its path is limited to about 100 characters, and macOS's TMPDIR takes 50."""
 LINGERS = 5

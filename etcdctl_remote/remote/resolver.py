@@ -13,7 +13,8 @@ from .. import scripts
 from ..desired.inventory.words import is_ip_address
 from .host import Command, Host
 
-KEPT, KEPT_EMPTY = 30.0, 2.0
+KEPT = 30.0
+KEPT_EMPTY = 2.0
 """Seconds for which an answer is used again. A task that looks again must not get the same failure."""
 
 

@@ -79,7 +79,8 @@ class RunningCommand:
 
     def pass_output(self, out: Callable[[bytes], None], err: Callable[[bytes], None]) -> None:
         """Pass on what has arrived on both outputs so far."""
-        said, complained = bytes(self.output.stdout), self.stderr
+        said = bytes(self.output.stdout)
+        complained = self.stderr
         self.output.stdout.clear()
         self.output.stderr.clear()
         if said:

@@ -12,7 +12,8 @@ from dataclasses import dataclass
 from stat import S_ISREG
 from typing import Any
 
-WRITE, READ = 255 << 10, 64 << 10
+WRITE = 255 << 10
+READ = 64 << 10
 """Bytes that every OpenSSH accepts and returns in one request. A request costs us the same whatever its size."""
 PORTABLE = 32 << 10
 """The same for any other server."""
@@ -102,5 +103,6 @@ class Sftp:
     def _ask(self, file: Any, begin: int, end: int) -> None:
         """Request a whole range, like `prefetch`, but without its thread: that prints a traceback if the link dies."""
         each = file.MAX_REQUEST_SIZE
-        file._prefetching, file._prefetch_done = True, False
+        file._prefetching = True
+        file._prefetch_done = False
         file._prefetch_thread([(at, min(each, end - at)) for at in range(begin, end, each)], None)

@@ -21,7 +21,8 @@ class SpareShells:
     """The waiting shells of one connection. Safe to use from several threads."""
 
     def __init__(self, start: Callable[[], Channel | None]) -> None:
-        self._start, self._wanted = start, SPARES
+        self._start = start
+        self._wanted = SPARES
         self._spares: deque[Future[Channel | None]] = deque()
         self._lock = threading.Lock()
 
@@ -45,7 +46,9 @@ class SpareShells:
     def give_up(self) -> None:
         """End the waiting shells and start no more: the server has no sessions to spare."""
         with self._lock:
-            spares, self._spares, self._wanted = self._spares, deque(), 0
+            spares = self._spares
+            self._spares = deque()
+            self._wanted = 0
         for spare in spares:
             spare.add_done_callback(_end)
 

@@ -294,7 +294,8 @@ def jump_of(asked: Mapping[str, Sequence[str]], name: str) -> tuple[str, ...]:
 def parse_hop(text: str) -> tuple[str | None, str, int | None]:
     """Split `[ssh://][user@]host[:port]`; an IPv6 address with a port needs brackets."""
     user, _, address = text.removeprefix("ssh://").rstrip("/").rpartition("@")
-    host, port = address, ""
+    host = address
+    port = ""
     if address.startswith("["):
         host, _, port = address[1:].partition("]")
         port = port.removeprefix(":")
@@ -338,7 +339,8 @@ def known_hosts_of(
 
 def each_of(asked: Mapping[str, Sequence[str]], keyword: str, known: Mapping[str, str]) -> tuple[Path, ...]:
     """Return the files that `ssh -G` names in one line: it puts no quotes around one with a space in its name."""
-    words, found = " ".join(asked.get(keyword, ())).split(), list[Path]()
+    words = " ".join(asked.get(keyword, ())).split()
+    found = list[Path]()
     while words:
         ends = range(len(words), 0, -1)
         longest = next((end for end in ends if _file(words[:end], known).exists()), 1)

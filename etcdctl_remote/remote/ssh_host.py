@@ -148,7 +148,8 @@ class SshHost:
 
         It starts like any command, so it works in any login shell, and what that shell prints is dropped.
         """
-        where, about = (address, str(port)), f"connect to {address} port {port}"
+        where = (address, str(port))
+        about = f"connect to {address} port {port}"
         command = Command(scripts.load("ssh/relay"), where, about, root=False, writes=False)
         running = self._begin(command, script(command), RELAY_SECONDS)
         self._until(running, lambda: running.ready)

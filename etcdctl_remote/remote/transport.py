@@ -43,7 +43,9 @@ class NoCommonAlgorithm(paramiko.SSHException):
 
     def __init__(self, setting: str, theirs: Sequence[str], ours: Sequence[str]) -> None:
         super().__init__(f"no common {setting}")
-        self.setting, self.theirs, self.ours = setting, theirs, ours
+        self.setting = setting
+        self.theirs = theirs
+        self.ours = ours
 
 
 class CloseSafeTransport(paramiko.Transport):

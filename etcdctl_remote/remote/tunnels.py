@@ -43,7 +43,8 @@ class SshListener:
     """A port of the host whose connections come to us; see `Listener`."""
 
     def __init__(self, link: Link, address: str) -> None:
-        self._link, self._address = link, address
+        self._link = link
+        self._address = address
         self._arrived: queue.Queue[TunnelChannel] = queue.Queue()
         self.port = link.listen(address, self._arrived.put)
 

@@ -90,7 +90,8 @@ class SocketWithCleanup(socket.socket):
 
     def close(self) -> None:
         """Close it, and run the cleanup once."""
-        ending, self.ending = self.ending, None
+        ending = self.ending
+        self.ending = None
         super().close()
         if ending:
             ending()

@@ -122,7 +122,8 @@ def adopt(
     from ..operations.adoption.look import LookRequest
     from ..operations.certificates.init import Imports
 
-    looks, imports = bool(cluster or host or user or key or known_hosts), bool(import_ or import_peer)
+    looks = bool(cluster or host or user or key or known_hosts)
+    imports = bool(import_ or import_peer)
     if looks + imports + undo + finish > 1:
         raise UsageError(
             "--host, --import, --undo and --finish belong to different steps",
@@ -144,7 +145,8 @@ def _look(asked: ChangeFlags, request: LookRequest) -> None:
     from ..console.views.adoption import survey_document, survey_table
     from ..operations.adoption.look import look
 
-    path, written = Path(asked.inventory or DEFAULT).expanduser(), not asked.dry_run
+    path = Path(asked.inventory or DEFAULT).expanduser()
+    written = not asked.dry_run
     with naming(str(path)):  # no variable chooses the file to write
         out = screen(asked.output)
     found = look(path, request, user_interface(out), dry_run=asked.dry_run)
@@ -155,7 +157,8 @@ def _look_attached(asked: ChangeFlags, cluster: ClusterSpec, root: Passphrase) -
     from ..console.views.adoption import survey_document, survey_table
     from ..operations.adoption.look import look_attached
 
-    out, written = screen(asked.output), not asked.dry_run
+    out = screen(asked.output)
+    written = not asked.dry_run
     found = look_attached(cluster, root, user_interface(out), dry_run=asked.dry_run)
     out.result(survey_table(found, written=written), survey_document(found, written=written))
 

@@ -53,7 +53,8 @@ def backup_save(
     from ..operations.members import arguments
     from .runner.open_session import catch_up, session
 
-    out, path = screen(output), inventory_path(inventory)
+    out = screen(output)
+    path = inventory_path(inventory)
     arguments.known(path, node)
     cluster = load(path)
     refuse_locked_out(cluster)
@@ -96,7 +97,8 @@ def backup_verify(
     from ..operations.backups.verify import verify as operation
     from .runner.open_session import session
 
-    out, path = screen(output), inventory_path(inventory)
+    out = screen(output)
+    path = inventory_path(inventory)
     noted = {"name": name, "all": all_}
     with progress(out) as listen, work_folder() as folder:
         ui = user_interface(out, listen)
@@ -168,7 +170,8 @@ def backup_prune(
     from .runner.open_session import recorded
 
     out = screen(output)
-    ui, noted = user_interface(out), {"yes": yes, "dry_run": dry_run}
+    ui = user_interface(out)
+    noted = {"yes": yes, "dry_run": dry_run}
     with recorded(inventory_path(inventory), "backup.prune", noted, ui) as (cluster, journal):
         stores = opened(cluster, ui.password)
         report = listed(cluster, stores, datetime.now(UTC))

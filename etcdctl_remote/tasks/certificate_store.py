@@ -180,7 +180,8 @@ def _restore_from_hosts(inventory: str, out: Output, ui: UserInterface) -> None:
     from ..operations.certificates.from_hosts import restore_from_hosts
     from .runner.open_session import session
 
-    path, noted = inventory_path(inventory), {"from_hosts": True}
+    path = inventory_path(inventory)
+    noted = {"from_hosts": True}
     with session(path, RESTORE, ui=ui, arguments=noted) as opened:
         found = restore_from_hosts(opened, datetime.now(UTC))
     for note in found.notes:

@@ -83,7 +83,8 @@ def _monitoring(
 
     file = Path(metrics).expanduser() if metrics else None
     wrong: list[UsageError] = []
-    window, limit = None, None
+    window = None
+    limit = None
     with collecting(wrong):
         window = parse_duration(within, "--within") if within is not None else None
     with collecting(wrong):
@@ -135,9 +136,11 @@ def certs_issue(
     from ..pki.clients.applications import IssueOptions
     from .runner.open_session import changing_store
 
-    screened, wanted = screen(output), IssueOptions(name, kind, usage, names, days, out, csr)
+    screened = screen(output)
+    wanted = IssueOptions(name, kind, usage, names, days, out, csr)
     noted = {"name": name, "kind": kind, "usage": usage, "out": bool(out), "csr": bool(csr)}
-    path, ui = inventory_path(inventory), user_interface(screened)
+    path = inventory_path(inventory)
+    ui = user_interface(screened)
     with changing_store(path, "certs.issue", noted, ui) as (cluster, keys):
         handed = operation(cluster, wanted, datetime.now(UTC), keys)
     handed = _with_auth_state(cluster, handed, path, ui)
@@ -171,7 +174,8 @@ def certs_export(
     from ..pki.clients.applications import IssueOptions
     from .runner.open_session import addressed, changing_store
 
-    screened, path = screen(output), inventory_path(inventory)
+    screened = screen(output)
+    path = inventory_path(inventory)
     ui = user_interface(screened)
     with changing_store(path, "certs.export", {"name": name}, ui) as (cluster, keys):
         known = addressed(cluster, path, ui)

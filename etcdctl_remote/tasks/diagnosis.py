@@ -82,7 +82,9 @@ def usage(
     with work_folder() as folder:
         if from_:
             backup = fetched(inventory, out, from_, folder, foreign=True)
-            title, path, wal = backup.name, backup.path, None
+            title = backup.name
+            path = backup.path
+            wal = None
         else:
             title, path, wal = _snapshot(inventory_path(inventory), out, node, folder)
         found = replace(operation(path, typed_key(prefix), min(depth, DEEPEST)), wal=wal)

@@ -92,7 +92,8 @@ def print_task(program: str, name: str) -> None:
 def _spelled(flag: Argument) -> str:
     long, *short = (name.strip("_").replace("_", "-") for name in flag.names)
     if flag.kind is bool:
-        value, long = "", f"no-{long}" if flag.default is True else long
+        value = ""
+        long = f"no-{long}" if flag.default is True else long
     elif pair := re.search(r"\bas (NAME=)(?:\[USER@\])?([A-Z]+)", flag.help or ""):
         value = f" {pair[1]}{pair[2]}"
     else:
@@ -143,7 +144,8 @@ def look_up(words: list[str]) -> tuple[str, str] | None:
     if (wanted := _anchor(" ".join(words))) in pages:
         return wanted, pages[wanted]
     if words[0] in pages:
-        pages, wanted = {words[0]: pages[words[0]]}, _anchor(" ".join(words[1:]))
+        pages = {words[0]: pages[words[0]]}
+        wanted = _anchor(" ".join(words[1:]))
     found = [
         (name, anchor, text)
         for name, page in pages.items()

@@ -75,7 +75,8 @@ def monitoring(context: Context, out: str = "", inventory: str = "", output: str
 
     if not out:
         raise UsageError("--out is required", "name a folder, for example `monitoring --out monitoring`")
-    shown, path = screen(output), inventory_path(inventory)
+    shown = screen(output)
+    path = inventory_path(inventory)
     cluster = load(path)
     refuse_attached(cluster, "monitoring")
     found = write(addressed(cluster, path, user_interface(shown)), Path(out).expanduser())

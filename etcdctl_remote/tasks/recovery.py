@@ -144,7 +144,8 @@ def _accepted(asked: ChangeFlags, source: str, folder: Path, *, foreign: bool) -
     from ..pki.store import Store
     from .runner.open_session import catch_up
 
-    cluster, out = load(inventory_path(asked.inventory)), screen(asked.output)
+    cluster = load(inventory_path(asked.inventory))
+    out = screen(asked.output)
     if not has_store(cluster):
         return fetched(asked.inventory, out, source, folder, foreign=foreign)
     catch_up(cluster.source, user_interface(out))

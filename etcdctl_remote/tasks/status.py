@@ -146,7 +146,8 @@ def etcdctl(context: Context, command: str = "", inventory: str = "", node: str 
     from .runner.open_session import session
 
     words = split(command)
-    out, path = screen("text"), inventory_path(inventory)
+    out = screen("text")
+    path = inventory_path(inventory)
     arguments = {"node": node, "command": verb(command)}
     typed = sys.stdin is None or sys.stdin.isatty()
     stdin = None if typed else open(0, "rb", buffering=0, closefd=False)  # noqa: SIM115
@@ -248,7 +249,8 @@ def audit(context: Context, inventory: str = "", output: str = "text", run: str 
 
     if last and run:
         raise UsageError("--last cannot be used with --run", "use --last to list runs, or --run to show one")
-    out, lines = screen(output), backwards(beside(inventory_path(inventory)))
+    out = screen(output)
+    lines = backwards(beside(inventory_path(inventory)))
     if run:
         chosen = history.one(lines, run)
         out.result(history.run_table(chosen), history.run_document(chosen))

@@ -21,7 +21,8 @@ from tests import waiting
 
 from . import debian_packages, declared_clients, downloads
 
-NEWEST_PATRONI, KUBERNETES = "4.1.5", "1.34.3"
+NEWEST_PATRONI = "4.1.5"
+KUBERNETES = "1.34.3"
 PACKAGES = ("patroni", "postgresql", "python3-etcd", "python3-dnspython", "prometheus", "curl")
 PACE = {"ttl": 90, "loop_wait": 2, "retry_timeout": 40}
 """A recovery has no quorum for some seconds. Patroni has to be set to outlast that, or it rightly demotes."""
@@ -51,7 +52,8 @@ with open("/var/lib/postgresql/written", "a", buffering=1) as seen:
 
 def declared(host):
     """Return the `clients` of the inventory."""
-    hosts, ready = {"apps": host.address}, f"{KUBECTL}/readyz"
+    hosts = {"apps": host.address}
+    ready = f"{KUBECTL}/readyz"
     return {
         "pg": {"kind": "patroni", "hosts": hosts, "group": "postgres", "reload": "systemctl reload sql"},
         "kube": {"kind": "apiserver", "hosts": hosts, "reload": "systemctl restart kube-apiserver", "ready": ready},

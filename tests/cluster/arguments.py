@@ -24,14 +24,25 @@ from etcdctl_remote.lab.model import LabNode
 
 EXECUTED = 1309
 """The kind of message with a program's arguments; this and the next ones are from linux/audit.h."""
-_ERROR, _GET, _SET, _ADD_RULE, _DELETE_RULE = 2, 1000, 1001, 1011, 1012
+_ERROR = 2
+_GET = 1000
+_SET = 1001
+_ADD_RULE = 1011
+_DELETE_RULE = 1012
 _REQUEST_ACK = 5
-_AUDIT, _FORCED_BUFFER = 9, 33
-_ENABLED, _PID, _BACKLOG = 1, 4, 16
-_EXIT, _ALWAYS, _SUCCESS = 4, 2, 104
+_AUDIT = 9
+_FORCED_BUFFER = 33
+_ENABLED = 1
+_PID = 4
+_BACKLOG = 16
+_EXIT = 4
+_ALWAYS = 2
+_SUCCESS = 104
 _EXEC = {"x86_64": (59, 322), "aarch64": (221, 281)}
 """The numbers of execve and execveat."""
-_HEADER, _STATUS, _RULE = struct.Struct("=IHHII"), struct.Struct("=8I"), struct.Struct("=3I64I64I64I64II")
+_HEADER = struct.Struct("=IHHII")
+_STATUS = struct.Struct("=8I")
+_RULE = struct.Struct("=3I64I64I64I64II")
 _WORD = re.compile(rb' a\d+(?:\[\d+\])?=(?:"([^"]*)"|([0-9A-F]+))')
 _TIME = re.compile(rb"audit\((\d+\.\d+):")
 _BOOT = "/proc/sys/kernel/random/boot_id"
@@ -50,7 +61,8 @@ class Seen:
 @contextmanager
 def watched(node: LabNode) -> Iterator[Seen]:
     """Collect the arguments of all processes, here and on a node, while something runs."""
-    ended, obstacle = Event(), why_no_audit(node)
+    ended = Event()
+    obstacle = why_no_audit(node)
     seen = Seen(by=f"looking at /proc, for {obstacle}" if obstacle else BY_AUDIT)
     with ExitStack() as stack:
         works: list[Callable[[], None]] = [
@@ -128,10 +140,13 @@ def _audit() -> Iterator[_Audit]:
 
 def _rule() -> bytes:
     """Build the rule: each program that was started, whoever did."""
-    calls, fields, values = [0] * 64, [0] * 64, [0] * 64
+    calls = [0] * 64
+    fields = [0] * 64
+    values = [0] * 64
     for number in _EXEC[platform.machine()]:
         calls[number // 32] |= 1 << number % 32
-    fields[0], values[0] = _SUCCESS, 1
+    fields[0] = _SUCCESS
+    values[0] = 1
     return _RULE.pack(_EXIT, _ALWAYS, 1, *calls, *fields, *values, *[0x40000000] * 64, 0)
 
 
@@ -139,7 +154,8 @@ class _Audit:
     """The kernel's side of a conversation about its audit."""
 
     def __init__(self, sock: socket.socket) -> None:
-        self.socket, self.number = sock, 0
+        self.socket = sock
+        self.number = 0
 
     def listen(self, seen: Seen, ended: Event) -> None:
         """Take down what is told, until all is that began before the end."""
@@ -173,7 +189,8 @@ class _Audit:
         self.number += 1
         size = _HEADER.size + len(content)
         self.socket.send(_HEADER.pack(size, kind, _REQUEST_ACK, self.number, 0) + content)
-        answer, done = b"", False
+        answer = b""
+        done = False
         while not done or (kind == _GET and not answer):
             tag, number, content = self._receive()
             if number == self.number and tag == _ERROR:

@@ -32,7 +32,9 @@ _PEM = re.compile(rb"-----BEGIN CERTIFICATE-----.+?-----END CERTIFICATE-----\n",
 
 def replaced(lab: Lab, which: str) -> None:
     """Two rolling restarts, as planned; new files and a new issuer for the one CA, the same ones for the other."""
-    before, starts, wire = in_force(lab), drive.started(lab), issuers(lab)
+    before = in_force(lab)
+    starts = drive.started(lab)
+    wire = issuers(lab)
     drive.must(lab, "rotate-certs", "--ca-only", which, "-y", "--confirm", lab.name)
     agreed = next(entry for entry in last_run(lab) if entry["event"] == "plan")
     planned = restarts_in(agreed["stages"])

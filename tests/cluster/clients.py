@@ -55,7 +55,8 @@ def accepted(lab: Lab, folder: Path) -> dict[str, bool]:
 
 
 def _takes(url: str, folder: Path) -> bool:
-    client, deadline = Client(folder, "fresh", []), time.monotonic() + PATIENCE
+    client = Client(folder, "fresh", [])
+    deadline = time.monotonic() + PATIENCE
     while True:
         try:
             client.put(url, "probe", "1")

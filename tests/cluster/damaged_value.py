@@ -7,7 +7,9 @@ from tests.waiting import until
 
 from . import drive
 
-KEY, GOOD, EVIL = "/app/balance", "GOOD-7f3a91c2d4", "EVIL-7f3a91c2d4"
+KEY = "/app/balance"
+GOOD = "GOOD-7f3a91c2d4"
+EVIL = "EVIL-7f3a91c2d4"
 
 # Also in free pages. etcd reads the file through the same memory.
 _OVERWRITE = """db=/var/lib/etcd/member/snap/db

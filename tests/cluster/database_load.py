@@ -114,7 +114,8 @@ def sizes(lab: Lab) -> dict[str, tuple[int, int]]:
 @contextmanager
 def silences(lab: Lab, context: ssl.SSLContext) -> Iterator[dict[str, float]]:
     """Ask each member for a key of its own copy, again and again; say for how long each answered nobody at most."""
-    longest, over = {node.name: 0.0 for node in lab.nodes}, threading.Event()
+    longest = {node.name: 0.0 for node in lab.nodes}
+    over = threading.Event()
 
     def look(node: LabNode) -> None:
         ask = GatewayClient(node, context)

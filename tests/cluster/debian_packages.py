@@ -31,7 +31,8 @@ def build_of(package):
 def rebuilt(packages, folder):
     """Repack etcd's packages under a higher Debian revision, as a security update would."""
     for package in (each for each in packages if each.name.startswith(NAMES)):
-        tree, build = folder / package.stem, build_of(package)
+        tree = folder / package.stem
+        build = build_of(package)
         _run("dpkg-deb", "-R", package, tree)
         control = tree / "DEBIAN/control"
         control.write_text(control.read_text().replace(f"Version: {build}", f"Version: {build}+fix1"))

@@ -30,7 +30,8 @@ def apt_get(suite, work, *words):
     """Run apt-get for a Debian suite, with all its state in `work/apt`. Return the folder that has the packages."""
     if (mirror := debian_mirror()) is None:
         pytest.skip("this machine has no Debian package source")
-    apt, packages = releases._private_apt(mirror, suite, work / "apt"), work / "apt/cache/archives"
+    apt = releases._private_apt(mirror, suite, work / "apt")
+    packages = work / "apt/cache/archives"
     for each in (("update",), words):
         subprocess.run([*apt, *each], cwd=packages, check=True, capture_output=True)
     return packages

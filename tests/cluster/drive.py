@@ -120,7 +120,8 @@ def start(
             **(env or {}),
         },
     )
-    process.inventory, process.temporary = chosen, temporary
+    process.inventory = chosen
+    process.temporary = temporary
     process.released = sys.executable not in program
     return process
 
@@ -183,7 +184,8 @@ def without_inventory(inventory: Path, done: Done) -> Done:
 
 def assert_no_leak(inventory: Path, temporary: Path, done: Done) -> None:
     """Assert that a run has told nobody a private key, and cleaned up unless it was killed."""
-    journal, keys = beside(inventory), secrets.Keys.below(inventory.parent / "certs")
+    journal = beside(inventory)
+    keys = secrets.Keys.below(inventory.parent / "certs")
     noted = journal.read_bytes() if journal.is_file() else b""
     assert not keys.shown_in(f"{done.out}\n{done.err}\n".encode() + noted), "a private key was told"
     left = list(temporary.iterdir())
@@ -234,7 +236,8 @@ def site_packages() -> Path:
 
 def edit(lab: Lab, **sections: str) -> None:
     """Add or replace top-level keys of the inventory, each one line of YAML."""
-    lines, skip = [], False
+    lines = []
+    skip = False
     for line in lab.inventory.read_text(encoding="utf-8").splitlines():
         if not line.startswith(" "):
             skip = line.partition(":")[0] in sections
@@ -308,7 +311,8 @@ def started(lab: Lab) -> dict[str, int]:
 def in_one_term(lab: Lab, look: Callable[[], Seen]) -> tuple[str, Seen]:
     """Return the leader, and what was seen while it led: a busy machine may have them elect anew."""
     for _ in range(10):
-        before, seen = _lead(lab), look()
+        before = _lead(lab)
+        seen = look()
         if before[0] and _lead(lab) == before:
             return before[0], seen
     raise AssertionError("they elect anew all the time")

@@ -40,7 +40,10 @@ class ForkedProcess(subprocess.Popen[str]):
 
     def _execute_child(self, *given: Any) -> None:
         """Have it begun; the rest of `Popen` sees no difference."""
-        args, folder, environment, streams = given[0], given[5], given[6], given[10:16]
+        args = given[0]
+        folder = given[5]
+        environment = given[6]
+        streams = given[10:16]
         if args[0] != sys.executable or args[1:3] == ["-m", "invoke"]:
             super()._execute_child(*given)  # type: ignore[misc]
             return

@@ -31,7 +31,10 @@ class Reader:
     """`home` is the reader's home directory, and `hosts` has the example address of each of the lab's nodes."""
 
     def __init__(self, lab, screen, home, hosts):
-        self.lab, self.screen, self.home, self.folder = lab, screen, home, home / "etcd"
+        self.lab = lab
+        self.screen = screen
+        self.home = home
+        self.folder = home / "etcd"
         self.nodes = dict(zip(hosts, lab.nodes, strict=False))
         self.examples = {hosts[name]: node.address for name, node in self.nodes.items()}
         self.examples |= {"/srv/etcd": str(self.folder), "3.6.18": NEWEST}
@@ -107,7 +110,8 @@ class Reader:
         (self.home / "command").write_text(command, "utf-8")
         self.screen.run("")
         self.screen.type('bash -o pipefail ~/command; echo "[exit $?]"', "Enter")
-        answered, deadline = "", time.monotonic() + 4 * PATIENCE
+        answered = ""
+        deadline = time.monotonic() + 4 * PATIENCE
         while not re.search(r"\[exit \d+\]\n\$\Z", shown := self.screen.text()):
             assert time.monotonic() < deadline, shown
             for question, answer in ANSWERS.items():

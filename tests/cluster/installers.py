@@ -209,7 +209,8 @@ def _in_sections(settings):
 
 
 def _settings(lab, node, installer):
-    scheme, advertised = installer.scheme, _spelled(installer.advertised, node)
+    scheme = installer.scheme
+    advertised = _spelled(installer.advertised, node)
     found = {
         "name": _spelled(installer.name, node),
         "data-dir": installer.data,
@@ -260,14 +261,16 @@ def _certificates(lab, installer, folder):
     for node in lab.nodes:
         files = {installer.ca: _pem(ca)[0]} | ({installer.ca_key: _pem(ca)[1]} if installer.ca_key else {})
         for kind, names in (("server", [*local, node.address]), ("peer", [node.address])):
-            stem, pair = _stem(installer, kind), shared if installer.shared else _issued(node.name, names, ca)
+            stem = _stem(installer, kind)
+            pair = shared if installer.shared else _issued(node.name, names, ca)
             files[f"{stem}.pem"], files[f"{stem}-key.pem"] = _pem(pair)
         found[node.name] = files
     return found
 
 
 def _issued(name, names, ca=None):
-    key, now = rsa.generate_private_key(65537, 2048), datetime.datetime.now(datetime.UTC)
+    key = rsa.generate_private_key(65537, 2048)
+    now = datetime.datetime.now(datetime.UTC)
     subject = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, name)])
     builder = (
         x509.CertificateBuilder(
@@ -290,7 +293,8 @@ def _issued(name, names, ca=None):
 
 
 def _pem(pair):
-    pem, plain = serialization.Encoding.PEM, serialization.NoEncryption()
+    pem = serialization.Encoding.PEM
+    plain = serialization.NoEncryption()
     return pair[0].public_bytes(pem), pair[1].private_bytes(
         pem, serialization.PrivateFormat.TraditionalOpenSSL, plain
     )

@@ -37,7 +37,8 @@ def assert_consistent(nodes: Iterable[LabNode]) -> None:
     """Assert that all members hold the same, at one revision, in one cluster, without an alarm."""
     members = list(nodes)
     revision = ask_member(members[0], "endpoint", "status")[0]["Status"]["header"]["revision"]
-    end, found = time.monotonic() + PATIENCE, set[tuple[int, int]]()
+    end = time.monotonic() + PATIENCE
+    found = set[tuple[int, int]]()
     while time.monotonic() < end:
         hashes = each(members, lambda node: _hash(node, revision))
         found = {hash for hash in hashes if hash}
@@ -117,9 +118,11 @@ def stops(lab: Lab, since: float) -> list[Stop]:
 def _stops(node: LabNode, since: float) -> list[Stop]:
     output = execute(node, "journalctl --sync; journalctl -q -u etcd.service _PID=1 -o json --no-pager")
     entries = [json.loads(line) for line in output.splitlines()]
-    found, gone = [], 0.0
+    found = []
+    gone = 0.0
     for entry in entries:
-        at, text = int(entry["__REALTIME_TIMESTAMP"]) / 1e6, str(entry["MESSAGE"])
+        at = int(entry["__REALTIME_TIMESTAMP"]) / 1e6
+        text = str(entry["MESSAGE"])
         if at < since:
             continue
         if re.match("Stopping ", text):

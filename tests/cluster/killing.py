@@ -86,7 +86,8 @@ def restarts_in(stages: list[dict[str, Any]]) -> list[str]:
 
 def points(lab: Lab) -> list[Cut]:
     """Name every cut point of the newest run: after each step, hosts in turn, before and in each of the first one's."""
-    entries, hosts = last_run(lab), [node.name for node in lab.nodes]
+    entries = last_run(lab)
+    hosts = [node.name for node in lab.nodes]
     early = [cut for when in _EARLY for cut in cuts(entries, when) if cut.host == hosts[0]]
     late = [cut for cut in cuts(entries, "after") if cut.host == hosts[cut.number % len(hosts)]]
     return [*early, *late]

@@ -17,7 +17,8 @@ from tests.waiting import until
 from . import applications, debian_packages, preinstalled
 from .applications import KUBERNETES
 
-OS, PACKAGES = "debian13", ("containerd", "runc", "catatonit", "curl")
+OS = "debian13"
+PACKAGES = ("containerd", "runc", "catatonit", "curl")
 SOCKET = "unix:///run/containerd/containerd.sock"
 SYSCTLS = {
     "vm/overcommit_memory": 1,

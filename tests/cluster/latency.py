@@ -22,7 +22,8 @@ INTERFACES = Path("/sys/class/net")
 @contextmanager
 def delayed(node: LabNode, milliseconds: float) -> Iterator[None]:
     """Have a round trip to a node take that long, from wherever."""
-    switch, wire = need("vde_switch", "vde-switch"), need("wirefilter", "vde-wirefilter")
+    switch = need("vde_switch", "vde-switch")
+    wire = need("wirefilter", "vde-wirefilter")
     link = _outer_end(node)
     network = (INTERFACES / link / "master").resolve().name
     near, beyond, bridge = (f"{letter}{link[-10:]}" for letter in "nbf")
@@ -44,7 +45,8 @@ def delayed(node: LabNode, milliseconds: float) -> Iterator[None]:
         ):
             sh(["iptables", "-w", "-t", rule[0], "-I", *rule[1:]])
             stack.callback(sh, ["iptables", "-w", "-t", rule[0], "-D", *rule[1:]])
-        sockets, delay = Path(folder, "switch"), f"{milliseconds / 2:g}"
+        sockets = Path(folder, "switch")
+        delay = f"{milliseconds / 2:g}"
         stack.enter_context(_running([switch, "--hub", "--tap", near, "--sock", str(sockets)], Path(folder)))
         until((sockets / "ctl").exists, "the switch listens")
         stack.enter_context(_running([wire, "-v", f"{sockets}:tap://{beyond}", "-d", delay], Path(folder)))

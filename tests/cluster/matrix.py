@@ -216,13 +216,15 @@ def cell(lab: Lab, task: Task, fault: Fault, folder: Path, point: int | None = N
     starts = _cleared(lab)
     with clients.writing(base(lab), folder, retry=True, pause=PACE) as found:
         if fault is KILLED_TOOL:
-            done, struck = drive.run(lab, "any", str(point), "after", *task.typed(lab), program=CUT), ""
+            done = drive.run(lab, "any", str(point), "after", *task.typed(lab), program=CUT)
+            struck = ""
         else:
             done, struck = _under(lab, task, fault, point)
         allowed = [0, *(() if fault is NONE else STOPPED), *([KILLED] if fault is KILLED_TOOL else ())]
         assert done.code in allowed, done
         assert last_run(lab)[-1].get("code") != "bug", done
-        seen, steps = _seen(lab, done), sum(entry["event"] == "done" for entry in last_run(lab))
+        seen = _seen(lab, done)
+        steps = sum(entry["event"] == "done" for entry in last_run(lab))
         if fault is NONE:  # the canary's word to the operator
             losses = [entry["lost"] for entry in last_run(lab) if entry["event"] == "canary"]
             assert losses == ([0] if task.disturbs else [])
@@ -272,7 +274,8 @@ def everywhere(lab: Lab, task: Task, fault: Fault, folder: Path) -> Verdict:
 
 def _under(lab: Lab, task: Task, fault: Fault, point: int | None) -> tuple[drive.Done, str]:
     """Run a task while a fault strikes; how it ended, and which node was struck, if any was."""
-    words, node = task.typed(lab), lab.node(task.other)
+    words = task.typed(lab)
+    node = lab.node(task.other)
     if fault.strike is spare:
         return drive.finish(drive.start(lab, *words), LONGEST), ""
     if fault.early:

@@ -14,7 +14,8 @@ from . import drive
 from .killing import CUT, KILLED
 
 BASE = ("n1", "n2", "n3")
-VERSION, NEXT = "3.6.18", "3.7.5"
+VERSION = "3.6.18"
+NEXT = "3.7.5"
 LINE = VERSION.rpartition(".")[0]
 HEALTHY = """n=0; until systemctl is-active -q etcd && etcdctl.sh --command-timeout=2s endpoint health >/dev/null 2>&1
 do n=$((n+1)); [ $n -lt 150 ] || exit 1; sleep 0.2; done"""
@@ -180,7 +181,8 @@ def _third_for_fourth(lab: Lab) -> None:
 def _second_address(lab: Lab) -> None:
     execute(lab.node("n3"), ADDRESS, moved_to(lab))
     known = lab.known_hosts
-    old, new = lab.node("n3").address, moved_to(lab)
+    old = lab.node("n3").address
+    new = moved_to(lab)
     lines = known.read_text("utf-8").splitlines()
     lines += [line.replace(old, new) for line in lines if old in line.partition(" ")[0].split(",")]
     known.write_text("\n".join(dict.fromkeys(lines)) + "\n", "utf-8")
@@ -188,7 +190,8 @@ def _second_address(lab: Lab) -> None:
 
 def _leave_first_address(lab: Lab) -> None:
     """Nothing is left to do; and again nothing once the old address is off the host and out of the inventory."""
-    old, new = lab.node("n3").address, moved_to(lab)
+    old = lab.node("n3").address
+    new = moved_to(lab)
     drive.assert_converged(lab)
     assert f"  n3: {{address: {new}, names: [{old}]}}\n" in lab.inventory.read_text(encoding="utf-8")
     execute(lab.node("n3"), ORDER, old, new)
@@ -200,7 +203,8 @@ def _leave_first_address(lab: Lab) -> None:
 
 
 def _first_address(lab: Lab) -> None:
-    old, new = lab.node("n3").address, moved_to(lab)
+    old = lab.node("n3").address
+    new = moved_to(lab)
     execute(lab.node("n3"), ORDER, new, old, new)
     healthy(lab)
     drive.must(lab, "readdress", "-y", "--name", "n3", "--address", old)
@@ -214,7 +218,8 @@ def bring(lab: Lab, version: str) -> None:
         drive.must(lab, *words, "-y")
 
 
-THIRD, FOURTH = ("--name", "n3"), ("--name", "n4")
+THIRD = ("--name", "n3")
+FOURTH = ("--name", "n4")
 ROTATE = ("rotate-certs", "-y")
 MOVES = ("readdress", *THIRD, "--address", "@220", "-y")
 REMOVES = ("remove-node", *THIRD, "-y", "--confirm", "@")

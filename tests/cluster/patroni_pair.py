@@ -103,7 +103,8 @@ class Pair:
         member = self.members[primary]
         question = f"select (count(*), {'pg_postmaster_start_time()' if running else 0})::text from kept"  # noqa: S608
         (other,) = (each for each in self.members.values() if each is not member)
-        before, promotions = member.ask(question), other.log.count("promoted self")
+        before = member.ask(question)
+        promotions = other.log.count("promoted self")
         logged = len(member.log)
         yield
         until_demoted, demoted, _ = member.log[logged:].partition("Demoting self")
@@ -159,7 +160,8 @@ def deployed(lab, programs, *, declared, auth=None, namespace="/service/", pace=
 
 
 def _deploy(lab, base, declared, auth):
-    given, reload = base / "given", _RELOAD.format(base=base).replace("\n", " ")
+    given = base / "given"
+    reload = _RELOAD.format(base=base).replace("\n", " ")
     if declared:
         client = {"kind": "patroni", "to": str(base / "delivered"), "reload": reload}
         declared_clients.declare(lab, auth, pg=client)

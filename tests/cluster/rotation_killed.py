@@ -34,7 +34,8 @@ def killed(lab: Lab, number: int, when: str, *words: str) -> drive.Done:
 def new_leaves(lab: Lab, folder: Path, pair: Pair) -> str:
     """Before the first step, in it, and after each: no request fails, none is repeated, no process ends."""
     clients.equip(lab, folder)
-    pids, points = drive.pids(lab), pair.part(POINTS)
+    pids = drive.pids(lab)
+    points = pair.part(POINTS)
     with clients.writing(lab, folder) as found:
         for number, when in points:
             before = served_serials(lab)
@@ -53,7 +54,8 @@ def new_ca(lab: Lab, folder: Path, old: Path, pair: Pair) -> str:
     """Every run gets some steps further, and the old CA's client is welcome until the last state."""
     for each in (folder, old):
         clients.equip(lab, each)
-    starts, before = drive.started(lab), served_serials(lab)
+    starts = drive.started(lab)
+    before = served_serials(lab)
     kills: Counter[State] = Counter()
     with clients.writing(lab, folder, retry=True) as found:
         further = pair.first

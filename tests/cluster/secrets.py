@@ -184,7 +184,8 @@ def look(node: LabNode, then: str = "") -> NodeScan:
 
 def complaints(seen: NodeScan, keys: Keys) -> Iterator[str]:
     """Say what is wrong on a node: a key where none belongs, a file with wrong rights."""
-    root, signing = next(iter(seen.modes), CONFIG), Keys.of(keys.signing, keys.signing)
+    root = next(iter(seen.modes), CONFIG)
+    signing = Keys.of(keys.signing, keys.signing)
     for path, content in seen.files.items():
         if _OWN_KEY.fullmatch(path.removeprefix(f"{root}/")):
             if signing.theirs_in(content):

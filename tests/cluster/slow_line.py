@@ -74,7 +74,8 @@ class Line:
                 _background(self._carry, near, node)
 
     def _carry(self, near: socket.socket, node: LabNode) -> None:
-        chain, asked = self.chain, 0
+        chain = self.chain
+        asked = 0
 
         def at_node(number: int) -> None:
             nonlocal asked

@@ -44,7 +44,8 @@ def _key(number):
 @contextmanager
 def load(lab, context):
     """Through each member, write 20 keys a second and read 60."""
-    over, chance = threading.Event(), random.Random(1)  # noqa: S311 (test data)
+    over = threading.Event()
+    chance = random.Random(1)  # noqa: S311 (test data)
 
     def use(node):
         while not over.is_set():

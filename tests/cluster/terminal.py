@@ -60,7 +60,8 @@ def on(
 ) -> drive.Done:
     """Run one task on a terminal of its own; everything it shows comes as standard output."""
     master, slave = pty.openpty()
-    began, temporary = time.monotonic(), secrets.temporary(inventory)
+    began = time.monotonic()
+    temporary = secrets.temporary(inventory)
     process = subprocess.Popen(
         [*program, *words, "-i", str(inventory)],
         stdin=slave,
@@ -97,7 +98,8 @@ def _take_terminal() -> None:
 
 def _converse(master: int, answers: list[tuple[str, str | Callable[[], str]]], deadline: float) -> str:
     """Read until the program closes its terminal; type each answer once it is asked for."""
-    shown, seen = "", 0
+    shown = ""
+    seen = 0
     while time.monotonic() < deadline:
         if not select.select([master], [], [], 0.5)[0]:
             continue

@@ -29,7 +29,8 @@ class RecordingPrompt:
     """Answers prompts, and remembers them."""
 
     def __init__(self, answer: str) -> None:
-        self.answer, self.prompts = answer, list[str]()
+        self.answer = answer
+        self.prompts = list[str]()
 
     def __call__(self, prompt: str) -> Secret:
         self.prompts.append(prompt)

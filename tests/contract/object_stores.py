@@ -51,7 +51,8 @@ def moto() -> Iterator[int]:
 
 def _lock(url: str) -> None:
     """Make a bucket that locks what it is given."""
-    lock, xml = {"x-amz-bucket-object-lock-enabled": "true"}, {"Content-Type": "application/xml"}
+    lock = {"x-amz-bucket-object-lock-enabled": "true"}
+    xml = {"Content-Type": "application/xml"}
     made = Request(url, method="PUT", headers=lock)  # noqa: S310 (our own)
     locking = Request(f"{url}?object-lock", RETENTION, xml, method="PUT")  # noqa: S310
     for request in (made, locking):

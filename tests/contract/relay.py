@@ -63,7 +63,8 @@ class Relay:
 
     def _counted(self, data: bytes) -> bytes:
         with self._lock:
-            before, self.count = self.count, self.count + len(data)
+            before = self.count
+            self.count = self.count + len(data)
             cut = bool(self.cuts) and self.count >= self.cuts[0]
             if cut:
                 self.cuts.pop(0)
@@ -78,7 +79,8 @@ class Relay:
 
     def _reset(self) -> None:
         with self._lock:
-            ends, self._open = self._open, []
+            ends = self._open
+            self._open = []
         for end in ends:
             with suppress(OSError):
                 end.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, RESET)

@@ -22,7 +22,8 @@ SMALL = 1 << 18
 
 
 class GuardedHost:
-    name, locked = "n1", True
+    name = "n1"
+    locked = True
 
     def run(self, command):
         if command.writes and not self.locked:
@@ -32,7 +33,8 @@ class GuardedHost:
 @pytest.mark.parametrize("version", FOR_TESTS)
 def test_requests_through_the_api(programs, tmp_path, version):
     with running_member(programs(version), tmp_path, version) as etcd:
-        session, host = etcd.session([]), GuardedHost()
+        session = etcd.session([])
+        host = GuardedHost()
         member = ByApi(host, lambda host, wait: admin.as_node(session, "n1", SMALL), "ask")
 
         def ask(path, body):

@@ -30,7 +30,8 @@ pytestmark = pytest.mark.slow
 
 NAME = "demo-20261220T101500Z.db"
 SIZE = 5 * PART + 12_345
-QUICK, PATIENT = timedelta(seconds=2), timedelta(seconds=PATIENCE)
+QUICK = timedelta(seconds=2)
+PATIENT = timedelta(seconds=PATIENCE)
 EACH = pytest.mark.parametrize(
     "kind", ["s3", *(pytest.param(kind, marks=pytest.mark.long) for kind in ("gs", "az"))]
 )
@@ -105,7 +106,8 @@ def test_large_small_and_empty_objects_round_trip(
 ) -> None:
     store = bucket(server)
     assert store.sizes() == {}
-    small, empty = tmp_path / "small", tmp_path / "empty"
+    small = tmp_path / "small"
+    empty = tmp_path / "empty"
     small.write_bytes(b"small")
     empty.touch()
     files = {NAME: source, f"{NAME}.json": small, "empty": empty}
@@ -131,7 +133,8 @@ def test_large_small_and_empty_objects_round_trip(
 def test_upload_refuses_to_overwrite_a_different_object(
     server: int, bucket: Open, source: Path, tmp_path: Path
 ) -> None:
-    store, other = bucket(server), tmp_path / "other"
+    store = bucket(server)
+    other = tmp_path / "other"
     other.write_bytes(os.urandom(SIZE))
     for path, another in ((source, other), (other, source)):
         name = path.name
@@ -150,7 +153,8 @@ def test_upload_works_on_a_bucket_with_object_lock(
     """Amazon takes nothing there without a sum: neither an object nor a part; the progress counts each byte once."""
     small = tmp_path / "small"
     small.write_bytes(b"small")
-    path, sent = source if large else small, list[int]()
+    path = source if large else small
+    sent = list[int]()
     store = bucket(server, f"/{path.name}", within=LOCKED)
     store.put("one", path, sent.append)
     assert sum(sent) == path.stat().st_size

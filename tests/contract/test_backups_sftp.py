@@ -62,7 +62,8 @@ def test_file_round_trips_with_mode_600_and_full_progress(
 ) -> None:
     server = start("nas", SUBSYSTEM, *options)
     known(ssh_config, server)
-    store, sent = folder_on(server), list[int]()
+    store = folder_on(server)
+    sent = list[int]()
     assert store.sizes() == {}
     store.put(NAME, source, sent.append)
     assert sum(sent) == SIZE
@@ -83,7 +84,8 @@ def test_upload_refuses_to_overwrite_a_different_file(start: Start, ssh_config: 
     server = start("nas", SUBSYSTEM)
     known(ssh_config, server)
     store = folder_on(server)
-    one, other = tmp_path / "one", tmp_path / "other"
+    one = tmp_path / "one"
+    other = tmp_path / "other"
     one.write_bytes(b"one")
     other.write_bytes(b"")
     store.put(NAME, one, nothing)
@@ -101,7 +103,9 @@ class Cutting:
     """Kills the server's sessions when so many bytes have gone over."""
 
     def __init__(self, server: Sshd, *at: int) -> None:
-        self.server, self.at, self.count = server, list(at), 0
+        self.server = server
+        self.at = list(at)
+        self.count = 0
 
     def __call__(self, count: int) -> None:
         self.count += count
@@ -171,7 +175,8 @@ def test_an_unknown_host_key_is_refused(start: Start, ssh_config: Path, tmp_path
 
 
 def test_store_is_reached_through_proxy_jump(start: Start, ssh_config: Path, tmp_path: Path) -> None:
-    server, bastion = start("nas", SUBSYSTEM), start("bastion")
+    server = start("nas", SUBSYSTEM)
+    bastion = start("bastion")
     share_keys(server, bastion)
     known(
         ssh_config,

@@ -132,7 +132,8 @@ def test_member_paused_until_the_end_leaves_lost_writes_unknown(
         sung(canary)
         etcd.process.send_signal(signal.SIGSTOP)
         until(lambda: so_far(canary).longest_gap > 0.6)
-        waited, join = [], canary._writer.join
+        waited = []
+        join = canary._writer.join
         monkeypatch.setattr(canary._writer, "join", lambda seconds: (waited.append(seconds), join(seconds)))
     etcd.process.send_signal(signal.SIGCONT)
     found = seen(heard)

@@ -128,7 +128,8 @@ def test_failure_reports_host_command_code_and_message(host: SshHost) -> None:
 
 def test_timeout_ends_the_remote_process_too(host: SshHost, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(ssh_host, "GRACE", PATIENCE)
-    began, long = time.monotonic(), long_sleep(1)
+    began = time.monotonic()
+    long = long_sleep(1)
     with pytest.raises(TimedOut, match="timed out after 1 s"):
         host.run(command(long, timeout=1.0))
     assert time.monotonic() - began < PATIENCE
@@ -179,7 +180,9 @@ def test_failed_stream_raises_with_the_exit_code(host: SshHost) -> None:
 
 
 def test_stream_delivers_stdout_and_stderr_as_they_arrive(host: SshHost, tmp_path: Path) -> None:
-    out, err, heard = bytearray(), bytearray(), tmp_path / "heard"
+    out = bytearray()
+    err = bytearray()
+    heard = tmp_path / "heard"
     script = f"echo a; echo alas >&2; {WAIT}; sleep 0.5; cat; exit 7"
 
     def take(data: bytes) -> None:
@@ -217,7 +220,8 @@ def test_a_cut_link_ends_a_streamed_command(server: Sshd, host: SshHost) -> None
 
 
 def test_a_stream_takes_input_of_any_size(host: SshHost) -> None:
-    data, got = os.urandom(3_000_000), bytearray()
+    data = os.urandom(3_000_000)
+    got = bytearray()
     assert host.stream(command("cat"), io.BytesIO(data), got.extend, got.extend) == 0
     assert got == data
     assert host.stream(command("exit 7"), io.BytesIO(data), got.extend, got.extend) == 7
@@ -238,7 +242,8 @@ def test_channel_refused_without_a_reason_is_retried(host: SshHost, monkeypatch:
         spare.result()
     host.link.spares.give_up()  # else a new spare would take the refusal
     for name in ("open_session", "open_channel"):
-        really, refused = getattr(transport, name), [paramiko.SSHException("Unable to open channel.")]
+        really = getattr(transport, name)
+        refused = [paramiko.SSHException("Unable to open channel.")]
 
         def once(*args: object, really=really, refused=refused, **more: object) -> object:  # type: ignore[no-untyped-def]
             if refused:

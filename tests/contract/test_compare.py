@@ -74,7 +74,8 @@ def version():
 
 @pytest.fixture
 def members(programs, version, tmp_path, monkeypatch):
-    found, folder = [], programs(version)
+    found = []
+    folder = programs(version)
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
     with ExitStack() as stack:
         for name in ("n1", "n2", "n3"):
@@ -205,7 +206,8 @@ def test_database_with_a_damaged_structure_differs(members):
 
 def test_member_that_cannot_be_compared_may_only_leave(members):
     session, now = observed(members)
-    members[0].client, members[0].data = ("false",), "/nonexistent"
+    members[0].client = ("false",)
+    members[0].data = "/nonexistent"
     with pytest.raises(Refused, match="could not be compared") as refused:
         refuse_different(session, now, "n2")
     assert list(refused.value.hosts) == ["n1"]

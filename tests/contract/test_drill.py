@@ -58,7 +58,8 @@ def made(
     request: pytest.FixtureRequest, programs: Release, tmp_path_factory: pytest.TempPathFactory
 ) -> Saved:
     """Save one snapshot for each release."""
-    release, place = programs(str(request.param)), tmp_path_factory.mktemp("saved")
+    release = programs(str(request.param))
+    place = tmp_path_factory.mktemp("saved")
     (place / "data").mkdir(mode=0o700)
     with running_etcd(release, place / "data") as (process, client):
         assert wait_for_leader(process, client)
@@ -80,7 +81,8 @@ def made(
 @pytest.fixture
 def saved(made: Saved, tmp_path: Path) -> Saved:
     """Give a copy of it in a folder of its own."""
-    folder, place = tmp_path / "run", tmp_path / "drills"
+    folder = tmp_path / "run"
+    place = tmp_path / "drills"
     folder.mkdir()
     place.mkdir()
     (folder / "saved.db").write_bytes(made.snapshot.read_bytes())
@@ -171,7 +173,8 @@ drill_locally(*map(Path, sys.argv[1:]))
 @pytest.fixture
 def under_way(saved: Saved, tmp_path: Path) -> Iterator[subprocess.Popen[bytes]]:
     """A drill in another process, in whose middle we are: etcd runs, and nobody answers for it."""
-    own, asked = tmp_path / "bin", tmp_path / "asked"
+    own = tmp_path / "bin"
+    asked = tmp_path / "asked"
     program(own, "etcdctl", f": >'{asked}'; exec sleep 120")
     for name in ("etcd", "etcdutl"):
         (own / name).symlink_to(saved.programs / name)

@@ -79,8 +79,10 @@ def test_only_one_of_twenty_concurrent_runs_gets_the_lock(
     connect: Callable[[], Fleet], hosts: list[Sshd]
 ) -> None:
     fleets = [connect() for _ in range(RUNS)]
-    together, ended = threading.Barrier(RUNS), threading.Semaphore(0)
-    proceeded, refused = list[int](), list[Locked]()
+    together = threading.Barrier(RUNS)
+    ended = threading.Semaphore(0)
+    proceeded = list[int]()
+    refused = list[Locked]()
 
     def run(which: int) -> None:
         together.wait(PATIENCE)
@@ -243,7 +245,8 @@ def test_stale_run_is_refused_despite_same_user_task_and_start_time(
     connect: Callable[[], Fleet], hosts: list[Sshd]
 ) -> None:
     """The same operator begins the same task in the same second: the random name alone stops the former run."""
-    fleet, make = connect(), Command('touch "$1"', ("@/made",))
+    fleet = connect()
+    make = Command('touch "$1"', ("@/made",))
     with hold(fleet, "ann", "restart", SINCE, "@/run.lock") as former:
         stale = former.fenced(fleet).hosts
     with hold(fleet, "ann", "restart", SINCE, "@/run.lock") as lock:
@@ -258,7 +261,8 @@ def test_stale_run_is_refused_despite_same_user_task_and_start_time(
 def test_command_is_not_run_after_its_safety_check_expired(
     connect: Callable[[], Fleet], hosts: list[Sshd]
 ) -> None:
-    fleet, made = connect(), hosts[0].folder / "made"
+    fleet = connect()
+    made = hosts[0].folder / "made"
     up = float(Path("/proc/uptime").read_text(encoding="ascii").split()[0])
     make = Command(':>"$1"', ("@/made",), about="restart etcd")
     with hold(fleet, "ann", "restart", path="@/run.lock") as lock:

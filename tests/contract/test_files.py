@@ -66,7 +66,8 @@ def test_many_files_dirs_and_links_in_one_round_trip(host: SshHost, tmp_path: Pa
         dirs=[DirSpec(str(root), 0o755), DirSpec(f"{root}/pki", 0o750, "root", "daemon")],
         links=[LinkSpec(f"{root}/current", "pki"), LinkSpec(f"{root}/dangling", "/no/where")],
     )
-    key, empty = root / "pki/key", root / "pki/empty"
+    key = root / "pki/key"
+    empty = root / "pki/empty"
     assert key.read_bytes() == EVERY_BYTE
     assert (mode(key), mode(empty), mode(root / "unit")) == (0o640, 0o444, 0o644)
     assert (mode(root), mode(root / "pki")) == (0o755, 0o750)
@@ -182,7 +183,8 @@ def test_truncated_write_is_noticed(host: SshHost, tmp_path: Path) -> None:
 
 
 def test_upload_is_verified_and_replaces_atomically(host: SshHost, tmp_path: Path) -> None:
-    local, remote = tmp_path / "local", tmp_path / "opt" / ODD / "release"
+    local = tmp_path / "local"
+    remote = tmp_path / "opt" / ODD / "release"
     local.write_bytes(os.urandom(3_000_001))
     sizes: list[int] = []
     for _ in range(2):
@@ -194,7 +196,8 @@ def test_upload_is_verified_and_replaces_atomically(host: SshHost, tmp_path: Pat
 
 
 def test_upload_with_a_wrong_sum_leaves_the_old_file(host: SshHost, tmp_path: Path) -> None:
-    local, remote = tmp_path / "local", tmp_path / "remote"
+    local = tmp_path / "local"
+    remote = tmp_path / "remote"
     local.write_bytes(b"new" * 100_000)
     remote.write_text("old")
     with pytest.raises(CommandFailed, match="arrived with a wrong checksum") as caught:
@@ -205,7 +208,8 @@ def test_upload_with_a_wrong_sum_leaves_the_old_file(host: SshHost, tmp_path: Pa
 
 
 def test_interrupted_upload_leaves_the_old_file(server: Sshd, host: SshHost, tmp_path: Path) -> None:
-    local, remote = tmp_path / "local", tmp_path / "remote"
+    local = tmp_path / "local"
+    remote = tmp_path / "remote"
     with local.open("wb") as file:
         file.truncate(400_000_000)
     remote.write_text("old")
@@ -286,7 +290,8 @@ def test_memory_is_flat_for_200_megabytes(server: Sshd, tmp_path: Path) -> None:
 @needs_root
 def test_new_directory_owner_also_gets_the_files_of_the_old_owner(host: SshHost, tmp_path: Path) -> None:
     """A user who was deleted and made anew has another number; what is root's there, or behind a link, stays."""
-    data, outside = tmp_path / "data", tmp_path / "outside"
+    data = tmp_path / "data"
+    outside = tmp_path / "outside"
     for folder in (data, data / "member", outside):
         folder.mkdir()
     (data / "member" / "link").symlink_to(outside)

@@ -137,7 +137,8 @@ def test_data_directory_in_use_by_etcd_is_not_moved_aside(member: tuple[Path, Pa
 def test_only_a_log_without_a_record_is_set_aside(member: tuple[Path, Path]) -> None:
     programs, data = member
     assert comes_up(programs, data)
-    segment, kept = (data / SEGMENT).read_bytes(), (data / "member/snap/db").read_bytes()
+    segment = (data / SEGMENT).read_bytes()
+    kept = (data / "member/snap/db").read_bytes()
     head = head_of(segment)
     assert HEAD - SHORTEST < head <= HEAD, "the script looks for records from this byte on"
     (data / SEGMENT).write_bytes(segment[: head + SHORTEST].ljust(len(segment), b"\0"))

@@ -116,7 +116,9 @@ def test_hosts_run_in_parallel(server: Sshd, connect: Connect, tmp_path: Path) -
 
 def test_at_most_ten_hosts_run_at_a_time(server: Sshd, connect: Connect) -> None:
     fleet = connect(server, *(f"n{number}" for number in range(14)))
-    running, most, lock = 0, 0, threading.Lock()
+    running = 0
+    most = 0
+    lock = threading.Lock()
 
     def work(host: Host) -> None:
         nonlocal running, most

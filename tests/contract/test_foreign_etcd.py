@@ -31,7 +31,8 @@ def found(data: Path, wanted: Path) -> Foreign | None:
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can ask for the version as `nobody`")
 def test_foreign_etcd_is_detected_while_it_runs(programs: Release, tmp_path: Path) -> None:
-    data, wanted = tmp_path / "theirs" / "kv", tmp_path / "theirs"
+    data = tmp_path / "theirs" / "kv"
+    wanted = tmp_path / "theirs"
     wanted.mkdir()
     with running_etcd(programs(FOR_TESTS[0]), data) as (process, client):
         while not (seen := found(data, tmp_path / "elsewhere")):
@@ -40,12 +41,11 @@ def test_foreign_etcd_is_detected_while_it_runs(programs: Release, tmp_path: Pat
     port = int(client.rpartition(":")[2])
     assert port in seen.ports
     assert f"etcd {FOR_TESTS[0]} from another installation is running here and has data: " in str(seen)
-    beside, same = cluster_spec(), replace(cluster_spec(), ports=PortsSpec(client=port))
+    beside = cluster_spec()
+    same = replace(cluster_spec(), ports=PortsSpec(client=port))
     assert (seen.in_the_way(beside), seen.in_the_way(same)) == (False, True)
-    above, stopped = (
-        replace(beside, paths=Layout(data=str(wanted))),
-        replace(seen, runs=False, unit="kv.service"),
-    )
+    above = replace(beside, paths=Layout(data=str(wanted)))
+    stopped = replace(seen, runs=False, unit="kv.service")
     assert "is stopped here" in str(stopped)
     assert [each.in_the_way(above) for each in (seen, stopped)] == [True, True]
     assert not stopped.in_the_way(beside)

@@ -57,7 +57,9 @@ def test_gateway_status_matches_etcdctl_and_reuses_the_connection(
 ) -> None:
     with running_member(programs(version), tmp_path, version) as etcd:
         etcd.etcdctl("put", "a", "b")
-        here, asked, port = Counting(), lines(etcd), etcd.cluster.ports.client
+        here = Counting()
+        asked = lines(etcd)
+        port = etcd.cluster.ports.client
         assert answers_of(etcd).endpoint.revision == 2
 
         def alike() -> bool:
@@ -85,7 +87,8 @@ def test_without_the_gateway_grpc_gives_the_same_answers(
     version: str, programs: Release, tmp_path: Path
 ) -> None:
     with running_member(programs(version), tmp_path, version, "--enable-grpc-gateway=false") as etcd:
-        asked, port = lines(etcd), etcd.cluster.ports.client
+        asked = lines(etcd)
+        port = etcd.cluster.ports.client
         until(lambda: asked.ask(LoopbackHost(), ADDRESS, port) == answers_of(etcd))  # type: ignore[arg-type]
         assert not asked.auth_seen
 
@@ -95,10 +98,12 @@ def test_without_the_gateway_grpc_gives_the_same_answers(
 def test_with_auth_on_the_certificate_names_the_user(version: str, programs: Release, tmp_path: Path) -> None:
     """Without that user there is no answer."""
     with running_member(programs(version), tmp_path, version) as etcd:
-        asked, port = lines(etcd), etcd.cluster.ports.client
+        asked = lines(etcd)
+        port = etcd.cluster.ports.client
         for words in ("user add root:x", "user grant-role root root", "auth enable"):
             assert etcd.etcdctl(*words.split())
-        ahead, here = lines(etcd), LoopbackHost()
+        ahead = lines(etcd)
+        here = LoopbackHost()
         ahead.open_ahead(etcd.cluster, {here.name: here})
         ahead.reaches(here, ADDRESS, port)
         assert ahead.auth_seen
@@ -113,7 +118,9 @@ def test_a_connection_that_was_opened_ahead_serves_the_first_observation(
     programs: Release, tmp_path: Path
 ) -> None:
     with running_member(programs(FOR_TESTS[0]), tmp_path, FOR_TESTS[0]) as etcd:
-        here, asked, port = Counting(), lines(etcd), etcd.cluster.ports.client
+        here = Counting()
+        asked = lines(etcd)
+        port = etcd.cluster.ports.client
         asked.open_ahead(etcd.cluster, {here.name: here})
         assert (asked.reaches(here, ADDRESS, port), asked.auth_seen) == (True, False)
         assert asked.ask(here, ADDRESS, port) == answers_of(etcd)
@@ -125,7 +132,9 @@ def test_metrics_come_over_one_connection_also_with_auth_on(programs, tmp_path):
     with running_member(programs(FOR_TESTS[0]), tmp_path, FOR_TESTS[0]) as etcd:
         for words in ("user add root:x", "user grant-role root root", "auth enable"):
             assert etcd.etcdctl(*words.split())
-        here, asked, port = Counting(), lines(etcd), etcd.cluster.ports.client
+        here = Counting()
+        asked = lines(etcd)
+        port = etcd.cluster.ports.client
         assert all("etcd_server_id" in asked.metrics(here, ADDRESS, port) for _ in range(3))
         assert here.dialled == 1
     assert asked.metrics(here, ADDRESS, port) is None

@@ -28,8 +28,10 @@ def test_open_refused_and_dropped_connections_are_each_reported(server: Sshd, co
         socket.create_server(("127.0.0.1", 0), backlog=0) as full,
         socket.create_connection(full.getsockname()),
     ):
-        opened, lost = way(there.getsockname()[1]), way(full.getsockname()[1])
-        refused, unknown = way(free_port()), way(2380, "no-such-host.invalid")
+        opened = way(there.getsockname()[1])
+        lost = way(full.getsockname()[1])
+        refused = way(free_port())
+        unknown = way(2380, "no-such-host.invalid")
         with ExitStack() as stack:
             said = dial(fleet, fleet.hosts, [opened, lost, refused, unknown], stack)
             held, _ = there.accept()

@@ -102,7 +102,9 @@ def test_a_damaged_file_is_refused_or_read_but_raises_nothing_else(programs, tmp
         connect = partial(admin.as_node, etcd.session([]), "n1", keys.LARGEST_ANSWER)
         write(connect, [KeyValue(b"/%d" % n, bytes(n * n % 5000)) for n in range(60)])
         sound = saved(etcd, tmp_path / "sound.db").read_bytes()
-    chance, path, refused = random.Random(1), tmp_path / "damaged.db", 0  # noqa: S311 (test data)
+    chance = random.Random(1)  # noqa: S311
+    path = tmp_path / "damaged.db"
+    refused = 0
     for _ in range(1500):
         data = bytearray(sound[: chance.randrange(len(sound))] if chance.random() < 0.05 else sound)
         for _ in range(chance.choice((1, 3, 20))):

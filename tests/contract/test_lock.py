@@ -50,7 +50,8 @@ def waited_for(path: Path) -> bool:
 
 
 def test_second_run_is_refused_with_the_name_of_the_lock_holder(server: Sshd, connect: Connect) -> None:
-    ours, theirs = connect(server), connect(server)
+    ours = connect(server)
+    theirs = connect(server)
     with hold(ours, "ann@laptop", "deploy", SINCE, each_own(server)) as lock:
         assert lock.alive()
         with pytest.raises(
@@ -205,7 +206,8 @@ def test_lock_is_released_when_the_program_is_killed(server: Sshd, connect: Conn
 
 def test_lock_files_have_mode_600(server: Sshd, connect: Connect) -> None:
     """Whoever may read a file may lock it: they are their owner's alone, old ones too; commands make what they made."""
-    path, made = Path(each_own(server)), server.folder / "made"
+    path = Path(each_own(server))
+    made = server.folder / "made"
     busy = path.with_suffix(".busy")
     busy.touch(0o644)
     check = beside(connect(server), "a check", str(path)).hosts["n1"]
@@ -228,7 +230,8 @@ def modes(*paths: Path) -> list[int]:
 def test_hint_omits_a_recorded_pid_that_does_not_hold_the_lock(server: Sshd, connect: Connect) -> None:
     """The files keep the numbers of processes that are gone, and a number is given again."""
     assert server.process is not None
-    other, path = server.process.pid, Path(each_own(server))
+    other = server.process.pid
+    path = Path(each_own(server))
     path.write_text(f'{{"who": "ann", "task": "deploy", "since": "noon"}}\n{other}\n')
     with path.open() as file:
         fcntl.flock(file, fcntl.LOCK_EX)
@@ -243,7 +246,8 @@ def test_hint_omits_the_reused_pid_of_a_finished_command(
 ) -> None:
     """Its line stands there until the next run, and another process may have its number."""
     assert server.process is not None
-    other, busy = server.process.pid, Path(f"{each_own(server)}.busy")
+    other = server.process.pid
+    busy = Path(f"{each_own(server)}.busy")
     busy.write_text(f"{other} {other} unpack etcd\n")
     monkeypatch.setattr(locks, "PATIENCE", 0.0)
     with busy.open() as file:
@@ -368,7 +372,8 @@ def test_preflight_listeners_and_the_lock_exclude_each_other(server: Sshd, conne
         pytest.raises(Refused, match="ann has been running deploy since"),
     ):
         bob.hold(listen)
-    held, messages = bob.hold(listen), list[str]()
+    held = bob.hold(listen)
+    messages = list[str]()
     with pytest.raises(Refused, match="still running: listen on 2380 for a check by bob, since"):
         eve.hold(listen)
     assert eve.run(Command("echo a file", about="measure the disk")).text == "a file\n"

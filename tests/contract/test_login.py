@@ -161,7 +161,8 @@ def test_refused_key_is_named(server: Sshd, connect: Connect, tmp_path: Path) ->
 
 
 def test_user_certificate_beside_the_key_logs_in(server: Sshd, connect: Connect, tmp_path: Path) -> None:
-    ca, key = make_key(tmp_path / "ca"), make_key(tmp_path / "key")
+    ca = make_key(tmp_path / "ca")
+    key = make_key(tmp_path / "key")
     subprocess.run(
         ["ssh-keygen", "-q", "-s", str(ca), "-I", "x", "-n", server.ssh().user or "", str(key)], check=True
     )

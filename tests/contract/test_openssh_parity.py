@@ -80,7 +80,8 @@ def test_public_identity_file_selects_the_key_in_the_agent(server, connect, ssh_
 def test_agent_with_key_and_certificate_logs_in_with_either(
     server, connect, ssh_config, agent, tmp_path, kind, trusted
 ):
-    ca, key = make_key(tmp_path / "ca"), make_key(tmp_path / "id", kind=kind)
+    ca = make_key(tmp_path / "ca")
+    key = make_key(tmp_path / "id", kind=kind)
     signed(ca, key, "-n", USER)
     let_in(server, public(key) if trusted == "key" else f"cert-authority {public(ca)}")
     agent(key)
@@ -109,7 +110,8 @@ def test_a_passphrase_is_not_asked_for_without_need(server, connect, ssh_config,
 
 
 def test_failed_login_names_every_unusable_key(server, connect, ssh_config, tmp_path):
-    locked, other = make_key(tmp_path / "locked", passphrase="secret"), make_key(tmp_path / "other")
+    locked = make_key(tmp_path / "locked", passphrase="secret")
+    other = make_key(tmp_path / "other")
     server.key.chmod(0o644)
     configured(server, ssh_config, *(f"IdentityFile {path}" for path in (locked, other, server.key)))
     with pytest.raises(LoginFailed) as caught:
@@ -131,7 +133,8 @@ def test_failed_login_names_every_unusable_key(server, connect, ssh_config, tmp_
     ],
 )
 def test_login_works_on_hardened_servers(start, connect, ssh_config, tmp_path, option):
-    server, second = start("hardened", option), make_key(tmp_path / "second")
+    server = start("hardened", option)
+    second = make_key(tmp_path / "second")
     let_in(server, public(server.key), public(second))
     configured(server, ssh_config, f"IdentityFile {server.key}", f"IdentityFile {second}")
     as_ssh_does(server, connect)
@@ -162,10 +165,8 @@ def test_cipher_mismatch_without_openssh_names_the_ciphers_of_both_sides(
 
 
 def test_host_certificate_is_accepted_only_from_a_known_ca(start, connect, ssh_config, tmp_path):
-    server, ca = (
-        start("certified", f"HostCertificate {tmp_path}/certified/host-cert.pub"),
-        make_key(tmp_path / "ca"),
-    )
+    server = start("certified", f"HostCertificate {tmp_path}/certified/host-cert.pub")
+    ca = make_key(tmp_path / "ca")
     signed(ca, server.host_key, "-h", "-n", "127.0.0.1")
     server.stop()
     server.start()
@@ -286,7 +287,8 @@ def test_openssh_fallback_accepts_a_key_path_with_a_space(start, connect, tmp_pa
 
 
 def test_openssh_fallback_works_through_a_jump_host(start, connect, tmp_path):
-    bastion, server = start("bastion"), start("hardened", "Ciphers chacha20-poly1305@openssh.com")
+    bastion = start("bastion")
+    server = start("hardened", "Ciphers chacha20-poly1305@openssh.com")
     (bastion.folder / "authorized_keys").write_text(f"{public(server.key)}\n")
     with server.known_hosts.open("a") as file:
         file.write(bastion.known_hosts.read_text())
@@ -296,7 +298,8 @@ def test_openssh_fallback_works_through_a_jump_host(start, connect, tmp_path):
 
 
 def test_key_that_the_agent_refuses_to_sign_with_is_skipped(server, connect, ssh_config, agent, tmp_path):
-    bound, other = make_key(tmp_path / "bound"), tmp_path / "other"
+    bound = make_key(tmp_path / "bound")
+    other = tmp_path / "other"
     let_in(server, public(bound), public(server.key))
     other.write_text(f"elsewhere.example {public(make_key(tmp_path / 'host'))}\n")
     agent(bound, "-h", "elsewhere.example", "-H", str(other))

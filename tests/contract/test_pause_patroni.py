@@ -20,7 +20,8 @@ from tests.unit.operations.patroni.patroni_keys import keys, member, scopes
 
 pytestmark = [pytest.mark.contract, pytest.mark.slow]
 
-BOTH, ODD = {"a": member("primary"), "b": member()}, "/a \"b'/ü/0/".encode()
+BOTH = {"a": member("primary"), "b": member()}
+ODD = "/a \"b'/ü/0/".encode()
 OLD = [
     *keys(BOTH, ODD, leader="a", sync={"leader": "a"}, failover={"member": "a"}, status=""),
     *keys(BOTH, b"/s/paused/", leader="a"),
@@ -53,7 +54,8 @@ def save(release, folder):
 @pytest.mark.parametrize("version", FOR_TESTS)
 def test_the_copy_has_patroni_paused_and_without_a_leader(version, programs, tmp_path):
     release = programs(version)
-    snapshot, tool = save(release, tmp_path), max(release.glob("etcd?tl"))
+    snapshot = save(release, tmp_path)
+    tool = max(release.glob("etcd?tl"))
     pause = Pause(old_keys.in_file(snapshot), TODAY, tmp_path)
     step = EditSnapshot(
         "n1", "edit", snapshot, pause.into, pause.requests, str(tmp_path / "data"), "root", str(tool)
@@ -77,7 +79,8 @@ def test_the_copy_has_patroni_paused_and_without_a_leader(version, programs, tmp
 
 def test_patroni_is_recognised_in_data_whose_revisions_were_raised(programs, tmp_path):
     release = programs(FOR_TESTS[0])
-    snapshot, raised = save(release, tmp_path), ("--bump-revision=1000", "--mark-compacted")
+    snapshot = save(release, tmp_path)
+    raised = ("--bump-revision=1000", "--mark-compacted")
     subprocess.run(
         [release / "etcdutl", "snapshot", "restore", snapshot, "--data-dir", tmp_path / "new", *raised],
         check=True,

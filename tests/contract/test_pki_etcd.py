@@ -116,7 +116,8 @@ def member(
     store = Store.beside(cluster)
     generation = store.prepare(cluster, datetime.now(UTC))
     store.save(generation)
-    pki, ports = place / "pki", [free_port() for _ in range(3)]
+    pki = place / "pki"
+    ports = [free_port() for _ in range(3)]
     pki.mkdir()
     for name, content in generation.node_files("n1").items():
         (pki / name).write_bytes(content.reveal if isinstance(content, Secret) else content)
@@ -137,7 +138,8 @@ def member(
 
 
 def _await_health(member: Member, process: subprocess.Popen[bytes], log: Path) -> None:
-    deadline, last = time.monotonic() + PATIENCE, "never asked"
+    deadline = time.monotonic() + PATIENCE
+    last = "never asked"
     while time.monotonic() < deadline and process.poll() is None:
         done = member.etcdctl("endpoint", "health")
         if done.returncode == 0:
@@ -162,7 +164,8 @@ def test_health_needs_a_client_certificate(member: Member) -> None:
 
 def test_the_json_gateway_works(member: Member) -> None:
     """It dials etcd with the *server* certificate: without client usage this would be code 14."""
-    trust, own = member.generation.ca_bundle, member.generation.client("n1")
+    trust = member.generation.ca_bundle
+    own = member.generation.client("n1")
     status, answer = member.ask(member.client_port, "/v3/kv/range", own, trust, '{"key": "AA=="}')
     assert status == 200, answer
     assert "header" in json.loads(answer)
@@ -193,7 +196,8 @@ def auth(member: Member) -> Iterator[None]:
 @pytest.mark.usefixtures("auth")
 def test_patroni_logs_in_where_auth_is_enabled(member: Member) -> None:
     """By the JSON gateway, which refuses every certificate with a common name, whoever logs in."""
-    trust, port = member.generation.ca_bundle, member.client_port
+    trust = member.generation.ca_bundle
+    port = member.client_port
     login = json.dumps({"name": "patroni", "password": PASSWORD})
 
     def asked(kind: str, path: str, body: str, token: str = "") -> tuple[int, str]:
@@ -240,7 +244,8 @@ def test_the_client_port_refuses_the_peer_ca(member: Member) -> None:
 
 def test_https_metrics_take_a_client_of_any_node(member: Member) -> None:
     """etcd holds DNS and IP names of a client against its address there; a URI it leaves alone."""
-    own, trust = member.generation.client("n2"), member.generation.ca_bundle
+    own = member.generation.client("n2")
+    trust = member.generation.ca_bundle
     status, answer = member.ask(member.metrics_port, "/metrics", own, trust)
     assert status == 200
     assert "etcd_server_has_leader 1" in answer

@@ -38,7 +38,9 @@ def write(client: str, value: str) -> None:
 def test_raw_database_file_is_restored_when_intact_and_refused_when_torn(
     programs: Release, tmp_path: Path
 ) -> None:
-    release, data, spool = programs(NEWEST), tmp_path / "data", tmp_path / "spool"
+    release = programs(NEWEST)
+    data = tmp_path / "data"
+    spool = tmp_path / "spool"
     for folder in (data, spool, tmp_path / "drills"):
         folder.mkdir(mode=0o700)
     early = b""

@@ -62,7 +62,8 @@ def tail_of(log: bytes) -> Tail:
 
 def row(log: bytes) -> tuple[int, int]:
     """Find where the longest row of entries begins and ends: the log does not say yet that they are committed."""
-    found, begins = (0, 0, 0), 0
+    found = (0, 0, 0)
+    begins = 0
     for kind, _, end in records(log):
         begins = begins if kind == ENTRY else end
         found = max(found, (end - begins, begins, end))
@@ -127,7 +128,8 @@ def test_recovery_includes_log_entries_not_marked_committed(survivor: Survivor) 
     """All entries with the record that says so; without it etcd drops what was acknowledged."""
     _, end = row(survivor.log)
     survivor.cut(survivor.log[:end])
-    tail, all_ = survivor.tail, written(survivor.log)
+    tail = survivor.tail
+    all_ = written(survivor.log)
     assert tail.index > tail.state.commit
     assert survivor.taken(tail) == all_
     assert survivor.taken(replace(tail, index=tail.state.commit)) < all_
@@ -138,7 +140,8 @@ def test_recovery_from_a_learner_has_all_writes(version: str, programs: Release,
     release = programs(version)
     with in_memory(tmp_path) as place:
         one, two = (f"http://127.0.0.1:{free_port()}" for _ in range(2))
-        members, data = f"--initial-cluster=n1={one}", place / "data"
+        members = f"--initial-cluster=n1={one}"
+        data = place / "data"
         for folder in (place / "n1", data):
             folder.mkdir(mode=0o700)
         with running_etcd(release, place / "n1", *listening(one), members) as (process, client):
@@ -229,7 +232,8 @@ def test_damaged_database_is_reported_with_the_etcd_error(survivor: Survivor) ->
 
 
 def test_damaged_log_is_reported_with_the_etcd_error(survivor: Survivor) -> None:
-    tail, whole = survivor.tail, survivor.log
+    tail = survivor.tail
+    whole = survivor.log
     value = whole.index(b"fresh/", tail.end // 2)
     record = max(end for _, _, end in records(whole) if end < value) + FRAME
     for at, why in ((value, "crc mismatch"), (record, "proto:")):

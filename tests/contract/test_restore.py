@@ -68,7 +68,9 @@ raising = pytest.mark.parametrize("version", [each for each in FOR_TESTS if can_
 def test_revisions_are_raised_from_those_of_the_snapshot(
     version: str, programs: Release, tmp_path: Path
 ) -> None:
-    release, found, above = programs(version), [], (5_000_000, 8_000_000, 8_000_050)
+    release = programs(version)
+    found = []
+    above = (5_000_000, 8_000_000, 8_000_050)
     host: Any = LocalHost("n1")
     for number in range(len(above) + 1):
         data = tmp_path / str(number)
@@ -96,7 +98,8 @@ def test_revisions_are_raised_from_those_of_the_snapshot(
 def test_restored_cluster_starts_at_the_predicted_revision(
     version: str, keys: int, programs: Release, tmp_path: Path
 ) -> None:
-    release, found = programs(version), []
+    release = programs(version)
+    found = []
     for name in ("before", "after"):
         (tmp_path / name).mkdir(mode=0o700, exist_ok=True)
         with running_etcd(release, tmp_path / name) as (process, client):

@@ -110,7 +110,8 @@ def member(
     request: pytest.FixtureRequest, programs: Release, tmp_path_factory: pytest.TempPathFactory
 ) -> Iterator[Member]:
     """Start a member whose lists hold one serial that nobody has."""
-    place, version = tmp_path_factory.mktemp("etcd"), str(request.param)
+    place = tmp_path_factory.mktemp("etcd")
+    version = str(request.param)
     release = programs(version)
     node = NodeSpec("n1", "127.0.0.1", address="127.0.0.1")
     cluster = ClusterSpec("demo", Version.parse(version), (node,), place / "inventory.yaml")

@@ -80,7 +80,8 @@ def test_tunnel_carries_tls_records_through_memory_bio(host: SshHost, echo: int)
     """A tunnel feeds ssl.MemoryBIO: it needs no file descriptor."""
     tunnel = host.dial("127.0.0.1", echo, PATIENCE)
     tunnel.settimeout(PATIENCE)
-    incoming, outgoing = ssl.MemoryBIO(), ssl.MemoryBIO()
+    incoming = ssl.MemoryBIO()
+    outgoing = ssl.MemoryBIO()
     client = ssl.create_default_context().wrap_bio(incoming, outgoing, server_hostname="x")
     with pytest.raises(ssl.SSLWantReadError):
         client.do_handshake()

@@ -105,7 +105,8 @@ def test_v2_data_is_found_by_etcds_own_tool(begin: Callable[..., Alone], program
 
 @runs("releases/read_v2", "releases/add_entries")
 def test_v2_keys_are_removed_only_once_all_are_saved(begin, tmp_path):
-    member, local = begin("3.5.37", "n1", "--enable-v2=true", "--snapshot-count=2"), LocalHost("n1")
+    member = begin("3.5.37", "n1", "--enable-v2=true", "--snapshot-count=2")
+    local = LocalHost("n1")
     address = ("127.0.0.1", int(member.url.rpartition(":")[2]))
     api = V2Api("n1", lambda: Gateway(socket.create_connection(address), None, address[0], PATIENCE))
 

@@ -14,7 +14,8 @@ pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 JOURNAL = "journalctl --sync; journalctl -q -o cat"
 """All that was logged by now, as it was told."""
-KEY, SUDO = r"passphrase of \S+: ", r"sudo password[^:\n]*: "
+KEY = r"passphrase of \S+: "
+SUDO = r"sudo password[^:\n]*: "
 QUESTION = r"Run this plan\? \[y/N\]: "
 
 

@@ -10,7 +10,8 @@ from etcdctl_remote.lab import nodes as labs
 from etcdctl_remote.lab import releases
 
 NEWEST = releases.FOR_TESTS[0]
-UPGRADE, MATRIX_ONLY = releases.FOR_TESTS[:2], releases.FOR_TESTS[2:]
+UPGRADE = releases.FOR_TESTS[:2]
+MATRIX_ONLY = releases.FOR_TESTS[2:]
 """`make test` uses only the newest, and `make check` the two that an upgrade needs."""
 MIXED = "debian12,debian13"
 """The systems of the clusters in `make check` and `make lives`."""

@@ -64,7 +64,11 @@ class Client:
     def __init__(
         self, folder: Path, mode: str, urls: list[str], pause: float = PAUSE, wait: float = TIMEOUT
     ) -> None:
-        self.folder, self.mode, self.urls, self.pause, self.wait = folder, mode, urls, pause, wait
+        self.folder = folder
+        self.mode = mode
+        self.urls = urls
+        self.pause = pause
+        self.wait = wait
         self.kept: dict[str, http.client.HTTPConnection] = {}
         self.seen = Seen()
         self.context = ssl.create_default_context()
@@ -125,7 +129,8 @@ class Client:
         if url.startswith("http://"):
             self.seen.connections += 1
             return http.client.HTTPConnection(urlsplit(url).netloc, timeout=self.wait)
-        authorities, own = self.folder / "ca.crt", self.folder / "client.pem"
+        authorities = self.folder / "ca.crt"
+        own = self.folder / "client.pem"
         files = tuple(path.stat().st_mtime_ns for path in (authorities, own))
         if files != self.loaded:
             self.context = ssl.create_default_context(cafile=str(authorities))

@@ -105,7 +105,8 @@ def _attached(life, birth):
 @contextmanager
 def _managed(life, birth, program):
     """Make a cluster of three. `program` does all that it knows how to do."""
-    present, life.program = life.program, program
+    present = life.program
+    life.program = program
     with (_adopted if birth.origin in _ADOPTED else _declared)(life, birth):
         if birth.origin not in ("0.1.0", "0.2.0"):
             _add_clients(life, birth)
@@ -138,7 +139,8 @@ def _declared(life, birth):
 
 @contextmanager
 def _adopted(life, birth):
-    three, old = replace(life.here, nodes=life.here.nodes[:3]), life.place / "old"
+    three = replace(life.here, nodes=life.here.nodes[:3])
+    old = life.place / "old"
     installer = replace(installers.INSTALLERS[birth.origin], version=birth.version)
     with installers.installed(three, installer, old):
         adopting.written(three)

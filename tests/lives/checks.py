@@ -48,9 +48,11 @@ def clients(life):
     """Each has all endpoints, and exactly its access. It gets new endpoints when a member change ends."""
     if not life.usable():
         return
-    unrestricted, urls = not life.inventory.get("auth"), access.endpoints(life)
+    unrestricted = not life.inventory.get("auth")
+    urls = access.endpoints(life)
     for name, client in life.inventory.get("clients", {}).items():
-        files, own = access.delivered(life, name), f"{client['prefix']}key"
+        files = access.delivered(life, name)
+        own = f"{client['prefix']}key"
         if life.change is not changes.MEMBER_CHANGE:
             assert sorted((files / "endpoints").read_text().strip().split(",")) == urls, name
         allowed = {

@@ -145,7 +145,8 @@ class Life:
         if not self.usable():
             return
         self.settle_keys()
-        written, deleted = (f"{PREFIX}{number}", f"{PREFIX}last"), f"{PREFIX}{number - 5}"
+        written = (f"{PREFIX}{number}", f"{PREFIX}last")
+        deleted = f"{PREFIX}{number - 5}"
         lines = "".join(f"put {key} {number}\n" for key in written) + f"del {deleted}\n"
         execute(self.member(number), 'printf %s "$1" | etcdctl.sh txn', f"\n{lines}\n\n")
         self.model.keys |= dict.fromkeys(written, str(number))
@@ -272,4 +273,5 @@ class Life:
         if "--prefix" in words:
             model.keys = restored | model.keys
         else:
-            model.before_restore, model.keys = model.keys, dict(restored)
+            model.before_restore = model.keys
+            model.keys = dict(restored)

@@ -75,7 +75,8 @@ def _choose(seed, length, met):
     random = Random(seed)  # noqa: S311 - no secret
     birth = Birth.chosen(random, attached=is_attached(seed))
     names = []
-    facts, seen = birth.facts, {later for _, later in met}
+    facts = birth.facts
+    seen = {later for _, later in met}
 
     def pairs(name):
         return {(earlier, name) for earlier in [birth.origin, *names][-NEAR:]}

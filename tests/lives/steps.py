@@ -134,7 +134,8 @@ def diagnose(life, number):
 @step("restore backup.save", needs="undo !upgrading !restoring", gives="!undo backup")
 def undo(life, number):
     """Later steps may have taken the old data away. After a downgrade it advises an upgrade, which is taken back here."""
-    line, minor = f"restore --undo {life.confirm}", _minor(life)
+    line = f"restore --undo {life.confirm}"
+    minor = _minor(life)
     done = life.attempt(line)
     if done.code and not any(text in done.err for text in _OLD_DATA_GONE):
         assert done.code == REFUSED, done

@@ -76,7 +76,8 @@ class ClusterWorld:
 
     def forget(self, budget: int | None = None) -> None:
         """Start counting the living anew; `budget` is when to kill the tool."""
-        self.lowest_alive, self.budget = None, budget
+        self.lowest_alive = None
+        self.budget = budget
 
     def write_files(self, name: str, files: Sequence[FileSpec]) -> None:
         """Have files appear on a host without anything else happening."""

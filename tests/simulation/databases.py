@@ -110,9 +110,11 @@ class DatabaseWorld(ClusterWorld):
         return found.member_id
 
     def _endpoint(self, machine: Machine, ids: Mapping[str, int], led: bool) -> Endpoint:
-        seen, database = super()._endpoint(machine, ids, led), self.databases[machine.name]
+        seen = super()._endpoint(machine, ids, led)
+        database = self.databases[machine.name]
         errors = tuple(f"memberID:{id} alarm:{kind}" if id else f"alarm:{kind}" for id, kind in self.alarms)
-        size, used = database.file * MIB, database.used * MIB
+        size = database.file * MIB
+        used = database.used * MIB
         return replace(
             seen, db_size=size, db_in_use=used, errors=errors, version=self.version, revision=REVISION
         )

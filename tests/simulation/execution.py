@@ -66,7 +66,8 @@ class SimulatedFleet:
     """Runs the work of each host one after the other, in a given order of hosts."""
 
     def __init__(self, order: Callable[[Collection[str]], Sequence[str]], hosts: Collection[str]) -> None:
-        self.order, self.hosts = order, hosts
+        self.order = order
+        self.hosts = hosts
         self.stopping = threading.Event()
 
     def each(

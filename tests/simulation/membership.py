@@ -92,7 +92,8 @@ class MembershipWorld(ClusterWorld):
         if not self.roster:
             return super().members()
         # Who is looked for where it is not is cut off; one that is alone needs nobody.
-        awake, alone = [m for m in super().members() if not m.loading], len(self.roster) == 1
+        awake = [m for m in super().members() if not m.loading]
+        alone = len(self.roster) == 1
         return [m for m in awake if (mine := self.entry(m.name)) and (alone or mine.peer == m.peer)]
 
     def _electable(self) -> list[str]:
@@ -110,7 +111,8 @@ class MembershipWorld(ClusterWorld):
         super().settle()
         for machine in self._met(self.leader) if self.leader and self.roster else ():
             if found := self.entry(machine.name):
-                found.started, found.name = True, machine.name
+                found.started = True
+                found.name = machine.name
         if self.roster and self.led and not self.leader:
             self.outages.append(": ".join(self.done[-1]) if self.done else "before the first step")
 
@@ -150,7 +152,8 @@ class MembershipWorld(ClusterWorld):
         identity = machine.paths["/etc/etcd/identity"].text or ""
         assert Identity.decode(identity.encode()).member_id == f"{mine.id:x}"
         self.lived.add(mine.id)
-        self.who[machine.name], machine.log = mine.id, []
+        self.who[machine.name] = mine.id
+        machine.log = []
 
     # -- what steps do -------------------------------------------------------------------------
 
@@ -219,7 +222,8 @@ class MembershipWorld(ClusterWorld):
     # -- what an observation sees --------------------------------------------------------------
 
     def _host(self, machine: Machine, dialled: bool) -> HostState:
-        seen, mine = super()._host(machine, dialled), self.entry(machine.name)
+        seen = super()._host(machine, dialled)
+        mine = self.entry(machine.name)
         if not self.roster:
             return seen
         seen = replace(seen, halting=machine.halting)
@@ -255,7 +259,8 @@ def membership_world(want: DesiredState, extra: Sequence[DesiredState] = ()) -> 
     for node in want.cluster.nodes:
         url = want.cluster.peer_url(node)
         id = member_id([url], token)
-        world.roster[id], world.who[node.name] = MemberEntry(id, node.name, url), id
+        world.roster[id] = MemberEntry(id, node.name, url)
+        world.who[node.name] = id
         world.lived.add(id)
     world.cluster = cluster_id(list(world.roster))
     for wider in extra:

@@ -80,7 +80,8 @@ class ReleaseWorld(ClusterWorld):
         why = self._fatal(name, new, machine)
         if why:
             self.ends.append(f"{name} {new}: {why}")
-            machine.failed, machine.starts = True, machine.starts + 1
+            machine.failed = True
+            machine.starts = machine.starts + 1
             self.settle()
             return
         old = self.runs.get(name, new)
@@ -125,7 +126,8 @@ class ReleaseWorld(ClusterWorld):
         alive = {machine.name for machine in self.members() if machine.ready}
         if alive != set(self.machines) or not self.agreed:
             return
-        low, high = min(self.runs.values()).line, max(self.runs.values()).line
+        low = min(self.runs.values()).line
+        high = max(self.runs.values()).line
         if self.downgrade == high:
             self.downgrade = ""
         if not self.downgrade and low > self.agreed:
@@ -207,7 +209,8 @@ def release_deployment(folder: Path, version: str, size: int = 3, settings: str 
     text = INVENTORY.format(nodes=nodes, pki="", settings=settings).replace("3.6.14", version)
     path = folder / "inventory.yaml"
     path.write_text(text, encoding="utf-8")
-    cluster, now = reader.load(path), datetime.now(UTC)
+    cluster = reader.load(path)
+    now = datetime.now(UTC)
     store = Store.beside(cluster)
     store.save(store.prepare(cluster, now))
     want = DesiredState(

@@ -128,7 +128,8 @@ class SnapshotWorld(ClusterWorld):
 
     def lying(self, name: str, place: str) -> Held:
         """Say what data lies at a place: where etcd has it, or where it was moved aside."""
-        machine, stamp = self.machines[name], place.partition(f"/{ASIDE}.")[2]
+        machine = self.machines[name]
+        stamp = place.partition(f"/{ASIDE}.")[2]
         return self.kept[name, stamp] if stamp else (machine.token, machine.log)
 
     def _forget(self, machine: Machine, stamp: str) -> PathState | None:

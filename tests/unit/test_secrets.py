@@ -75,7 +75,8 @@ def test_encrypted_key_is_decrypted_and_searched_for(
     made: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, by: str
 ) -> None:
     monkeypatch.setattr(secrets, "_OPENERS", [])
-    identity, pem = pyrage.x25519.Identity.generate(), (made / "ec.key").read_bytes()
+    identity = pyrage.x25519.Identity.generate()
+    pem = (made / "ec.key").read_bytes()
     sealed, opener = {
         "identity": (pyrage.encrypt(pem, [identity.to_public()]), identity),
         "passphrase": (pyrage.passphrase.encrypt(pem, "of a test"), "of a test"),
@@ -106,9 +107,11 @@ def leak_report(folder: Path, journal: bytes = b"nothing") -> str:
 
 
 def test_private_key_outside_its_allowed_place_is_reported(made: Path, tmp_path: Path) -> None:
-    keys, forbidden = secrets.Keys.below(made), forms(made / "ec.key")
+    keys = secrets.Keys.below(made)
+    forbidden = forms(made / "ec.key")
     login = forms(openssl.root(tmp_path, "another").key)["as it lies"]
-    own, writing = "config/pki/0123456789abcdef", ".etcdctl-remote.0123456789ab"
+    own = "config/pki/0123456789abcdef"
+    writing = ".etcdctl-remote.0123456789ab"
     for path, content in (
         ("config/odd\nname.crt", b""),
         (f"{own}/server.key", forbidden["as it lies"]),

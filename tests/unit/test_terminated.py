@@ -86,7 +86,8 @@ def test_double_sigterm_from_timeout_gives_one_json_document(silent: socket.sock
 
 
 def test_repeated_sigterm_counts_only_after_a_pause(monkeypatch: pytest.MonkeyPatch) -> None:
-    now, seen = [100.0], list[str]()
+    now = [100.0]
+    seen = list[str]()
     monkeypatch.setattr("time.monotonic", lambda: now[0])
     before = signal.signal(signal.SIGINT, lambda *_: seen.append("pressed"))
     try:

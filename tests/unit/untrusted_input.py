@@ -62,7 +62,8 @@ few_examples = settings(max_examples=40, derandomize=True, deadline=None)
 def damaged_json(draw: st.DrawFn, good: str) -> str:
     """A good answer in JSON of which one part, somewhere, is anything."""
     tree = [json.loads(good)]
-    place, key = tree, 0
+    place = tree
+    key = 0
     while draw(st.integers(0, 4)) and isinstance(place[key], dict | list) and place[key]:
         place = place[key]
         key = draw(st.sampled_from(sorted(place) if isinstance(place, dict) else range(len(place))))

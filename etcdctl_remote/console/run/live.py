@@ -74,7 +74,8 @@ class Live:
         monotonic: Callable[[], float] = time.monotonic,
         width: int | None = None,
     ) -> None:
-        self._output, self._monotonic = output, monotonic
+        self._output = output
+        self._monotonic = monotonic
         self._lock = threading.Lock()
         self._stage: StageStarted | None = None
         self._began = 0.0
@@ -144,13 +145,16 @@ class Live:
     def _open(self) -> None:
         """Start to draw; starting again does nothing."""
         self._screen.start()
-        self._output.above, self._output.leave = self._above, self.leave
+        self._output.above = self._above
+        self._output.leave = self.leave
 
     def _take(self, event: Event) -> None:
         now = self._monotonic()
         match event:
             case StageStarted():
-                self._stage, self._began, self._reason = event, now, ""
+                self._stage = event
+                self._began = now
+                self._reason = ""
                 self._nodes = {host: NodeProgress(host) for host in event.hosts}
             case StepStarted(host, step):
                 self._nodes[host] = NodeProgress(host, "running", one_line(step), began=now)
@@ -161,15 +165,20 @@ class Live:
             case Transferred(host, done, total, things):
                 node = self._nodes.setdefault(host, NodeProgress(host, "running", began=now))
                 node.full = node.full or now if 0 < total <= done else 0.0
-                node.done, node.total, node.things = done, total, things
+                node.done = done
+                node.total = total
+                node.things = things
             case Waiting(reason):
                 self._reason = one_line(reason)
 
     def _finish_stage(self) -> None:
         """Move the finished stage above the display, as one line."""
         with self._lock:
-            stage, self._stage = self._stage, None
-            nodes, self._nodes, self._reason = tuple(self._nodes), {}, ""
+            stage = self._stage
+            self._stage = None
+            nodes = tuple(self._nodes)
+            self._nodes = {}
+            self._reason = ""
             took = self._monotonic() - self._began
         if stage and nodes:
             line = f"{ansi('✓', 'green')} {_heading(stage)} ({' '.join(nodes)}, {seconds(took)})"

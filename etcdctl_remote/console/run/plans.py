@@ -65,9 +65,11 @@ class PlanView:
         """
         hosts: dict[tuple[str, str, str], list[str]] = {}
         for step in stage.steps:
-            size, shown = counts(step.diff), step.diff if self.diffs or _worth_asking_about(step.diff) else ""
+            size = counts(step.diff)
+            shown = step.diff if self.diffs or _worth_asking_about(step.diff) else ""
             if isinstance(step.diff, PlainLines):
-                size, shown = "", step.diff if self.diffs else _beginning(step.diff.splitlines())
+                size = ""
+                shown = step.diff if self.diffs else _beginning(step.diff.splitlines())
             elif width and not self.diffs:
                 words = "\n".join(step_in_words(step))
                 size, shown = ("", words) if words else (size, "")

@@ -35,7 +35,9 @@ class Lines:
         clock: Callable[[], datetime] = lambda: datetime.now(UTC),
         monotonic: Callable[[], float] = time.monotonic,
     ) -> None:
-        self._output, self._clock, self._monotonic = output, clock, monotonic
+        self._output = output
+        self._clock = clock
+        self._monotonic = monotonic
         self._lock = threading.Lock()
         self._reason = ""
         self._began = monotonic()
@@ -46,7 +48,8 @@ class Lines:
         match event:
             case StageStarted(number, total, title, hosts):
                 with self._lock:
-                    self._reason, self._began = "", self._monotonic()
+                    self._reason = ""
+                    self._began = self._monotonic()
                 count = f" {number} of {total}" if total else ""
                 where = f" ({' '.join(hosts)})" if hosts else ""
                 self._line(f"stage{count}: {title}{where}")
@@ -66,7 +69,8 @@ class Lines:
             now = self._monotonic()
             if reason == self._reason or now - self._waited < max(MIN_GAP, (self._waited - self._began) / 10):
                 return False
-            self._reason, self._waited = reason, now
+            self._reason = reason
+            self._waited = now
             return True
 
     def _line(self, text: str) -> None:

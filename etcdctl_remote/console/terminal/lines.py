@@ -26,11 +26,13 @@ def clipped(line: str, width: int) -> str:
 def wrapped(line: str, width: int, indent: int) -> list[str]:
     """Break a line between its words. What follows the first part is indented."""
     body = line.lstrip(" ")
-    lines, empty = [line[: len(line) - len(body)]], True
+    lines = [line[: len(line) - len(body)]]
+    empty = True
     for word in _WORD.findall(body):
         if not empty and visible(lines[-1]) + visible(word.rstrip()) > width:
             lines.append(" " * indent)
-        lines[-1], empty = lines[-1] + word, False
+        lines[-1] = lines[-1] + word
+        empty = False
     return [each.rstrip(" ") for each in lines]
 
 

@@ -83,7 +83,8 @@ class _Column:
         return self.width if self.heading.startswith(">") else max(heading, median_low(filter(None, cells)))
 
     def padded(self, cell: Cell, paint: Paint) -> str:
-        blank, text = " " * (self.width - len(cell.text)), paint(cell.text, cell.style)
+        blank = " " * (self.width - len(cell.text))
+        text = paint(cell.text, cell.style)
         return blank + text if self.heading.startswith(">") else text + blank
 
 
@@ -119,7 +120,8 @@ def _lines(beside: list[_Column], below: list[_Column], paint: Paint, width: int
 def _row(columns: list[_Column], row: int, paint: Paint, width: int | None) -> Iterator[str]:
     """Wrap the last cell within its column. If the column is too narrow for that, the cell goes below."""
     *first, last = columns
-    cell, indent = last.cells[row], _start_of_last(columns)
+    cell = last.cells[row]
+    indent = _start_of_last(columns)
     start = "".join(column.padded(column.cells[row], paint) + GAP for column in first)
     parts = wrapped(cell.text, max(width - indent, NARROWEST), 0) if width else [cell.text]
     if width and first and indent + max(map(len, parts)) > width:
@@ -131,5 +133,6 @@ def _row(columns: list[_Column], row: int, paint: Paint, width: int | None) -> I
 
 
 def _below(column: _Column, row: int, paint: Paint) -> str:
-    name, cell = column.cells[0].text.lower(), column.cells[row]
+    name = column.cells[0].text.lower()
+    cell = column.cells[row]
     return GAP + paint(f"{name}: " if name else "", "dim") + paint(cell.text, cell.style)

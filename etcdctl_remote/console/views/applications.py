@@ -61,7 +61,8 @@ def _kept(handed: Issuance) -> str:
 def exported(cluster: ClusterSpec, handed: Issuance) -> tuple[str, dict[str, object]]:
     """Describe the export, with an etcdctl command and configuration for its kind; as text and as a document."""
     one = handed.certificate
-    line, snippets = etcdctl(cluster, handed), sections(cluster, handed)
+    line = etcdctl(cluster, handed)
+    snippets = sections(cluster, handed)
     if one.name == OPERATOR:
         snippets = {**snippets, "kubeadm": kubeadm(cluster, one)}
     text = "\n\n".join([_made(handed), line, *snippets.values()])

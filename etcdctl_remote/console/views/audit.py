@@ -154,7 +154,8 @@ def run_table(run: Run) -> Table:
 
 
 def _row(entry: Entry) -> tuple[Cell | str, ...]:
-    when, host = _when(str(entry.get("at", ""))), str(entry.get("host", ""))
+    when = _when(str(entry.get("at", "")))
+    host = str(entry.get("host", ""))
     step = str(entry.get("step", ""))
     match entry.get("event"):
         case "start":

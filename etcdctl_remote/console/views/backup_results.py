@@ -69,7 +69,8 @@ def verified(found: Verification) -> Table:
     """Show one row for each backup in each backup location."""
     rows = []
     for each in found.backups:
-        one, drill = each.manifest, each.manifest.drills[-1] if each.manifest.drills else None
+        one = each.manifest
+        drill = each.manifest.drills[-1] if each.manifest.drills else None
         took = seconds(drill.seconds) if drill and not each.problem else "-"
         rows.append((one.name, each.store, size(one.size), took, _result(each)))
     return Table(("BACKUP", "LOCATION", "SIZE", "TOOK", "RESULT"), tuple(rows))

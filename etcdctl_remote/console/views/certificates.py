@@ -80,7 +80,8 @@ def _authority_rows(rows: tuple[Row, ...], everywhere: frozenset[str]) -> tuple[
     """Put what is the same at several places into one row."""
     shown = []
     for same in _grouped(rows, lambda row: (_digest(row), row.verdict, _seen(row))):
-        first, nodes = same[0], list(dict.fromkeys(row.node for row in same if row.place != LAPTOP))
+        first = same[0]
+        nodes = list(dict.fromkeys(row.node for row in same if row.place != LAPTOP))
         where = [LAPTOP] if any(row.place == LAPTOP for row in same) else []
         where += (
             ["all nodes"] if len(nodes) > 1 and everywhere <= {*nodes} else [" ".join(nodes)] if nodes else []
@@ -217,7 +218,8 @@ def document(report: CertReport, limit: timedelta | None = None) -> dict[str, ob
 
 
 def _record(row: Row, limit: timedelta | None) -> Mapping[str, object]:
-    leaf, file = row.leaf, row.file
+    leaf = row.leaf
+    file = row.file
     failing = None if limit is None else row.failing(limit)
     return {
         "node": None if row.node == "-" else row.node,

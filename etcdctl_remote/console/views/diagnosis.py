@@ -24,7 +24,8 @@ class DiagnosisView:
     found: Findings
 
     def text(self, paint: Paint, width: int | None = None) -> str:
-        evidence, moments = self.found.evidence, self.found.timeline
+        evidence = self.found.evidence
+        moments = self.found.timeline
         span = evidence.now - evidence.since
         form = "%H:%M:%S" if span < 86400 else "%m-%d %H:%M:%S"
         rows = tuple((f"{_time(each.at):{form}}", each.node, each.what) for each in moments[-MOMENTS:])

@@ -22,11 +22,13 @@ WINDOW = 0.3
 """Seconds for which followed entries are collected before they are sorted; longer would feel like lag."""
 TICK = 16
 """Windows after which `--follow` writes the repeats that it has counted: about five seconds."""
-REMEMBERED, MINUTES = 100, 10
+REMEMBERED = 100
+MINUTES = 10
 """A message is shown in full again after so many other messages, or so many minutes."""
 _VARYING = re.compile(r"\b[0-9.]+(?=[µnm]?s\b)|(remote-addr=\S+:)\d+")
 """What may differ between repeats: durations, and the port that a client calls from."""
-FIELDS, LONG = 3, 80
+FIELDS = 3
+LONG = 80
 _ID = re.compile(r"\b[0-9a-f]{12,16}\b")
 _LEVELS = {"debug": "dim", "info": "", "warn": "yellow"}
 _NOISE = (
@@ -81,7 +83,8 @@ def follow(
     arrived: queue.Queue[_Item] = queue.Queue()
     for node, stream in streams.items():
         start_thread(f"logs-{node}", _read, node, stream, arrived)
-    running, windows = len(streams), 0
+    running = len(streams)
+    windows = 0
     while running:
         sleep(WINDOW)
         batch = [arrived.get() for _ in range(arrived.qsize())]
@@ -129,8 +132,11 @@ class ReadableLog:
     """Writes time, node, level, message and the fields that matter. Repeats on any node are counted."""
 
     def __init__(self, output: Output, nodes: tuple[str, ...]) -> None:
-        self._output, self._paint, self._colours = output, output.paint, node_colours(nodes)
-        self._wide, self._day = max(map(len, nodes), default=0), ""
+        self._output = output
+        self._paint = output.paint
+        self._colours = node_colours(nodes)
+        self._wide = max(map(len, nodes), default=0)
+        self._day = ""
         self._recent: dict[tuple[str, ...], _Message] = {}
         self._names: dict[str, str] = {}  # by member id, once a member has logged its own
 
@@ -152,7 +158,8 @@ class ReadableLog:
             each.repeats.clear()
 
     def _add(self, line: LogLine) -> None:
-        entry, when = LogEntry.read(line.message), datetime.fromtimestamp(line.at / 1e6, UTC)
+        entry = LogEntry.read(line.message)
+        when = datetime.fromtimestamp(line.at / 1e6, UTC)
         self._names.setdefault(str(entry.fields.get("local-member-id")), line.node)
         known = self._recent.get(key := _identity(entry))
         if known and when - known.shown < timedelta(minutes=MINUTES):

@@ -51,10 +51,13 @@ class OverviewRow:
 
 
 def _cells(one: Summary) -> list[Cell]:
-    name, status = Cell(str(one.inventory)), one.status
+    name = Cell(str(one.inventory))
+    status = one.status
     if status is None:
         return [name, Cell("unknown", "red"), *[Cell("-")] * 5]
-    used, days, backups = _quota_used(status), _certificate_days(status), one.backups
+    used = _quota_used(status)
+    days = _certificate_days(status)
+    backups = one.backups
     members = sum(row.role != "not a member" for row in status.members)
     if backups and backups.age is not None:
         backup = Cell(age(backups.age), "" if backups.ok else "yellow")

@@ -175,7 +175,8 @@ def findings_table(findings: Iterable[Finding]) -> Table:
 def findings_grid(findings: Iterable[Finding]) -> Table:
     """Show one row for each check and one column for each host, then each different finding once."""
     given = tuple(findings)
-    found, nodes = ordered(given), list(dict.fromkeys(each.node for each in given))
+    found = ordered(given)
+    nodes = list(dict.fromkeys(each.node for each in given))
     worst = {(each.check, each.node): Cell(_MARKS[each.result], _RESULTS[each.result]) for each in found}
     rows = tuple(
         (check, *(worst.get((check, node), "") for node in nodes))

@@ -30,7 +30,8 @@ FEWEST = 5
 BARS = "▁▂▃▄▅▆▇█"
 SLOW_FSYNC = 0.01
 """Seconds; etcd asks for less."""
-_ENTER, _LEAVE = "\x1b[?1049h\x1b[?25l", "\x1b[0m\x1b[?25h\x1b[?1049l"
+_ENTER = "\x1b[?1049h\x1b[?25l"
+_LEAVE = "\x1b[0m\x1b[?25h\x1b[?1049l"
 """The terminal's second screen, without a cursor."""
 
 
@@ -85,7 +86,8 @@ def frame(watch: Watch, paint: Paint, width: int) -> list[str]:
 
 def _facts(watch: Watch, paint: Paint) -> str:
     versions = sorted({each.status.version for each in watch.timeline.now.members if each.status})
-    days, backups = watch.certificate_days, watch.backups
+    days = watch.certificate_days
+    backups = watch.backups
     parts = [f"etcd {one_line(' and '.join(versions))}"] if versions else []
     if days is not None:
         parts.append(paint(f"certificates: {days} days left", "red" if days < 30 else ""))

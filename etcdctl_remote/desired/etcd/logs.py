@@ -39,7 +39,8 @@ def complaints(
 
     `taken` are the directories under `paths`; `options` are the unit options under `service`.
     """
-    key, targets = _key(merged), _targets(merged)
+    key = _key(merged)
+    targets = _targets(merged)
     alone = next((target for target in targets if target in ALONE), None)
     if alone and len(targets) > 1:
         yield Complaint(key, f"`{alone}` cannot be combined with other targets; use `stderr` instead")

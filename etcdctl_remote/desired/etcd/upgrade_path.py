@@ -51,7 +51,8 @@ def upward(running: Mapping[str, Version], target: Version, *, back: bool = Fals
     `running` is by node. A half-done upgrade, with members on two versions, is continued. Refused if there
     is no path. `back` allows an older patch of the same minor version, and nothing newer.
     """
-    low, high = min(running.values()), max(running.values())
+    low = min(running.values())
+    high = max(running.values())
     _refuse_unknown_lines(running)
     if target < high and (target.line != high.line or not back):
         raise Refused(
@@ -132,7 +133,8 @@ def downward(running: Mapping[str, Version], target: Version) -> bool:
     """Whether a downgrade to a minor version has anything to do; Refused if it is not possible."""
     _refuse_unknown_lines(running)
     lines = versions.lines()
-    low, high = min(running.values()), max(running.values())
+    low = min(running.values())
+    high = max(running.values())
     apart = lines.index(high.line) - lines.index(target.line)
     if lines.index(low.line) < lines.index(target.line):
         raise Refused(

@@ -45,10 +45,13 @@ class Membership:
 
 def host_spec(cluster: ClusterSpec, node: NodeSpec, membership: Membership, platform: Platform) -> HostSpec:
     """Say what `node` should look like; the same input gives the same bytes."""
-    everything, pki = flags(cluster, node, membership), membership.pki
+    everything = flags(cluster, node, membership)
+    pki = membership.pki
     stamp = digest(cluster, everything, pki, platform.dropins, platform.build)
     text = render.unit(cluster, everything, stamp, platform)
-    paths, group, current = cluster.paths, cluster.user, generation(pki)
+    paths = cluster.paths
+    group = cluster.user
+    current = generation(pki)
     files = [
         FileSpec(Layout.UNIT, text.encode()),
         FileSpec(paths.etcdctl_env, render.etcdctl_env(cluster, node).encode(), 0o640, group=group),
@@ -175,7 +178,8 @@ def _certificates(place: str, cluster: ClusterSpec, pki: Pki) -> Iterator[FileSp
 
 def _dirs(cluster: ClusterSpec, current: str) -> tuple[DirSpec, ...]:
     """List the directories that we manage; some may be shared. `paths.bin` is only created if it is missing."""
-    paths, user = cluster.paths, cluster.user
+    paths = cluster.paths
+    user = cluster.user
     found = [
         DirSpec(Layout.RELEASES, 0o755, shared=True),
         DirSpec(paths.config, CONFIG_MODE, group=user, shared=True),

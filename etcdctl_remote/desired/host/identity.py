@@ -37,7 +37,8 @@ class Identity:
             marker = cls(**json.loads(content))
         except (TypeError, ValueError, RecursionError) as error:
             raise ValueError(f"not a member marker: {content[:80]!r}") from error
-        ids, names = (marker.cluster_id, marker.member_id), (marker.cluster, marker.name)
+        ids = (marker.cluster_id, marker.member_id)
+        names = (marker.cluster, marker.name)
         if not (all(matching(HEX, id) for id in ids) and all(matching(NAME, name) for name in names)):
             raise ValueError(f"not a member marker: {content[:80]!r}")
         return marker

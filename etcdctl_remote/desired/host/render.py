@@ -88,7 +88,8 @@ def etcdctl_env(cluster: ClusterSpec, node: NodeSpec) -> str:
     `snapshot save` refuses more than one endpoint, and a list of all members would change
     with every scale-out; `--cluster` asks all of them.
     """
-    paths, endpoint = cluster.paths, cluster.endpoint(node.bind)
+    paths = cluster.paths
+    endpoint = cluster.endpoint(node.bind)
     return _render("etcdctl.env.j2", bin=paths.bin, pki=paths.certificates, endpoint=endpoint)
 
 

@@ -18,7 +18,8 @@ SERVICE = "etcd-backup.service"
 TIMER = "etcd-backup.timer"
 UNITS = tuple(f"{Layout.UNITS}/{name}" for name in (SERVICE, TIMER))
 
-DAY, HOUR = timedelta(days=1), timedelta(hours=1)
+DAY = timedelta(days=1)
+HOUR = timedelta(hours=1)
 SHORTEST = timedelta(minutes=5)
 LOSS_DAYS = 30
 """For how long the last backup from before a loss of data is kept, on the hosts and in every backup location."""
@@ -109,7 +110,8 @@ def read(text: str) -> Schedule | None:
 
     One node's schedule may be copied to the others, so only values that this tool can have written are accepted.
     """
-    nodes, settings = _NODES.search(text), _SETTINGS.search(text)
+    nodes = _NODES.search(text)
+    settings = _SETTINGS.search(text)
     if nodes is None or settings is None or not all(matching(MEMBER, name) for name in nodes[1].split()):
         return None
     every, keep, days, max_size = map(int, settings.groups())

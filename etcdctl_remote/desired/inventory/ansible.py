@@ -60,11 +60,13 @@ def _map(value: object) -> dict[str, Any]:
 
 def _read_ini(text: str) -> dict[str, Group]:
     """Read the groups; none if a line is not Ansible's."""
-    group, kind = Group(), None
+    group = Group()
+    kind = None
     groups = {"ungrouped": group}
     for line in (line for line in map(str.strip, text.splitlines()) if line[:1] not in "#;"):
         if section := _SECTION.fullmatch(line):
-            group, kind = groups.setdefault(section[1], Group()), section[2]
+            group = groups.setdefault(section[1], Group())
+            kind = section[2]
         elif kind == "vars":
             key, _, value = line.partition("=")
             group.variables[key.strip()] = value.split(" #")[0].strip(" \t'\"")
@@ -86,7 +88,8 @@ def _read_ini(text: str) -> dict[str, Group]:
 def _add(group: Group, pattern: str, own: Variables) -> None:
     """Add the hosts of a pattern such as `etcd[1:3].example.org:2222`."""
     if port := re.fullmatch(r"((?:[^:]|\[.*\])+):([0-9]+)", pattern[:300]):
-        pattern, own = port[1], {"ansible_port": port[2], **own}
+        pattern = port[1]
+        own = {"ansible_port": port[2], **own}
     for host in itertools.islice(_expanded(pattern[:300]), _MOST):
         group.hosts.setdefault(host, {}).update(own)
 
@@ -166,8 +169,10 @@ def _flags(hosts: dict[str, Variables]) -> dict[str, list[str]]:
         flags[flag] = list(values - {""}) if len(values) == 1 else []
     for number, (host, own) in enumerate(hosts.items(), 1):
         name = own.get("etcd_member_name") or (host if words.is_host_name(host) else f"n{number}")
-        dialled, port = own.get("ansible_host", host), own.get("ansible_port", "22")
-        address, user = own.get("ip", dialled), "" if flags["user"] else own.get("ansible_user", "")
+        dialled = own.get("ansible_host", host)
+        port = own.get("ansible_port", "22")
+        address = own.get("ip", dialled)
+        user = "" if flags["user"] else own.get("ansible_user", "")
         flags["node"].append(f"{name}={address}")
         if user or port != "22" or dialled != address:
             where = f"[{dialled}]" if ":" in dialled else dialled

@@ -63,7 +63,8 @@ def _errors(data: object) -> Iterator[Finding]:
 
 def _one_node(path: Path, node: object) -> Iterator[Finding]:
     if isinstance(node, Mapping):
-        address, interface = node.get("address"), node.get("interface")
+        address = node.get("address")
+        interface = node.get("interface")
         if address is not None and interface is not None:
             yield (*path, "interface"), True, "both `address` and `interface` are set; keep only one"
         elif address is None and interface is None:
@@ -123,7 +124,8 @@ def _ports(ports: Mapping[str, object]) -> Iterator[Finding]:
 
 
 def _paths(data: object) -> Iterator[Finding]:
-    paths, given = mapping(data, "paths"), _places(data)
+    paths = mapping(data, "paths")
+    given = _places(data)
     for key, path in given.items():
         for other, outer in given.items():
             inside = path.startswith(outer + "/") and "bin" not in (key, other)
@@ -141,8 +143,10 @@ def _places(data: object) -> dict[str, str]:
 
 
 def _release(data: object) -> Iterator[Finding]:
-    release, version = mapping(data, "release"), _version(data)
-    url, sums = release.get("url"), mapping(release, "sha256")
+    release = mapping(data, "release")
+    version = _version(data)
+    url = release.get("url")
+    sums = mapping(release, "sha256")
     plain = isinstance(url, str) and url.startswith("http://") and not release.get("archive")
     pinned = any(version and name.startswith(f"etcd-v{version}-linux-") for name in sums)
     if release.get("from") == "distribution" and (
@@ -162,7 +166,8 @@ def _release(data: object) -> Iterator[Finding]:
 
 
 def _settings(data: object) -> Iterator[tuple[Path, Complaint]]:
-    version, common = _version(data), mapping(data, "settings")
+    version = _version(data)
+    common = mapping(data, "settings")
     if version is None:
         return
     key = str(mapping(data, "pki").get("key") or "")
@@ -183,7 +188,8 @@ def _settings(data: object) -> Iterator[tuple[Path, Complaint]]:
 
 
 def _warnings(data: object) -> Iterator[Finding]:
-    nodes, version = mapping(data, "nodes"), _version(data)
+    nodes = mapping(data, "nodes")
+    version = _version(data)
     if len(nodes) > 1 and len(nodes) % 2 == 0:
         text = f"{len(nodes)} members tolerate no more failures than {len(nodes) - 1}; use an odd number"
         yield ("nodes",), True, text

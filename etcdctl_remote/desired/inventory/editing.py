@@ -140,7 +140,9 @@ def drop_node(path: Path, name: str, *, trial: bool = False) -> bool:
     def meant(data: Data) -> None:
         del data["nodes"][name]
 
-    place, nodes, entry = document.node(name), document.top("nodes"), document.listed(name)
+    place = document.node(name)
+    nodes = document.top("nodes")
+    entry = document.listed(name)
     cuts = [yamltext.dropped(document.text, nodes.value, entry)] if nodes and entry else []
     return _write(document, Edit(meant, cuts, place, f"`nodes` without `{name}`"), trial=trial)
 
@@ -181,13 +183,15 @@ def set_address(
 
 def _readdressed(text: str, place: MapEntry, address: str, names: Sequence[str] | None) -> Sequence[TextEdit]:
     """Edit a node that is a bare address or a map. If `names` is None, the names stay as they are."""
-    inner, listed = _map_of(place), yamltext.listed(names or ())
+    inner = _map_of(place)
+    listed = yamltext.listed(names or ())
     if inner is None:
         new = f"{{address: {quoted(address)}, names: {listed}}}"
         return (
             [TextEdit(place.value.start_mark.index, place.end, new)] if names else _reworded(place, address)
         )
-    old, found = _find_entry(inner, "address") or _find_entry(inner, "ip"), _find_entry(inner, "names")
+    old = _find_entry(inner, "address") or _find_entry(inner, "ip")
+    found = _find_entry(inner, "names")
     cuts = _reworded(old, address)
     if not (old or _find_entry(inner, "interface")) and (old := _find_entry(inner, "host")):
         cuts = [yamltext.inserted(text, inner, old, f"address: {quoted(address)}")]
@@ -257,7 +261,8 @@ def read_document(path: Path) -> Document:
 
 def _write(document: Document, edit: Edit, *, trial: bool = False) -> bool:
     """Write the edited text if it has exactly the intended change. A `trial` only checks that it could."""
-    text, folder = _edited(document, edit), document.path.resolve().parent
+    text = _edited(document, edit)
+    folder = document.path.resolve().parent
     if not os.access(folder, os.W_OK):
         raise _by_hand(document, edit, f"{folder} is not writable")
     if trial:

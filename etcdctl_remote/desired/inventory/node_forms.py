@@ -34,11 +34,15 @@ def _by_name(tree: Tree, at: Path, items: list[Any]) -> dict[str, Any]:
     nodes: dict[str, Any] = {}
     for index, item in enumerate(items):
         path: Path = (*at, index)
-        name, node, place = str(index + 1), item, tree.at(path)
+        name = str(index + 1)
+        node = item
+        place = tree.at(path)
         if isinstance(item, str) and at[-1] == "hosts":
-            name, node = item, None
+            name = item
+            node = None
         elif isinstance(item, dict) and isinstance(item.get("name"), str | int):
-            name, place = tree.written.get((*path, "name"), str(item.pop("name"))), tree.at((*path, "name"))
+            name = tree.written.get((*path, "name"), str(item.pop("name")))
+            place = tree.at((*path, "name"))
         elif (
             isinstance(item, dict) and len(item) == 1 and not item.keys() & {"name", "ip", "address", "host"}
         ):
@@ -56,7 +60,8 @@ def _by_name(tree: Tree, at: Path, items: list[Any]) -> dict[str, Any]:
             )
             continue
         tree.copy_places(path, (*at, name))
-        nodes[name], tree.keys[*at, name] = node, place
+        nodes[name] = node
+        tree.keys[*at, name] = place
     return nodes
 
 

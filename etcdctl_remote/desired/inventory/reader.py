@@ -75,7 +75,8 @@ def _text(path: Path) -> str:
 def _undecoded(error: UnicodeDecodeError) -> str:
     """Say where a file is not valid text, for example at an umlaut in an old code page, or in a binary file."""
     before = error.object[: error.start].decode(error.encoding, "replace")
-    line, column = before.count("\n") + 1, len(before) - before.rfind("\n")
+    line = before.count("\n") + 1
+    column = len(before) - before.rfind("\n")
     return f"{line}:{column}: not {error.encoding.upper()} text (byte {error.start}); expected YAML"
 
 
@@ -135,7 +136,8 @@ def _validate(tree: Tree) -> tuple[schema.Inventory | None, list[Mistake]]:
 def _mistake(tree: Tree, found: Any, model: type[schema.Inventory]) -> Mistake:
     """Turn one of pydantic's errors into a sentence: what is wrong; what was expected."""
     loc = _place(tree, tuple(found["loc"]))
-    kind, key = found["type"], str(loc[-1]) if loc else ""
+    kind = found["type"]
+    key = str(loc[-1]) if loc else ""
     if kind == "extra_forbidden":
         known = _keys(model, loc[:-1])
         elsewhere = _home(model, key, loc)
@@ -183,7 +185,8 @@ def _seen(tree: Tree, path: tuple[str | int, ...]) -> str:
 
 
 def _expected(found: Any, seen: str) -> str:
-    kind, context = found["type"], found.get("ctx", {})
+    kind = found["type"]
+    context = found.get("ctx", {})
     if kind == "string_type":
         value = found["input"]
         return f'text: write it in quotes, "{seen}"' if isinstance(value, int | float) else "text"

@@ -27,7 +27,8 @@ def relations(merged: Mapping[str, str]) -> list[Complaint]:
     if 0 < quota < 1024:
         text = f"with a quota of {quota} bytes etcd would refuse every write; expected a size such as 8GiB"
         found.append(Complaint("quota-backend-bytes", text))
-    low, high = merged.get("tls-min-version", ""), merged.get("tls-max-version", "")
+    low = merged.get("tls-min-version", "")
+    high = merged.get("tls-max-version", "")
     if low == "TLS1.3" and merged.get("cipher-suites"):
         text = (
             "TLS 1.3 cipher suites are not configurable; remove `cipher-suites` or `tls-min-version: TLS1.3`"

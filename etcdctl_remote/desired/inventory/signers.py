@@ -9,7 +9,8 @@ from .yamltree import Finding
 
 def errors(pki: Mapping[str, object]) -> Iterator[Finding]:
     """List contradictions under `pki`. Values of the wrong type are left to the schema."""
-    key, external = pki.get("ca_key"), pki.get("external")
+    key = pki.get("ca_key")
+    external = pki.get("external")
     if isinstance(key, Mapping):
         yield from _ca_key(key)
     if not isinstance(external, Mapping):

@@ -131,7 +131,8 @@ def _node(model: schema.Inventory, name: str, home: Path) -> NodeSpec:
 
 
 def _client(model: schema.Inventory, name: str, home: Path) -> ClientSpec:
-    client, default = model.clients[name], f"{model.cluster}/{name}"
+    client = model.clients[name]
+    default = f"{model.cluster}/{name}"
     if client.hosts:
         to = (client.to or f"{Layout.CLIENTS}/{default}").rstrip("/")
     else:

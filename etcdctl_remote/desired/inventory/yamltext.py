@@ -90,7 +90,8 @@ def inserted(text: str, node: MappingNode, behind: MapEntry, line: str) -> TextE
     if node.flow_style:
         return TextEdit(behind.end, behind.end, f", {line}")
     newline = "\r\n" if "\r\n" in text else "\n"
-    indent, end = " " * behind.key.start_mark.column, _line_end(text, behind)
+    indent = " " * behind.key.start_mark.column
+    end = _line_end(text, behind)
     first = "" if text[:end].endswith("\n") else newline
     return TextEdit(end, end, f"{first}{indent}{line}{newline}")
 

@@ -179,7 +179,8 @@ def _merge(node: Any, path: Path, tree: Tree) -> dict[str, Any]:
 
 
 def _scalar(node: Any, path: Path, tree: Tree) -> Any:
-    kind, text = node.tag.rpartition(":")[2], node.value
+    kind = node.tag.rpartition(":")[2]
+    text = node.value
     if kind == "str":
         return text
     tree.written[path] = text

@@ -8,7 +8,9 @@ from typing import NamedTuple
 from ..inventory.model import ClusterSpec
 from .alerts import FSYNC, QUOTA_USED, ROUND_TRIP, for_cluster, job, quantile
 
-COLUMNS, WIDTH, HEIGHT = 3, 8, 8
+COLUMNS = 3
+WIDTH = 8
+HEIGHT = 8
 """Grafana's grid is 24 wide."""
 
 

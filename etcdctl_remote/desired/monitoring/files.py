@@ -11,7 +11,10 @@ from ..inventory.model import ClusterSpec
 from .alerts import rules
 from .dashboard import dashboard
 
-CONFIG, TARGETS, RULES, DASHBOARD = "prometheus.yml", "targets.json", "alerts.yml", "dashboard.json"
+CONFIG = "prometheus.yml"
+TARGETS = "targets.json"
+RULES = "alerts.yml"
+DASHBOARD = "dashboard.json"
 
 
 def header(cluster: ClusterSpec) -> str:

@@ -74,7 +74,8 @@ def _ca_expired(survey: Survey, seen: NodeCertificates) -> bool:
 def _not_its_own(survey: Survey, seen: NodeCertificates) -> Iterator[str]:
     """Describe leaves that differ from the store's, and are for another node or from a CA that the host does not trust."""
     for kind in _in_use(survey):
-        own, leaves = fitness.held(survey, seen.node, kind), bundle(seen.pem(f"{kind.stem}.crt"))
+        own = fitness.held(survey, seen.node, kind)
+        leaves = bundle(seen.pem(f"{kind.stem}.crt"))
         if not (own and leaves) or leaves[0].fingerprint == own.fingerprint:
             continue
         for node in survey.cluster.nodes:

@@ -17,7 +17,8 @@ from ...pki.inspect import Leaf, adopted, lacking_names, read_leaf
 from ...pki.profiles import Kind, Profile, node_profiles
 from .verdicts import CLIENT_CA, CLIENT_INTERMEDIATE, PEER_CA, Flaw, Survey, Validity
 
-ROTATE, ROTATE_CA = "`rotate-certs`", "`rotate-certs --ca`"
+ROTATE = "`rotate-certs`"
+ROTATE_CA = "`rotate-certs --ca`"
 BUNDLES = {CLIENT_CA: "ca.crt", PEER_CA: "peer-ca.crt"}
 SLACK = timedelta(seconds=2)
 """The tolerance for the clocks of two healthy hosts, including the round trip."""

@@ -80,6 +80,7 @@ def _carried(pem: bytes | None) -> tuple[Leaf, ...]:
 def _wanted(survey: Survey, node: str, kind: Kind, pem: bytes | None) -> tuple[Leaf, ...]:
     """Return the intermediates of the store's copy of this leaf; none if the store has another leaf."""
     held = survey.held.credentials.get((node, kind)) if survey.held else None
-    own, read = bundle(held.certificate_pem if held else None), bundle(pem)
+    own = bundle(held.certificate_pem if held else None)
+    read = bundle(pem)
     same = own and read and own[0].fingerprint == read[0].fingerprint
     return _carried(held.certificate_pem) if held and same else ()

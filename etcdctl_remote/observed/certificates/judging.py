@@ -151,19 +151,22 @@ def _refused(survey: Survey, node: str, kind: Kind) -> Iterator[Flaw]:
     """
     if node not in survey.nodes or kind is Kind.SERVER:
         return
-    port, served = fitness.port(survey, kind), survey.nodes[node].served(kind)
+    port = fitness.port(survey, kind)
+    served = survey.nodes[node].served(kind)
     if served.certificate and not served.accepted and ("alert" in served.error or served.closed):
         do = f"`plan`; `logs --node {node}`" if served.closed else f"`logs --node {node}`"
         yield Flaw(Validity.REFUSED, f"{node} refuses it on port {port}: {served.error}", do)
 
 
 def _on_disk(survey: Survey, node: str, kind: Kind) -> Row:
-    seen, name = survey.nodes.get(node), f"{kind.stem}.crt"
+    seen = survey.nodes.get(node)
+    name = f"{kind.stem}.crt"
     file = seen.files.get(name) if seen else None
     if seen is None or file is None:
         return _judged(survey, Row(node, kind.value, DISK), (_absent(survey, node, name),))
     key = seen.files.get(f"{kind.stem}.key")
-    row, read = Row(node, kind.value, DISK, file=key), bundle(file.pem)
+    row = Row(node, kind.value, DISK, file=key)
+    read = bundle(file.pem)
     if not read:
         fix = fitness.remedy(survey, node, kind, None)
         return _judged(survey, row, (Flaw(Validity.UNREADABLE, f"{name} contains no certificate", fix),))
@@ -204,7 +207,8 @@ def _as_held(survey: Survey, node: str, kind: Kind, leaf: Leaf) -> Iterator[Flaw
 
 
 def _on_wire(survey: Survey, node: str, kind: Kind) -> Row:
-    row, seen = Row(node, kind.value, f"{WIRE}:{fitness.port(survey, kind)}"), survey.nodes.get(node)
+    row = Row(node, kind.value, f"{WIRE}:{fitness.port(survey, kind)}")
+    seen = survey.nodes.get(node)
     if seen is None:
         return _judged(survey, row, (_unreached(survey, node),))
     served = seen.served(kind)

@@ -113,7 +113,8 @@ def parse(node: str, output: str, asked_at: float) -> NodeCertificates:
     """Turn the script's sections into facts. Never raises: anything unreadable counts as absent."""
     said = sections(output)
     facts = dict(line.split("=", 1) for line in map(untrusted.clean, said.get("facts", [])) if "=" in line)
-    clock, started = untrusted.seconds(facts.get("clock", "")), facts.get("started", "")
+    clock = untrusted.seconds(facts.get("clock", ""))
+    started = facts.get("started", "")
     wanted = facts.get("wanted", "")
     return NodeCertificates(
         node=node,

@@ -51,7 +51,8 @@ def contexts(generation: Generation, nodes: Iterable[str]) -> dict[str, Contexts
     return {node: _contexts(generation, node) for node in nodes}
 
 
-HTTP1, HTTP2 = "http/1.1", "h2"
+HTTP1 = "http/1.1"
+HTTP2 = "h2"
 
 
 def client(generation: Generation, node: str, speaks: str = HTTP1) -> ssl.SSLContext:
@@ -162,7 +163,8 @@ def _present(context: ssl.SSLContext, own: Credential) -> None:
             stream.flush()
             context.load_cert_chain(f"/proc/self/fd/{stream.fileno()}")
         return
-    password, key = secrets.token_hex().encode(), load_pem_private_key(own.key_pem.reveal, None)
+    password = secrets.token_hex().encode()
+    key = load_pem_private_key(own.key_pem.reveal, None)
     encrypted = key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, BestAvailableEncryption(password))
     with tempfile.TemporaryDirectory(prefix="etcdctl-remote-") as private:
         pair = Path(private, "pair.pem")

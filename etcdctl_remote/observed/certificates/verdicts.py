@@ -15,10 +15,15 @@ if TYPE_CHECKING:
     from ...pki.inspect import Leaf
     from .on_node import File, NodeCertificates
 
-LAPTOP, DISK, WIRE = "laptop", "disk", "wire"
+LAPTOP = "laptop"
+DISK = "disk"
+WIRE = "wire"
 """The places; on the wire the port follows: `wire:2379`."""
-CLIENT_CA, PEER_CA, APPLICATION = "client CA", "peer CA", "application"
-CLIENT_INTERMEDIATE, PEER_INTERMEDIATE = "client intermediate CA", "peer intermediate CA"
+CLIENT_CA = "client CA"
+PEER_CA = "peer CA"
+APPLICATION = "application"
+CLIENT_INTERMEDIATE = "client intermediate CA"
+PEER_INTERMEDIATE = "peer intermediate CA"
 """Roles besides `server`, `peer` and `client`."""
 
 

@@ -83,7 +83,11 @@ def shown(
     In TLS 1.3 the server's certificate comes first, so it is seen even if the server refuses `own` or gets
     none. In TLS 1.2 only the refusal is seen.
     """
-    pem, carried, text, error, closed = b"", None, "", "", False
+    pem = b""
+    carried = None
+    text = ""
+    error = ""
+    closed = False
     seconds = seconds or DIAL_SECONDS
     try:
         tunnel = reached(host, address, port, seconds)
@@ -96,7 +100,8 @@ def shown(
     try:
         stream = stream_over(tunnel, None if plain else offering(own), address, seconds)
         stream.handshake()
-        pem, carried = b"" if plain else _pem(stream.certificate or b""), _behind(stream.chain)
+        pem = b"" if plain else _pem(stream.certificate or b"")
+        carried = _behind(stream.chain)
         stream.begin()
         _ask(stream, path)
         text = body_of(stream)

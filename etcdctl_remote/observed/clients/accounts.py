@@ -13,7 +13,8 @@ MARK = "etcdctl-remote"
 """A role without permissions, which marks the users that we created. It is part of every backup, as they are."""
 ROLE_PREFIX = f"{MARK}."
 """The names of the roles that we create for clients begin with this."""
-READ, READWRITE = 0, 2
+READ = 0
+READWRITE = 2
 """etcd's numbers for the kinds of access."""
 
 

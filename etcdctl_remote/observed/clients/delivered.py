@@ -93,7 +93,8 @@ def read(said: Mapping[str, list[str]]) -> Delivered:
 
 def on_this_computer(client: ClientSpec) -> Delivered:
     """Look at the folder of a client without hosts."""
-    current, loaded = Path(client.to, CURRENT), Path(client.to, LOADED)
+    current = Path(client.to, CURRENT)
+    loaded = Path(client.to, LOADED)
     try:
         if not current.exists():
             return Delivered()

@@ -12,8 +12,13 @@ from ...values import untrusted
 from ..data import keys
 from ..data.keys import KeyValue, Selection
 
-CONFIG, INITIALIZE, LEADER, FAILOVER, SYNC = b"config", b"initialize", b"leader", b"failover", b"sync"
-MEMBERS, STATUS = b"members/", b"status"
+CONFIG = b"config"
+INITIALIZE = b"initialize"
+LEADER = b"leader"
+FAILOVER = b"failover"
+SYNC = b"sync"
+MEMBERS = b"members/"
+STATUS = b"status"
 LASTING = (CONFIG, INITIALIZE, SYNC, STATUS, b"history", b"failsafe", b"optime/leader")
 """The keys that have no lease, and ask for no action."""
 NAMES = (*LASTING, LEADER, FAILOVER)

@@ -8,7 +8,8 @@ from dataclasses import dataclass
 
 from ...etcd_api.gateway import MemberApi
 
-FIRST_PAGE, PAGE = 16, 100
+FIRST_PAGE = 16
+PAGE = 100
 """Keys in the first answer, and the most in later ones. Each may have the size of etcd's largest request."""
 PAGE_BYTES = 4 << 20
 """The size that pages aim at. A member builds a whole page in memory before it sends anything."""
@@ -62,17 +63,21 @@ def _pages(
 ) -> Iterator[KeyValue]:
     """Ask for each range. The largest key of a page decides the length of the next, up to `most` keys."""
     for start, end in selection.ranges:
-        more, limit = True, options["limit"]
+        more = True
+        limit = options["limit"]
         while more:
             asked = {"key": text(start or b"\0"), "range_end": text(end), **options, "limit": limit}
-            answer, more, largest = etcd.ask("/v3/kv/range", asked), False, 1
+            answer = etcd.ask("/v3/kv/range", asked)
+            more = False
+            largest = 1
             for pair in answer.get("kvs", ()):
                 key = b64decode(pair.get("key", ""))
                 value = b64decode(pair["value"]) if "value" in pair else b""
                 if key < start or key not in selection:
                     raise ValueError("the member returned a key that was not asked for")
                 yield KeyValue(key, value, bool(pair.get("lease")), pair.get("mod_revision", 0))
-                start, more = key + b"\0", answer.get("more", False)
+                start = key + b"\0"
+                more = answer.get("more", False)
                 largest = max(largest, len(key) + len(value))
             limit = max(1, min(most, PAGE_BYTES // largest))
 

@@ -187,7 +187,8 @@ def _versions(cluster: ClusterSpec, now: ClusterState) -> Iterator[str]:
 
 def advise_one_version(known: Collection[Version], wanted: Version) -> str:
     """Name both commands that bring all members to one version: we cannot see which of them was interrupted."""
-    low, high = min(known), max(known)
+    low = min(known)
+    high = max(known)
     back = low if low.line == high.line else low.line
     return (
         f"`upgrade --to {max(high, wanted)}` (or `downgrade --to {back}`) brings all members to one version"
@@ -198,7 +199,8 @@ def downgrade_notes(now: ClusterState) -> Iterator[str]:
     """Report a downgrade in progress. An upgrade to 3.7 also starts one to 3.5, to make members write a snapshot."""
     found = now.endpoints.values()
     for back in sorted({endpoint.downgrade for endpoint in found} - {""}):
-        line, newest = back.rpartition(".")[0], max((endpoint.version for endpoint in found), key=version_key)
+        line = back.rpartition(".")[0]
+        newest = max((endpoint.version for endpoint in found), key=version_key)
         begun = any(endpoint.version.startswith(f"{line}.") for endpoint in found)
         left = ", or was left over by an interrupted upgrade to 3.7" if line == "3.5" and not begun else ""
         yield (

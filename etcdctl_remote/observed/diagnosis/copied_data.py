@@ -45,9 +45,11 @@ def without_copies(cluster: ClusterSpec, now: ClusterState) -> ClusterState:
 
 def describe_copy(now: ClusterState, host: HostState) -> str:
     """Say what a running copy does, and the way out. Without the original, the quorum may depend on the copy."""
-    name, owner = host.node, host.copy_of
+    name = host.node
+    owner = host.copy_of
     seen = f"runs a copy of {owner}'s data, so it takes the place of {owner}, and its own member is down"
-    stop, replace_node = f"`sudo systemctl stop etcd` on {name}", f"`replace-node --name {name}`"
+    stop = f"`sudo systemctl stop etcd` on {name}"
+    replace_node = f"`replace-node --name {name}`"
     if owner in now.serving:
         return f"{seen}. Run {stop}, then {replace_node}"
     return (

@@ -61,7 +61,8 @@ def describe_missing(cluster: ClusterSpec, host: HostState) -> str:
 
     A directory that cannot be read proves nothing.
     """
-    paths, unproven = data_paths(cluster, host), (Data.MEMBER, Data.UNKNOWN)
+    paths = data_paths(cluster, host)
+    unproven = (Data.MEMBER, Data.UNKNOWN)
     return " and ".join(f"{path} {HOLDS[what]}" for path, what in paths if what not in unproven)
 
 
@@ -208,7 +209,8 @@ def moved(cluster: ClusterSpec, now: ClusterState) -> tuple[str, ...]:
 
 def majority_readdressed(cluster: ClusterSpec, now: ClusterState) -> bool:
     """Whether the quorum is lost and too few members with data are at their inventory address to form one."""
-    away, size = moved(cluster, now), now.size(len(cluster.nodes))
+    away = moved(cluster, now)
+    size = now.size(len(cluster.nodes))
     alive = [name for name, host in now.hosts.items() if host.data is Data.MEMBER]
     return not now.has_quorum and len(alive) - len(away) < quorum(size) <= len(alive)
 
@@ -236,8 +238,10 @@ def advise_start(cluster: ClusterSpec, now: ClusterState, node: str = "") -> str
                 f"longer exist, run {again} instead"
             )
         return f"run {again} to move the members to their addresses in the inventory"
-    able, size = _alive(cluster, now), now.size(len(cluster.nodes))
-    alive, kept = len(able), {host.node: why for host in able if (why := current_obstacle(host))}
+    able = _alive(cluster, now)
+    size = now.size(len(cluster.nodes))
+    alive = len(able)
+    kept = {host.node: why for host in able if (why := current_obstacle(host))}
     if alive - len(kept) < quorum(size) <= alive:
         return (
             f"fix what keeps {', '.join(sorted(kept))} from running. For {min(kept)}: {kept[min(kept)].fix}"

@@ -153,7 +153,8 @@ def _first_start(cluster: ClusterSpec, now: ClusterState, row: StatusRow) -> str
 def _identity(cluster: ClusterSpec, now: ClusterState, seen: Sequence[StatusRow]) -> _Found:
     for row in seen:
         if row.node and allows(cluster, "readdress") and (member := listed(now, row)):
-            node, host = cluster.node(row.node), now.hosts.get(row.node)
+            node = cluster.node(row.node)
+            host = now.hosts.get(row.node)
             name = host.marker.name if host and host.marker else member.name
             if name not in ("", node.name):
                 fix = matching.advise_name(cluster, node.name, name)

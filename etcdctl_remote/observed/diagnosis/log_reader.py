@@ -85,7 +85,8 @@ def find_failure(
             cause, hits = known
             values = _values(cause, hits, node)
             values["new_data"] = new_data or f"`replace-node --name {node}`"
-            means, fix = cause.means.format_map(values).rstrip(": "), cause.fix.format_map(values)
+            means = cause.means.format_map(values).rstrip(": ")
+            fix = cause.fix.format_map(values)
             return Failure(tuple(map(_short, hits[-SHOWN:])), means, fix, cause.kind, ended, hits[-1].at)
         fatal = [
             line for line in decisive if line.level in (*FATAL, "error") and not ENDING.search(line.summary)

@@ -51,7 +51,8 @@ def find_cause(cluster: ClusterSpec, now: ClusterState, name: str) -> Obstacle |
 
 def describe_cause(cluster: ClusterSpec, now: ClusterState, name: str) -> str:
     """Describe a member with its `find_cause`, to follow its name; empty if there is none."""
-    host, found = now.hosts[name], find_cause(cluster, now, name)
+    host = now.hosts[name]
+    found = find_cause(cluster, now, name)
     if found is None:
         return ""
     if host.unit.frozen:
@@ -69,7 +70,8 @@ def describe_cause(cluster: ClusterSpec, now: ClusterState, name: str) -> str:
 
 def describe_unhealthy(cluster: ClusterSpec, now: ClusterState, name: str) -> str:
     """Describe a running but unhealthy member, and what to do. If the others have a quorum, a restart is harmless."""
-    host, unit = now.hosts[name], now.hosts[name].unit
+    host = now.hosts[name]
+    unit = now.hosts[name].unit
     if found := describe_cause(cluster, now, name):
         return found
     if unit.active == "activating" and unit.crashes > EARLY_EXITS and (unit.age or 0) < YOUNG:

@@ -57,7 +57,8 @@ def current_obstacle(host: HostState) -> Obstacle | None:
         return found[0]
     if host.missing:
         return missing_files(host)
-    failure, limit = host.failure, host.next_start.limits.get("MemoryMax")
+    failure = host.failure
+    limit = host.next_start.limits.get("MemoryMax")
     if not (failure and failure.ended and failure.fix) or failure.kind is Topic.PEERS:
         return None
     if failure.kind is Topic.DATA and not just_failed(host):
@@ -139,7 +140,8 @@ def _disk(host: HostState) -> Iterator[Obstacle]:
             f"is broken, mount a new one there and run {command_for_lost_data(host)}",
         )
     if (disk := host.disk) and full(host):
-        share, at = 100 - 100 * disk.free // max(disk.size, 1), shlex.quote(disk.mount)
+        share = 100 - 100 * disk.free // max(disk.size, 1)
+        at = shlex.quote(disk.mount)
         yield Obstacle(
             f"the disk {disk.mount} on {host.node} is full ({share} %, {size(disk.free)} of {size(disk.size)} free), "
             f"and etcd exits without {size(SEGMENT)} for its log",
@@ -156,7 +158,8 @@ def _disk(host: HostState) -> Iterator[Obstacle]:
 
 def missing_account(host: HostState) -> Iterator[Obstacle]:
     """An account that is created again must get its old id, which owns the data and the keys."""
-    user, group = host.next_start.user, host.next_start.group
+    user = host.next_start.user
+    group = host.next_start.group
     absent = [(kind, each) for kind, each in (("group", group), ("user", user)) if not each.exists]
     if not absent or not (host.unit.running or host.data is Data.MEMBER):
         return
@@ -174,7 +177,9 @@ def missing_account(host: HostState) -> Iterator[Obstacle]:
 
 
 def _permissions(host: HostState) -> Iterator[Obstacle]:
-    path, config, user = host.next_start.denied, host.installed, host.next_start.user.name
+    path = host.next_start.denied
+    config = host.installed
+    user = host.next_start.user.name
     if not (path and config) or host.next_start.read_only:
         return
     seen = f"the user {user} has no access to {path}"
@@ -246,7 +251,8 @@ def _files(host: HostState) -> Iterator[Obstacle]:
 
 def missing_files(host: HostState) -> Obstacle:
     """Describe the missing binaries and certificates of an installed etcd, or its wrong data directory."""
-    wrong_dir, config = host.wrong_dir, host.installed
+    wrong_dir = host.wrong_dir
+    config = host.installed
     if wrong_dir and config:
         place = " and ".join(config.paths.directories)
         seen = f"{wrong_dir.by or 'etcd.service'} points etcd to {wrong_dir.sent}, but its data is in {place}"

@@ -103,7 +103,8 @@ def describe_other_data(now: ClusterState, host: HostState) -> str:
         )
     if len(serving) != 1:
         return ""
-    id, serves = host.written_by[0], sorted(now.serving)
+    id = host.written_by[0]
+    serves = sorted(now.serving)
     if id in serving:
         return ""
     seen = f"has data of cluster {id:x}, but cluster {' '.join(f'{each:x}' for each in serving if each)} is running"

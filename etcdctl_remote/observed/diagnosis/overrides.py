@@ -121,7 +121,8 @@ def _changes(host: HostState, start: Launch, expected: Mapping[str, str]) -> Ite
         yield _Change("ExecStart", Given("", start.command), does)
     founding = FOUNDING if host.installed and host.data is not Data.MEMBER else {}
     for name, effect in (NEVER | FIXED | founding).items():
-        given, usual = start.flags.get(name) or start.variables.get(name), expected.get(name, "")
+        given = start.flags.get(name) or start.variables.get(name)
+        usual = expected.get(name, "")
         if name in PLACES and host.wrong_dir:
             continue
         if given and _meaning(given.value) != _meaning(usual):
@@ -156,9 +157,12 @@ def _replacements(cluster: ClusterSpec, sources: Sequence[StartSource]) -> Itera
 
 def _override(host: HostState, change: _Change, expected: Mapping[str, str]) -> Obstacle:
     """Name the source, and the command that takes the setting out of it."""
-    source, variable = change.given.source, shlex.quote(change.given.variable)
-    seen, file = f"{source.file} {change.does}", shlex.quote(source.file)
-    node, edit = host.node, "sudo sed -i --follow-symlinks"
+    source = change.given.source
+    variable = shlex.quote(change.given.variable)
+    seen = f"{source.file} {change.does}"
+    file = shlex.quote(source.file)
+    node = host.node
+    edit = "sudo sed -i --follow-symlinks"
     match source.kind:
         case SourceKind.UNIT if (
             change.setting in PLACES and expected.get(change.setting) and not change.given.variable

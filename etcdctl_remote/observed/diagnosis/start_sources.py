@@ -101,7 +101,8 @@ def option(files: Iterable[StartSource], *keys: str) -> list[Given]:
 
 def launch(units: Sequence[StartSource], sources: Sequence[StartSource]) -> Launch:
     """Work out a start from these unit files, with the environment that `sources` add."""
-    environment, commands = _environment(units, sources), option(units, "ExecStart")
+    environment = _environment(units, sources)
+    commands = option(units, "ExecStart")
     words = [word for command in commands for word in _expanded(command, environment)]
     for word in words:  # as in `env NAME=value etcd`
         name, _, value = word.value.partition("=")

@@ -37,7 +37,8 @@ def read_activity(lines: Iterable[str]) -> HostActivity:
     for line in lines:
         key, _, value = line.partition("=")
         said.setdefault(key, []).append(value)
-    halting, packaging = untrusted.line(_halting(said)), untrusted.line("; ".join(_holders(said)))
+    halting = untrusted.line(_halting(said))
+    packaging = untrusted.line("; ".join(_holders(said)))
     release = re.match(r"[0-9]{1,4}", _first(said, "Version"))
     up = _seconds(_first(said, "uptime"))
     return HostActivity(_booted(said), halting, packaging, up, int(release[0]) if release else 0)
@@ -46,7 +47,8 @@ def read_activity(lines: Iterable[str]) -> HostActivity:
 def since(lines: Iterable[str], start: str) -> float | None:
     """Return the seconds since `start`, which is in microseconds of the machine's clock; None if unknown."""
     up = next((line.partition("=")[2] for line in lines if line.startswith("uptime=")), "")
-    now, began = _seconds(up), _seconds(start, 1_000_000)
+    now = _seconds(up)
+    began = _seconds(start, 1_000_000)
     return now - began if now is not None and began and began <= now else None
 
 

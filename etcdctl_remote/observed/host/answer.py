@@ -46,7 +46,9 @@ def parse(node: str, output: str) -> HostState:
 
 def _with_installation(state: HostState, said: Mapping[str, list[str]]) -> HostState:
     """Add what the unit says. If it points etcd away from its member's data, describe the real data."""
-    unit, marker, locations = said.get("installed", []), state.marker, places(said)
+    unit = said.get("installed", [])
+    marker = state.marker
+    locations = places(said)
     by = next((line[3:] for line in unit if line.startswith("by=")), "")
     marked = (marker.cluster_id, marker.member_id) if marker and marker.cluster else None
     real, wrong_dir = found(locations, marked, by)
@@ -258,7 +260,8 @@ def _kind(described: str) -> str:
 
 def with_answers(state: HostState, said: Mapping[str, list[str]]) -> HostState:
     """Add what etcdctl printed in the sections `status`, `read` and `members`."""
-    status, members = said.get("status"), said.get("members")
+    status = said.get("status")
+    members = said.get("members")
     if status:
         found, error = _read(etcdctl.endpoint, status)
         state = replace(state, endpoint=found, endpoint_error=error)

@@ -86,8 +86,10 @@ class MemberConnections:
         """`context` returns the TLS context for a node's member and a protocol, or None for http; it may raise a
         `Problem`. `login` returns our user and password, where no certificate names our user.
         """
-        self._context, self._login = context, login
-        self._for_requests, self._for_metrics = Pool[MemberApi](), Pool[Gateway]()
+        self._context = context
+        self._login = login
+        self._for_requests = Pool[MemberApi]()
+        self._for_metrics = Pool[Gateway]()
         self._opening: dict[str, Future[bool]] = {}
         self._tokens: dict[Login, Token] = {}
         self._refused: Denied | None = None

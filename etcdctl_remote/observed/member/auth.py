@@ -21,7 +21,8 @@ def user(node: str) -> str:
 
 def denial(node: str, host: HostState) -> str:
     """Describe what etcd denied to which certificate, and why a read failed, if one did."""
-    what, words = "` and `".join(host.denied), next(iter(host.denied.values()))
+    what = "` and `".join(host.denied)
+    words = next(iter(host.denied.values()))
     whom = (
         "its host's certificate"
         if host.installed and host.installed.connect

@@ -62,7 +62,8 @@ def member_of(cluster: ClusterSpec, now: ClusterState, node: NodeSpec) -> Member
 
     A marker of another node's member, as on a copied disk, is ignored.
     """
-    host, listed = now.hosts.get(node.name), {member.id: member for member in now.members}
+    host = now.hosts.get(node.name)
+    listed = {member.id: member for member in now.members}
     if host and host.member_id is not None:
         return listed.get(host.member_id)
     marker = host.marker if host and host.marker and host.marker.name == node.name else None

@@ -31,9 +31,12 @@ def buckets(text: str, name: str) -> Buckets:
 def percentile(share: float, later: Buckets, earlier: Buckets) -> float | None:
     """Estimate a percentile of what was observed between two readings, as Prometheus does; None if nothing was."""
     counts = {bound: count - earlier.get(bound, 0) for bound, count in sorted(later.items())}
-    rank, low, below = share * counts.get(math.inf, 0), 0.0, 0.0
+    rank = share * counts.get(math.inf, 0)
+    low = 0.0
+    below = 0.0
     for bound, count in counts.items() if rank > 0 else ():
         if count >= rank:
             return low if bound == math.inf else low + (bound - low) * (rank - below) / (count - below)
-        low, below = bound, count
+        low = bound
+        below = count
     return None

@@ -34,7 +34,9 @@ TAKEN = ("the certificates of the adopted members",)
 
 def certificates(session: Session, now: ClusterState, found: Found, imports: Imports) -> Generation:
     """Work out the store in memory. Once all hosts have our copies, these count, so any computer can continue."""
-    cluster, held, clock = session.cluster, session.certs.held(), datetime.now(UTC)
+    cluster = session.cluster
+    held = session.certs.held()
+    clock = datetime.now(UTC)
     if held and held.formed and held.formed.cluster_id not in now.cluster_ids and now.cluster_ids:
         raise Refused(
             f"certs/{cluster.name} belongs to another {held.formed}; nothing was changed",
@@ -59,7 +61,8 @@ def _from_installations(
     session: Session, found: Found, known: Mapping[Port, Authority], given: Mapping[Port, Authority]
 ) -> Generation:
     """`known` are the CAs whose keys may be here: from an earlier run, or `given` with --import."""
-    cluster, clock = session.cluster, datetime.now(UTC)
+    cluster = session.cluster
+    clock = datetime.now(UTC)
     trusted = next(iter(found.values())).certificates.trusted
     with refusing("issue new certificates with the tool that installed the cluster, then run the task again"):
         read = session.fleet.each(
@@ -117,7 +120,8 @@ def _with_key(
 
 def save(session: Session, generation: Generation) -> None:
     """Make these the certificates on this computer. A store with other ones is moved aside."""
-    store, held = session.certs.store(), session.certs.held()
+    store = session.certs.store()
+    held = session.certs.held()
     if held and held.token == generation.token:
         session.certs.save(generation)
         return

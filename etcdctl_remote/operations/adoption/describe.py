@@ -33,8 +33,10 @@ _EVERYWHERE = tuple(each.strip("[]") for each in words.EVERYWHERE)
 
 def describe(found: RunningEtcd) -> Data:
     """Return the inventory of this member alone, without `cluster` and `ssh`."""
-    flags, member = found.flags, own_entry(found)
-    peer, client = urlsplit(member.peer_urls[0]), urlsplit(member.client_urls[0])
+    flags = found.flags
+    member = own_entry(found)
+    peer = urlsplit(member.peer_urls[0])
+    client = urlsplit(member.client_urls[0])
     address = _address(found, client.hostname or "")
     sections: Data = {
         "version": str(found.version),
@@ -130,7 +132,8 @@ def _entry(url: SplitResult, address: str, main: SplitResult | None) -> str:
 
 def _pki(found: RunningEtcd) -> Data:
     """Later certificates get the key type of the present ones: clients, or `cipher-suites`, may allow no other."""
-    trusted, server = found.certificates.trusted, found.certificates.leaves.get(Kind.SERVER)
+    trusted = found.certificates.trusted
+    server = found.certificates.leaves.get(Kind.SERVER)
     shared = {"peer_ca": "same"} if trusted.get("client", b"") == trusted.get("peer") else {}
     fitting = fitting_key([found.flags])
     key = server.leaf.key_type if server and server.leaf.key_type in get_args(KeyType) else fitting

@@ -23,7 +23,8 @@ NOTE = "afterwards `adopt --undo` is no longer possible. The old certificate fol
 
 def finish(session: Session, consent: Consent) -> Plan:
     """Remove the old program and configuration, and what was kept for an undo; return the plan."""
-    cluster, now = session.cluster, state.observe(session)
+    cluster = session.cluster
+    now = state.observe(session)
     refuse_unreachable(now)
     if old := [
         name for name, host in now.hosts.items() if not state.taken_over(host) or not host.unit.digest

@@ -79,13 +79,15 @@ def look_attached(
             "if it was restored, set `cluster_id` there to the ID that `status` shows",
         )
     before = editing.read_document(path).text
-    old, new = reader.read_tree(before).data, yaml.safe_load(found.text)
+    old = reader.read_tree(before).data
+    new = yaml.safe_load(found.text)
     new |= {key: old[key] for key in ("ssh", "backup", "release") if key in old and key not in new}
     logins = {SshTarget.of(node).endpoint: mapping(old["nodes"][node.name], "ssh") for node in attached.nodes}
     for node in found.cluster.nodes:
         new["nodes"][node.name] = _with_login(new["nodes"][node.name], logins[SshTarget.of(node).endpoint])
     text = HEAD + yaml.safe_dump(new, sort_keys=False, width=1000)
-    cluster, copy = parsed(text, path), path.with_name(f"{path.name}.attached")
+    cluster = parsed(text, path)
+    copy = path.with_name(f"{path.name}.attached")
     if not dry_run:
         editing.rewrite(path, text, copy)
     back = f"other tasks refuse this inventory until the adoption; meanwhile they work with {copy}, the former one"

@@ -61,7 +61,8 @@ def _by_hosts(said: Mapping[str, Iterable[str]]) -> Iterator[str]:
 def _unit_changes(cluster: ClusterSpec, found: RunningEtcd) -> Iterator[str]:
     changes = []
     for option, (shown, default) in OPTIONS.items():
-        old, new = "".join(found.shown(shown)) or default, "".join(cluster.service.get(option, ())) or default
+        old = "".join(found.shown(shown)) or default
+        new = "".join(cluster.service.get(option, ())) or default
         if option == "IOSchedulingClass":
             old = IO_CLASSES.get(old, old)
         if old != new:

@@ -144,7 +144,8 @@ def of_member(cluster: ClusterSpec, found: RunningEtcd) -> Iterator[str]:
 def _of_urls(found: RunningEtcd) -> Iterator[str]:
     """etcd stores the peer URLs at a member's first start, and ignores that setting from then on."""
     member = own_entry(found)
-    peer, client = urlsplit(member.peer_urls[0]), urlsplit(member.client_urls[0])
+    peer = urlsplit(member.peer_urls[0])
+    client = urlsplit(member.client_urls[0])
     etcdctl = shlex.join((*found.etcdctl, "--user=root") if found.auth else found.etcdctl)
 
     def update(url: str) -> str:
@@ -207,7 +208,8 @@ def _of_host(cluster: ClusterSpec, host: Host, found: RunningEtcd) -> Iterator[s
 
 def _of_releases(found: RunningEtcd, seen: HostState) -> Iterator[str]:
     """The plan gives the directory to root. It does not open a closed one, in which the old installation may keep keys."""
-    place, top = Layout.RELEASES, seen.paths.get(Layout.RELEASES)
+    place = Layout.RELEASES
+    top = seen.paths.get(Layout.RELEASES)
     if top is None:
         return
     rename = "rename it, and correct what uses it"

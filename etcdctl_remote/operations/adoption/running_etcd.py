@@ -258,7 +258,8 @@ def _tools(version: Version, lines: str) -> dict[str, str]:
 
 def _asked(host: Host, found: RunningEtcd, root: Login | None) -> RunningEtcd:
     """Ask the member, if it really runs with the data and the log that its settings name."""
-    data, keys = found.flags["data-dir"], key_names(found.certificates.ca_paths.values())
+    data = found.flags["data-dir"]
+    keys = key_names(found.certificates.ca_paths.values())
     log = found.wal or Layout(data=data).log
     values = (str(found.pid), data, log, *keys, "--", *found.etcdctl)
     command = Command(scripts.load("adoption/ask"), values, about="ask the member", writes=False, timeout=90)

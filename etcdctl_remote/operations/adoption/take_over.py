@@ -121,7 +121,8 @@ def _save_certificates(session: Session, consent: Consent, held: Generation) -> 
 
 def plan(want: DesiredState, now: ClusterState, found: Found) -> Plan:
     """Plan the whole adoption. It is a forecast: each member's turn is planned again."""
-    cluster, names = want.cluster, order(_pending(want, now), now)
+    cluster = want.cluster
+    names = order(_pending(want, now), now)
     turns = (
         take_over_stage(
             _spec(want, now.hosts[name]),
@@ -169,11 +170,13 @@ def _spec(want: DesiredState, host: HostState) -> HostSpec:
 
 def _with_old_members(session: Session, now: ClusterState, found: Found) -> ClusterState:
     """Describe the hosts that have none of our files yet as if they had: with their member, and the unit to come."""
-    paths, hosts = session.cluster.paths, dict(now.hosts)
+    paths = session.cluster.paths
+    hosts = dict(now.hosts)
     for name, each in found.items():
         if hosts[name].installed is None:
             endpoint = session.cluster.endpoint(session.cluster.node(name).bind)
-            member, version = each.member, str(each.version)
+            member = each.member
+            version = str(each.version)
             hosts[name] = replace(
                 hosts[name],
                 **{key: getattr(member, key) for key in _ANSWERS},
@@ -197,7 +200,9 @@ def _preparation(want: DesiredState, now: ClusterState, found: Found) -> Iterato
 
 def _preparing(want: DesiredState, host: HostState, found: RunningEtcd | None) -> Iterator[Step]:
     """The staged unit comes after all that it names, and before the marker, which other tasks take as proof."""
-    cluster, name, spec = want.cluster, host.node, _spec(want, host)
+    cluster = want.cluster
+    name = host.node
+    spec = _spec(want, host)
     if found and not host.token:
         yield BeginRecord(
             name, found.unit, _obsolete(found, state.programs(cluster)), state.programs(cluster)
@@ -207,12 +212,11 @@ def _preparing(want: DesiredState, host: HostState, found: RunningEtcd | None) -
         yield LinkLog(name, cluster.paths.wal)
     if not host.user_exists:
         yield CreateUser(name, cluster.user, cluster.paths.data)
-    files, links = {each.path: each for each in spec.files}, {each.path: each for each in spec.links}
-    unit, identity, marker = (
-        files.pop(Layout.UNIT),
-        files.pop(cluster.paths.identity),
-        links.pop(cluster.paths.marker),
-    )
+    files = {each.path: each for each in spec.files}
+    links = {each.path: each for each in spec.links}
+    unit = files.pop(Layout.UNIT)
+    identity = files.pop(cluster.paths.identity)
+    marker = links.pop(cluster.paths.marker)
     yield from writing(name, host, files.values(), spec.dirs, links.values())
     yield from writing(name, host, [FileSpec(Layout.STAGED_UNIT, unit.data)])
     yield from writing(name, host, [identity], links=[marker])
@@ -220,7 +224,9 @@ def _preparing(want: DesiredState, host: HostState, found: RunningEtcd | None) -
 
 def _copying(want: DesiredState, host: HostState, found: RunningEtcd) -> Iterator[Step]:
     """Make a release of the programs that run. A missing etcdutl comes from the official one, unpacked for a moment."""
-    name, version, release = host.node, str(found.version), Layout.release(found.version)
+    name = host.node
+    version = str(found.version)
+    release = Layout.release(found.version)
     if (top := host.paths.get(Layout.RELEASES)) and not top.holds_files_for(""):
         yield SecureReleases(name)
     copy = CopyRelease(

@@ -31,7 +31,8 @@ from .restarts import give_back_stage
 
 def undo(session: Session, consent: Consent) -> Plan:
     """Undo an adoption, whether it was finished or interrupted; return the plan."""
-    cluster, now = session.cluster, state.observe(session)
+    cluster = session.cluster
+    now = state.observe(session)
     refuse_unreachable(now)
     _refuse_changed(session, now)
     refuse_forced_start(session.fleet, now, {})
@@ -68,7 +69,8 @@ def _pending(host: HostState) -> bool:
 
 
 def _refuse_changed(session: Session, now: ClusterState) -> None:
-    cluster, ours = session.cluster, [name for name, host in now.hosts.items() if state.taken_over(host)]
+    cluster = session.cluster
+    ours = [name for name, host in now.hosts.items() if state.taken_over(host)]
     files = session.fleet.each(
         lambda host: state.old_files(host, now.hosts[host.name]), ours, doing="look at the old files"
     )
@@ -103,7 +105,8 @@ def _changed(cluster: ClusterSpec, host: HostState, files: state.OldFiles) -> st
 
 def _removal(cluster: ClusterSpec, host: HostState) -> tuple[Step, ...]:
     """The marker goes first and the record last, so that a killed run leaves a host that the next one recognises."""
-    paths, name = cluster.paths, host.node
+    paths = cluster.paths
+    name = host.node
     files = (
         paths.marker,
         paths.identity,

@@ -83,10 +83,13 @@ def connect(
     session: Session, node: str, caller: Caller, *, gateway: bool = False, limit: int = LIMIT
 ) -> MemberApi:
     """Connect to a node's member from its own host: by gRPC, or to its JSON gateway. Raises `gateway.ERRORS`."""
-    cluster, held, own = session.observer.running(node), require_certificates(session), caller.certificate
+    cluster = session.observer.running(node)
+    held = require_certificates(session)
+    own = caller.certificate
     speaks = tls.HTTP1 if gateway else tls.HTTP2
     context = tls.presenting(own, held, speaks) if own and not cluster.tls.plain_clients else None
-    address, token = cluster.node(node).bind, Token(caller.login) if caller.login else None
+    address = cluster.node(node).bind
+    token = Token(caller.login) if caller.login else None
     with opening(reached(session.fleet.hosts[node], address, cluster.ports.client)) as tunnel:
         if gateway:
             return Gateway(tunnel, context, address, SECONDS)
@@ -105,7 +108,8 @@ def find(
 
     `root` is root's login, if the operator gave it. NoRootAccess if every caller is denied.
     """
-    held, errors = session.certs.held(), {}
+    held = session.certs.held()
+    errors = {}
     for node in answering(now) if held else ():
         try:
             return _through(session, node, _callers(session, node, root), logins)
@@ -160,7 +164,8 @@ def _callers(session: Session, node: str, root: Login | None) -> Iterator[Caller
 
 def _root_certificates(session: Session, held: Generation) -> Iterator[Credential]:
     """Yield those that `certs.issue --name root` made; then sign one that never leaves this process."""
-    now, signer = datetime.now(UTC), held.authorities.client
+    now = datetime.now(UTC)
+    signer = held.authorities.client
     for one in named(issued(session.certs.store().root), "root"):
         if one.credential and one.accepted(held, now):
             yield one.credential

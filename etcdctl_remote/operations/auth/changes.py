@@ -101,7 +101,8 @@ def _new_user(account: Account) -> Iterator[Request]:
 
 
 def _corrections(account: Account, has: Accounts) -> Iterator[Change]:
-    user, roles = account.user, has.users[account.user]
+    user = account.user
+    roles = has.users[account.user]
     if account.role not in roles:
         yield Change(
             f"give the user {user} the role {account.role}",

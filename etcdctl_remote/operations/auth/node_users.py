@@ -87,7 +87,8 @@ def members(held: Generation, cluster: ClusterSpec) -> list[str]:
 
 def _auth_seen(session: Session) -> bool:
     """Ask the members until one answers. The first observation reuses the connection."""
-    connections, cluster = session.contact.connections, session.cluster
+    connections = session.contact.connections
+    cluster = session.cluster
     if connections is None:
         return False
     for node in cluster.nodes:

@@ -39,7 +39,8 @@ def restart_notes(session: Session) -> Iterator[str]:
 
 def rebuild_notes(session: Session, *, in_backup: bool | None = None) -> Iterator[str]:
     """Warn before a restore, a recovery or an undo. `in_backup` is the state of auth there, if it is known."""
-    on, wanted = seen_on(session), session.cluster.auth
+    on = seen_on(session)
+    wanted = session.cluster.auth
     if wanted is not None:
         users = "The inventory's clients keep today's passwords. Users that you made by hand come from the restored data"
         yield f"afterwards etcd's auth is on. {users}" if wanted else "afterwards etcd's auth is off"

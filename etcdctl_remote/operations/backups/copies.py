@@ -256,7 +256,8 @@ def _unclear(seen: Catalog) -> Refused:
 
 def _either(seen: Catalog) -> Refused:
     """Say which two backups may be the newest, and what decides it."""
-    dated, higher = seen.known[seen.newest], seen.known[seen.highest]
+    dated = seen.known[seen.newest]
+    higher = seen.known[seen.highest]
     return Refused(
         f"{dated.name} has the later date, but {higher.name} has the higher revision: either the cluster was restored by "
         f"hand between the two backups, or a clock was wrong; {CHANGED}",

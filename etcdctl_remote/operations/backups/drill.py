@@ -67,7 +67,8 @@ class DrillSite:
 
     @cached_property
     def _places(self) -> dict[str, Callable[[Path, Sent, int], Restored]]:
-        cluster, tell = self.session.cluster, self.session.ui.tell
+        cluster = self.session.cluster
+        tell = self.session.ui.tell
         # No deploy has fetched the release of an attached cluster, and its hosts have none of ours.
         programs = local(cluster.release, self.version, cache_dir(), None if has_programs(cluster) else tell)
         here = {LAPTOP: partial(self._here, programs)} if programs else {}
@@ -77,7 +78,8 @@ class DrillSite:
         return drill.drill_locally(programs, snapshot, spool_dir(), compact)
 
     def _on_node(self, name: str, snapshot: Path, sent: Sent, compact: int) -> Restored:
-        host, programs = self.session.fleet.hosts[name], Layout.release(self.version)
+        host = self.session.fleet.hosts[name]
+        programs = Layout.release(self.version)
         return drill.drill_on_node(host, programs, snapshot, compact, sent=sent)
 
     def _nodes(self) -> list[str]:

@@ -190,7 +190,8 @@ class Fetcher:
 
     def _certificates(self, store: BackupStore, found: Manifest) -> Path:
         """Fetch the certificates. They stay encrypted, but must be decryptable and match any signed checksum."""
-        name, path = found.pki, self.folder / found.pki
+        name = found.pki
+        path = self.folder / found.pki
         store.get(name, path, at_most(LARGEST, name, self.sent))
         if found.pki_sha256:
             _refuse_changed(name, hashlib.sha256(path.read_bytes()).hexdigest(), found.pki_sha256)

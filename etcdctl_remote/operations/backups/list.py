@@ -113,7 +113,8 @@ class Listings:
 
 def listed(cluster: ClusterSpec, stores: Iterable[BackupStore], now: datetime) -> Listings:
     """Read all stores in parallel. One that does not respond does not hide the others."""
-    there, by = {store.url: store for store in stores}, read_provenance(cluster)
+    there = {store.url: store for store in stores}
+    by = read_provenance(cluster)
 
     def read(store: BackupStore) -> StoreListing:
         found = look(store, cluster.name, by)

@@ -51,7 +51,8 @@ def staying(report: Listings) -> Iterator[str]:
 def _emptied(store: BackupStore, place: StoreListing, tell: Listener) -> Iterator[Manifest]:
     """Delete a backup's keys, then the backup, then its manifest. If this is killed, the next run finds the rest."""
     for backup in place.going:
-        step, began = f"delete {backup.name}", time.monotonic()
+        step = f"delete {backup.name}"
+        began = time.monotonic()
         tell(StepStarted(store.url, step))
         try:
             for name in filter(None, (backup.pki, backup.name, *place.listing.manifest_files[backup.name])):

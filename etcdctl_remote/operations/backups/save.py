@@ -157,7 +157,8 @@ def _mention_kubernetes(session: Session, now: ClusterState) -> None:
 def fresh_snapshot(session: Session, folder: Path, node: str = "") -> tuple[str, Path]:
     """Save a snapshot into a private folder, only to be read. Return its node too."""
     now = settled(session)
-    source, path = choose_member(now, node), folder / "snapshot.db"
+    source = choose_member(now, node)
+    path = folder / "snapshot.db"
     from_member(StageReporter(session, 1), now, source, path)
     return source, path
 

@@ -120,7 +120,8 @@ def paths(cluster: ClusterSpec) -> tuple[str, ...]:
 
 def observe(session: Session) -> ScheduleState:
     """Observe the members, the schedule's files and the backups."""
-    cluster, held = session.cluster, session.certs.held()
+    cluster = session.cluster
+    held = session.certs.held()
     now = settled(session, {node.name: paths(cluster) for node in cluster.nodes})
     refuse_other_store(cluster, held, now)
     return ScheduleState(now, nodes(session), datetime.now(UTC), held.token if held else None)
@@ -169,7 +170,8 @@ def _has_member(cluster: ClusterSpec, host: HostState, seen: ScheduleState) -> b
 
 def _refuse_undeployed(cluster: ClusterSpec, able: Mapping[str, HostState]) -> None:
     """A schedule for a new `user` or `paths.bin` would fail until `deploy` has applied them."""
-    wrapper, behind = f"{cluster.paths.etcdctl}.sh", {}
+    wrapper = f"{cluster.paths.etcdctl}.sh"
+    behind = {}
     for name, host in able.items():
         settings = host.paths.get(cluster.paths.etcdctl_env)
         if wrapper not in host.paths or settings is None or settings.group != cluster.user:

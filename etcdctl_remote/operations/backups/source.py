@@ -96,7 +96,9 @@ def _denied(nodes: Sequence[str], seen: Mapping[str, str], etcdctl: str) -> Refu
 
 def from_member(doing: StageReporter, now: ClusterState, node: str, path: Path) -> Taken:
     """Save the snapshot of a member that serves."""
-    session, config, status = doing.session, now.installed[node], now.endpoints[node]
+    session = doing.session
+    config = now.installed[node]
+    status = now.endpoints[node]
     refuse_full(path.parent, status.db_size)
     with doing.stage("save a snapshot", node, status.db_size) as sent:
         try:

@@ -181,7 +181,9 @@ def _read(host: Host, state: HostState) -> Survivor:
 def _file(host: Host, places: tuple[str, str], back: int) -> Survivor | None:
     """Read the log file that is `back` files before the last; None if there is no such file."""
     log = Layout(data=places[0], wal=places[1]).log
-    head, reading, errors = bytearray(), Reading(), ErrorTail()
+    head = bytearray()
+    reading = Reading()
+    errors = ErrorTail()
 
     def take(data: bytes) -> None:
         if head.count(b"\n") < 2:

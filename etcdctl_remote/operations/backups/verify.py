@@ -133,7 +133,8 @@ class _Run:
 
     def record(self, before: Manifest, store: BackupStore, found: Verified) -> Verified:
         """Store the new manifest; it is signed only if the backup's origin was proven before."""
-        doubt, known = self.by.doubt(before), found.manifest
+        doubt = self.by.doubt(before)
+        known = found.manifest
         found = replace(found, doubt=doubt)
         if known == before:
             return found

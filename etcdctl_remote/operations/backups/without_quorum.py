@@ -70,7 +70,8 @@ def from_best_member(session: Session, now: ClusterState, path: Path, node: str,
     `with_log` needs our copy of etcd on the host.
     """
     now = replace(now, hosts={name: now.hosts[name] for name in with_remains(now) if node in ("", name)})
-    logs, failed = read_logs(session, now), dict(now.unreachable)
+    logs = read_logs(session, now)
+    failed = dict(now.unreachable)
     _refuse_several_clusters(logs)
     found = compare_files(session, now, now.hosts)
 
@@ -107,7 +108,8 @@ def _save(
     *,
     with_log: bool,
 ) -> Taken:
-    cluster, host = session.cluster, now.hosts[node]
+    cluster = session.cluster
+    host = now.hosts[node]
     if log and with_log and _save_with_log(session, now, log, path):
         extent = f"what {node} had received by {log.written:%Y-%m-%d %H:%M:%S} UTC"
     else:

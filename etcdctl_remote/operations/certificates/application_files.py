@@ -34,7 +34,8 @@ def deliver(store: Store, given: Bundle, one: Issued, ca_bundle: bytes) -> tuple
 
 def _unreadable(given: Bundle, before: Mapping[str, ExistingFile], one: Issued) -> Iterator[str]:
     """Say what to do with a key that only its writer can read: the application runs as another user."""
-    key, user = f"{stem(one.name, one.kind)}.key", KINDS[one.kind].user
+    key = f"{stem(one.name, one.kind)}.key"
+    user = KINDS[one.kind].user
     if (
         not one.key_pem
         or one.name == OPERATOR

@@ -37,7 +37,8 @@ def with_auth_state(
 
 def _enabled(session: Session) -> bool | None:
     """Ask the JSON gateway, which Patroni uses. With auth it refuses a node's certificate, even without a quorum."""
-    held, cluster = session.certs.held(), session.cluster
+    held = session.certs.held()
+    cluster = session.cluster
     for name, host in session.fleet.hosts.items():
         mine = own(held, (name, Kind.CLIENT))
         served, text = shown(

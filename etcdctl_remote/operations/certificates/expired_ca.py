@@ -41,7 +41,8 @@ SECRETS_STAY = (
 
 def replace_expired_ca(session: Session, consent: Consent, held: Generation) -> Plan:
     """Replace expired CAs, or finish an interrupted replacement; return the plan that was carried out."""
-    cluster, clock = session.cluster, datetime.now(UTC)
+    cluster = session.cluster
+    clock = datetime.now(UTC)
     if rotation.expired(held.authorities, clock):
         held = renewed(rotation.at_once(held, cluster, clock), cluster, clock)
     want = DesiredState(cluster, held)

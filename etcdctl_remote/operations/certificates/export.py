@@ -17,10 +17,12 @@ from .issue import Issuance, issue, load_existing
 
 def export(cluster: ClusterSpec, asked: IssueOptions, now: datetime, keys: Keyring | None = None) -> Issuance:
     """Write the newest certificate of `asked.name` that members accept, into `asked.out`."""
-    name, out = asked.name or OPERATOR, asked.out
+    name = asked.name or OPERATOR
+    out = asked.out
     if not out:
         raise UsageError("--out is missing: give the folder for the files", "for example --out ./client")
-    held, root = load_existing(cluster, keys), Store.beside(cluster).root
+    held = load_existing(cluster, keys)
+    root = Store.beside(cluster).root
     register = issued.issued(root)
     known = list(dict.fromkeys(one.name for one in register))
     if name != OPERATOR and name not in known:

@@ -54,7 +54,8 @@ class Recovered:
 def restore_from_hosts(session: Session, now: datetime) -> Recovered:
     """Rebuild the certificate store from the hosts' files; an existing store is moved aside."""
     session.require_a_host()
-    cluster, store = session.cluster, session.certs.store()
+    cluster = session.cluster
+    store = session.certs.store()
     paths = (
         cluster.paths.identity,
         *(f"{cluster.paths.certificates}/{name}" for name in shared_secrets.TITLES),
@@ -90,7 +91,8 @@ def restore_from_hosts(session: Session, now: datetime) -> Recovered:
 
 def _update_copy(session: Session, copy: Store, generation: Generation, now: datetime) -> None:
     """Fill `copy` with this store and the hosts' generation. What the hosts cannot give back is made anew."""
-    cluster, behind = session.cluster, session.access.behind
+    cluster = session.cluster
+    behind = session.access.behind
     if history.CLIENTS in behind or None in behind.values():
         # Not in the copy: requests to an external CA must outlast this run.
         client_certificates.issue(session.certs.store(), cluster, generation, cluster.clients, now)
@@ -118,7 +120,8 @@ def _with_shared_secrets(session: Session, seen: ClusterState) -> Recovered:
 
 def read_generation(session: Session, hosts: Mapping[str, HostState]) -> Generation:
     """Rebuild the certificates in memory, from all of these hosts."""
-    token, (files, without) = _token(session, hosts), _read(session, hosts)
+    token = _token(session, hosts)
+    files, without = _read(session, hosts)
     if without:
         raise Failed(
             "the certificates cannot be read from every host", "fix that, then run the task again", without

@@ -50,9 +50,12 @@ class Issuance:
 
 def issue(cluster: ClusterSpec, asked: IssueOptions, now: datetime, keys: Keyring | None = None) -> Issuance:
     """Check everything, have it signed, enter it in the register, and write the files that were asked for."""
-    wanted, out, csr = application(cluster, asked), asked.out, asked.csr
+    wanted = application(cluster, asked)
+    out = asked.out
+    csr = asked.csr
     key = incoming_csr.requested_key(_read(csr), csr, wanted.profile.usages) if csr else None
-    held, store = load_existing(cluster, keys), Store.beside(cluster, keys)
+    held = load_existing(cluster, keys)
+    store = Store.beside(cluster, keys)
     refuse_other_signer(held, cluster)
     signer = held.authorities.client
     if key and signer.outside:
@@ -105,7 +108,8 @@ def _entry(wanted: Application, held: Generation, made: Credential | bytes) -> I
 
 
 def _notes(wanted: Application, one: Issued, held: Generation, now: datetime) -> tuple[str, ...]:
-    said, signer = [], held.authorities.client
+    said = []
+    signer = held.authorities.client
     if held.rotation and held.rotation.state is State.TRUST_BOTH and "client" in rotation.under_way(held):
         said.append(
             f"this certificate is from the CA {signer.common_name!r}, which is being replaced. "

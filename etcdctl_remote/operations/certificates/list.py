@@ -27,7 +27,8 @@ def certs(session: Session, within: timedelta | None = None) -> CertReport:
     """
     if not has_store(session.cluster):
         return _of_attached(session, within)
-    cluster, pki = session.cluster, session.cluster.pki
+    cluster = session.cluster
+    pki = session.cluster.pki
     held, damaged = _held(session)
     applications, unreadable = _applications(session, held)
     answers = session.fleet.spread(session.fleet.hosts, lambda host: look(cluster, held, host))

@@ -61,7 +61,9 @@ class CaRequest:
 
 def replace_ca(session: Session, consent: Consent, task: CaRequest) -> Plan:
     """Replace the CAs, or continue where an earlier run stopped; return all that was planned."""
-    cluster, held, clock = resolved(session.cluster), require_certificates(session), datetime.now(UTC)
+    cluster = resolved(session.cluster)
+    held = require_certificates(session)
+    clock = datetime.now(UTC)
     _refuse_which(cluster, held, task.which)
     if rotation.expired(held.authorities, clock):
         return expired_ca.replace_expired_ca(session, consent, held)
@@ -162,7 +164,8 @@ def _refuse(want: DesiredState, now: ClusterState) -> None:
 
 def _remaining(present: DesiredState, which: Collection[Which], clock: datetime) -> tuple[Generation, ...]:
     """List the states from the present one, or the first, to the last."""
-    cluster, held = present.cluster, present.generation
+    cluster = present.cluster
+    held = present.generation
     states = [held if held.rotation else rotation.trust_both(held, cluster, clock, which)]
     while rotation.of(states[-1]).state is not State.TRUST_NEW:
         states.append(renewed(rotation.advanced(replace(states[-1], issued=())), cluster, clock))
@@ -184,7 +187,8 @@ def _up_to(pause: Pause, states: tuple[Generation, ...]) -> tuple[Generation, ..
 
 def _plan_state(want: DesiredState, now: ClusterState) -> Plan:
     """Plan one state, with its name in the title of each stage."""
-    todo, name = planner.plan(want, now), rotation.reached(want.generation).replace("state", "State", 1)
+    todo = planner.plan(want, now)
+    name = rotation.reached(want.generation).replace("state", "State", 1)
     return replace(todo, stages=tuple(replace(each, title=f"{name}: {each.title}") for each in todo.stages))
 
 

@@ -34,7 +34,8 @@ class RevokeOptions:
 def refuse_bad_input(source: Path, wanted: RevokeOptions) -> None:
     """Refuse mistakes that can be found without contacting a host."""
     cluster = reader.load(source)
-    held, now = load_existing(cluster), datetime.now(UTC)
+    held = load_existing(cluster)
+    now = datetime.now(UTC)
     targets = found(Store.beside(cluster).root, held, wanted, now)
     if wanted.crl:
         listed(held, targets, wanted, now)

@@ -52,7 +52,8 @@ def prove(session: Session, held: Generation, targets: Sequence[ToRevoke]) -> No
 
 def _wrong(session: Session, held: Generation, host: Host, port: Port, revoked: Credential) -> list[str]:
     """Report what one port does wrong. The valid certificate goes last, to show that the link still worked."""
-    cluster, node = session.observer.running(host.name), session.cluster.node(host.name)
+    cluster = session.observer.running(host.name)
+    node = session.cluster.node(host.name)
     number = cluster.ports.client if port == "client" else cluster.ports.peer
     good = held.credential(node.name, Kind.CLIENT if port == "client" else Kind.PEER)
     if cluster.tls.plain_clients if port == "client" else cluster.tls.plain_peers:

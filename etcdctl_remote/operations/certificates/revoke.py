@@ -56,7 +56,9 @@ KNOWN_THERE = "every node already has this list: it is only imported into the ce
 
 def revoke(session: Session, consent: Consent, wanted: RevokeOptions) -> Plan:
     """Revoke, distribute the list, and verify; return the plan that was carried out (or would be)."""
-    cluster, held, clock = resolved(session.cluster), session.certs.prepare(), datetime.now(UTC)
+    cluster = resolved(session.cluster)
+    held = session.certs.prepare()
+    clock = datetime.now(UTC)
     targets = found(session.certs.store().root, held, wanted, clock)
     revocations = listed(held, targets, wanted, clock, planned=True)
     targets = where_listed(held, targets, revocations, wanted)

@@ -32,7 +32,8 @@ from . import expired_ca, rotate
 
 def roll_back(session: Session, consent: Consent) -> Plan:
     """Install the generation before the current one; return the plan that was carried out (or would be)."""
-    cluster, clock = resolved(session.cluster), datetime.now(UTC)
+    cluster = resolved(session.cluster)
+    clock = datetime.now(UTC)
     session.require_a_host()
     held = require_certificates(session)
     want = DesiredState(cluster, session.certs.store().former())

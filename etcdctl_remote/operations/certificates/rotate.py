@@ -48,7 +48,8 @@ from . import expired_ca
 
 def rotate(session: Session, consent: Consent, due: Due) -> Plan:
     """Renew the leaves that are due; return the plan that was carried out (or would be)."""
-    cluster, clock = resolved(session.cluster), datetime.now(UTC)
+    cluster = resolved(session.cluster)
+    clock = datetime.now(UTC)
     refuse_unknown(due.only or (), cluster)
     session.require_a_host()
     held = require_certificates(session)
@@ -256,7 +257,8 @@ def verify(session: Session, want: DesiredState, clock: datetime) -> None:
         return {name: why for name in running if (why := switch_certificates.not_shown(want, now, name))}
 
     now = look_again(lambda: settled(session, paths(want), tuple(session.fleet.hosts)), not_shown)
-    left, wrong = plan(replace(want, generation=session.certs.prepare()), now, clock), not_shown(now)
+    left = plan(replace(want, generation=session.certs.prepare()), now, clock)
+    wrong = not_shown(now)
     if left or wrong:
         raise Failed(
             "the certificates were renewed, but the final check found differences",

@@ -33,14 +33,16 @@ from . import desired, notes, planner, state, trial
 from .desired import DesiredClients
 from .state import ClientState, Place
 
-GRANT, RESTRICT = "Give the clients access in etcd", "Limit access to etcd"
+GRANT = "Give the clients access in etcd"
+RESTRICT = "Limit access to etcd"
 STEPS = (ChangeAuth, WriteClientFiles, WriteFolder, Reload)
 """The kinds of steps that `deliver` runs."""
 
 
 def survey(session: Session, job: Job, *, ahead: bool = False) -> tuple[DesiredClients, ClientState]:
     """Observe, and work out what is wanted. With `ahead`, as if the members were those of the inventory already."""
-    cluster, want = session.cluster, desired.stored(session, job)
+    cluster = session.cluster
+    want = desired.stored(session, job)
     seen = state.observe(
         session, [*want.logins.values(), *want.retired.values(), *filter(None, [session.certs.login()])]
     )
@@ -67,10 +69,12 @@ def forecast(session: Session, want: DesiredClients, seen: ClientState) -> Plan:
     if seen.denied and want.auth is not None:
         raise seen.denied
     files = planner.deliveries(want, seen)
-    first, last = planner.access(want, seen), planner.restrictions(want, seen, files.left_out)
+    first = planner.access(want, seen)
+    last = planner.restrictions(want, seen, files.left_out)
     admin = seen.admin or Admin(want.cluster.nodes[0].name, _unconnected, seen.accounts)
     stages = (*admin.stages(_first_title(want), first), *files.stages.values(), *admin.stages(RESTRICT, last))
-    title, left_out = f"update the clients of {want.cluster.name}", tuple(map(str, files.left_out))
+    title = f"update the clients of {want.cluster.name}"
+    left_out = tuple(map(str, files.left_out))
     todo = Plan(title, stages, tuple(notes.notes(want, seen, files)), left_out, incomplete=bool(left_out))
     todo = todo.with_dangers(notes.dangers(want, seen))
     if not want.auth or seen.accounts.enabled:
@@ -110,7 +114,8 @@ def deliver(session: Session, job: Job) -> dict[Place, str]:
 def departed(session: Session) -> tuple[str, ...]:
     """Report the clients that have left the inventory. A damaged register is left to `certs`."""
     try:
-        held, register = session.certs.held(), issued(session.certs.store().root)
+        held = session.certs.held()
+        register = issued(session.certs.store().root)
     except UsageError:
         return ()
     return (

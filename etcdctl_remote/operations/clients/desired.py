@@ -97,7 +97,9 @@ def _uses_keys(client: ClientSpec) -> bool:
 
 def stored(session: Session, job: Job) -> DesiredClients:
     """Read what the certificate store has for the clients, and work out which certificates are due."""
-    cluster, held, store = session.cluster, session.certs.held(), session.certs.store()
+    cluster = session.cluster
+    held = session.certs.held()
+    store = session.certs.store()
     present = client_certificates.newest(store) if cluster.clients or cluster.auth else {}
     due = client_certificates.due(cluster, held, present, datetime.now(UTC), job.due or EXPIRED)
     kept = passwords.read(store) if cluster.clients else {}
@@ -117,7 +119,8 @@ def with_logins(want: DesiredClients, has: Accounts, *, renew: bool) -> DesiredC
         return want
 
     def login(name: str) -> Login:
-        had, in_etcd = want.logins.get(name), [_number(user) for user in has.ours if client_of(user) == name]
+        had = want.logins.get(name)
+        in_etcd = [_number(user) for user in has.ours if client_of(user) == name]
         latest = max((*in_etcd, _number(had.user) if had else 0))
         if had and _number(had.user) == latest and not renew:
             return had
@@ -149,7 +152,8 @@ def _number(user: str) -> int:
 
 def saved(session: Session, want: DesiredClients) -> DesiredClients:
     """Issue the certificates that are due, and save them and the passwords: no host gets what the store lacks."""
-    store, held = session.certs.store(), want.held
+    store = session.certs.store()
+    held = want.held
     kept = {**want.logins, **{name + RETIRED: login for name, login in want.retired.items()}}
     if want.auth is not None and kept != passwords.read(store):
         passwords.write(store, kept)

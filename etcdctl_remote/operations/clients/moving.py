@@ -61,7 +61,8 @@ class EndpointChange:
     def forecast(self, todo: Plan) -> Plan:
         """Find those members in the plan, and say what that means for the clients."""
         session = self.session
-        before, after = _endpoints(session), _planned(session, todo)
+        before = _endpoints(session)
+        after = _planned(session, todo)
         if any(isinstance(step, SwapData) for step in todo.steps):
             return Plan("").with_dangers(_rebuilt(session, before, after))
         changed = {name for name in before.keys() & after.keys() if before[name] != after[name]}
@@ -77,7 +78,8 @@ class EndpointChange:
         return found.then(self._for_patroni(before, {name: after[name] for name in changed}))
 
     def _for_patroni(self, before: Mapping[str, str], changed: Mapping[str, str]) -> Plan:
-        session, seconds = self.session, _refresh(self.session)
+        session = self.session
+        seconds = _refresh(self.session)
         if any(
             url and urlsplit(url).scheme != urlsplit(before[name]).scheme for name, url in changed.items()
         ):
@@ -129,7 +131,8 @@ def _endpoints(session: Session) -> dict[str, str]:
 
 def _planned(session: Session, todo: Plan) -> dict[str, str]:
     """Return the client URL of each member that the plan starts anew; empty for one that it removes."""
-    cluster, found = session.cluster, {}
+    cluster = session.cluster
+    found = {}
     for step in todo.steps:
         match step:
             case RemoveMember(target=name):
@@ -149,7 +152,8 @@ def _hosts(urls: Iterable[str]) -> set[str]:
 
 def _stranded(session: Session, staying: Iterable[str]) -> list[Place]:
     """List the places whose files have none of these endpoints, or were not followed by their reload."""
-    hosts, places = _hosts(staying), state.directories(session)[0] if session.cluster.clients else {}
+    hosts = _hosts(staying)
+    places = state.directories(session)[0] if session.cluster.clients else {}
     return [
         place
         for place, has in places.items()
@@ -210,7 +214,8 @@ def unknown_for(own: float, others: Collection[float], refresh: int) -> float:
 
 
 def _await_patroni(session: Session, now: ClusterState, name: str) -> None:
-    unit, port = now.hosts[name].unit, session.observer.running(name).ports.client
+    unit = now.hosts[name].unit
+    port = session.observer.running(name).ports.client
     others = [now.hosts[other].unit.age or 0 for other in now.serving if other != name]
     if not (seconds := unknown_for(unit.age or float("inf"), others, _refresh(session))):
         return

@@ -99,7 +99,8 @@ def _unknown_clients(want: DesiredClients, has: Accounts) -> Iterator[Coded]:
 
 def shut_out(session: Session, want: DesiredClients, seen: ClientState, todo: Deliveries) -> Plan:
     """Name the addresses that are connected now, and that enabling auth would shut out."""
-    clients, found = {client.name: client for client in want.cluster.clients}, Plan("")
+    clients = {client.name: client for client in want.cluster.clients}
+    found = Plan("")
     for address in _connected(session, seen):
         there = [
             place

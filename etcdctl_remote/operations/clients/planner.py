@@ -46,7 +46,8 @@ def access(want: DesiredClients, seen: ClientState) -> list[Change]:
 
 def deliveries(want: DesiredClients, seen: ClientState) -> Deliveries:
     """Plan one stage for each place, so that a client is reloaded on one host at a time."""
-    stages, left_out = {}, dict(seen.problems)
+    stages = {}
+    left_out = dict(seen.problems)
     for client in want.cluster.clients:
         files = want.files(client)
         for place in (place for place in places_of(client) if place in seen.places):
@@ -74,7 +75,8 @@ def restrictions(want: DesiredClients, seen: ClientState, behind: Collection[Pla
     if want.auth is False:
         return list(removing(has.ours, has, ()))
     unwanted = [user for user in has.ours if client_of(user) not in waiting]
-    users, roles = {each.user for each in want.accounts}, {each.role for each in want.accounts}
+    users = {each.user for each in want.accounts}
+    roles = {each.role for each in want.accounts}
     changes = [*ended, *removing({*unwanted} - users - {*_logins_in_use(want, seen)}, has, {*roles, MARK})]
     unprepared = waiting & want.logins.keys() and not want.was_on
     return changes if has.enabled or unprepared else [*changes, ENABLE]
@@ -94,7 +96,8 @@ def _would_lock_out(want: DesiredClients, seen: ClientState, client: ClientSpec,
         return "it needs a certificate, but the CA's key is not on this computer; run `rotate-certs --ca` to get a new CA"
     if want.auth is not None or not needs_password(want.cluster, client):
         return ""
-    login, on = want.logins.get(client.name), seen.accounts.enabled
+    login = want.logins.get(client.name)
+    on = seen.accounts.enabled
     if login and on and login not in seen.accounts.logins:
         return "etcd does not accept its password from the certificate store; run `deploy` with `auth: true`"
     if not login and PASSWORD in has.files and (on or seen.admin is None):
@@ -107,7 +110,8 @@ def _steps(client: ClientSpec, host: str, files: ClientFiles, has: Delivered) ->
     reloads = bool(has.current and (client.reload or client.ready))
     differs = has.current != files.name or has.outdated_mount or not all(map(has.has, files.files))
     if differs:
-        links, title = (CURRENT,) if reloads else (CURRENT, LOADED), _title(client, files, has)
+        links = (CURRENT,) if reloads else (CURRENT, LOADED)
+        title = _title(client, files, has)
         if client.hosts:
             folder = (DirSpec(f"{client.to}/{files.name}", 0o755),)
             yield WriteClientFiles(

@@ -42,7 +42,8 @@ def rows(session: Session, survey: Survey) -> Iterator[Row]:
 def _flaws(
     survey: Survey, client: ClientSpec, has: Delivered, leaf: Leaf, kept: Issued | None
 ) -> Iterator[Flaw]:
-    held, key = survey.held, has.files.get(KEY)
+    held = survey.held
+    key = has.files.get(KEY)
     yield from fitness.dates(survey, client.name, leaf, None, survey.within or leaf.last_third, RENEW)
     if held and (leaf.serial in held.revocations.serials or not leaf.trusted_by(held.ca_bundle)):
         yield Flaw(Validity.REFUSED, "it is revoked, or its CA was replaced", RENEW)

@@ -22,7 +22,8 @@ def failure(session: Session, want: DesiredClients, seen: ClientState, client: C
     While auth is off, etcd checks only the certificate. Without `want.auth`, a user is not ours to judge.
     """
     caller = admin.Caller(want.certificates[client.name].credential, want.logins.get(client.name))
-    account, why = want.account(client) if want.auth else None, ""
+    account = want.account(client) if want.auth else None
+    why = ""
     for node in seen.now.serving:
         try:
             with closing(admin.connect(session, node, caller)) as etcd:

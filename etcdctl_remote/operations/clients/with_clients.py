@@ -28,7 +28,8 @@ def with_clients(operation: Operation, job: Job) -> Operation:
         move = EndpointChange(session)
         sequel = Sequel(consent, lambda own: move.forecast(own).then(_forecast(session, job, own)))
         own = operation(before_each_stage(session, move.before_stage), sequel.consent)
-        planned, unlisted = sequel.part(own), STEPS if sequel.asked else ()
+        planned = sequel.part(own)
+        unlisted = STEPS if sequel.asked else ()
         if consent.dry_run or not (_concerned(session) if sequel.asked else planned):
             return sequel.after(own)
         behind = _finish(announced(sequel.confirmed(session, own), *unlisted), job)

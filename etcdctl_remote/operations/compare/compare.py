@@ -18,7 +18,8 @@ from .hashes import by_hashes
 
 def compare(session: Session, now: ClusterState) -> Comparison:
     """Compare every member that has data, running or not, and find the first keys that differ."""
-    found, stopped = compare_hashes(session, now), _stopped(now)
+    found = compare_hashes(session, now)
+    stopped = _stopped(now)
     if found.differs or stopped or not found.serving.isdisjoint(found.skipped):
         with work_folder() as folder:
             return Databases(session, now, folder, {}).complete(found, stopped)

@@ -85,7 +85,9 @@ class Databases:
                 yield self._histories[name]
 
     def _download(self, name: str) -> Path:
-        host, config, path = self.session.fleet.hosts[name], self.now.installed[name], self.folder / name
+        host = self.session.fleet.hosts[name]
+        config = self.now.installed[name]
+        path = self.folder / name
         self.session.ui.tell(f"downloading the database of {name} to compare it")
         if name in self.now.serving and (status := self.now.endpoints.get(name)):
             refuse_full(self.folder, status.db_size)
@@ -113,7 +115,8 @@ class Databases:
 
     def _differences(self, one: History, other: History) -> Iterator[Difference]:
         """A snapshot follows a linearizable read, so it must have every revision that the other member had before."""
-        pair, statuses = (one.node, other.node), self.now.endpoints
+        pair = (one.node, other.node)
+        statuses = self.now.endpoints
         current = all(name in self.now.serving and name in statuses for name in pair)
         return differences(one, other, max(statuses[name].revision for name in pair) if current else 0)
 

@@ -21,7 +21,8 @@ from ..session.session import Session
 def certified(session: Session) -> dict[str, str]:
     """Return the address that each node with a DNS name had when its certificate was issued."""
     nodes = [node for node in session.cluster.nodes if node.dns_name]
-    held, found = session.certs.readable() if nodes else None, {}
+    held = session.certs.readable() if nodes else None
+    found = {}
     for node in nodes:
         leaf = held.leaves.get((node.name, Kind.PEER)) if held else None
         extra = split_names((node.advertised, *node.names, *session.cluster.pki.names))[1]
@@ -40,7 +41,8 @@ def read(session: Session, former: Mapping[str, str]) -> tuple[dict[str, str], d
 
 
 def _address(session: Session, former: Mapping[str, str], host: Host) -> str:
-    name, before = session.cluster.node(host.name).dns_name or "", former.get(host.name)
+    name = session.cluster.node(host.name).dns_name or ""
+    before = former.get(host.name)
     command = Command(
         scripts.load("observe/name_addresses"), (name,), about=f"resolve {name}", writes=False, root=False
     )

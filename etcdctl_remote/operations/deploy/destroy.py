@@ -37,7 +37,8 @@ STAYS = "it KEEPS ALL DATA and its private keys, and may still run. If its host 
 
 def destroy(session: Session, consent: Consent, *, delete_data: bool, outdated: bool = False) -> Plan:
     """Destroy the cluster after the operator has typed its name. Observe again before reporting success."""
-    cluster, held = session.cluster, require_certificates(session)
+    cluster = session.cluster
+    held = require_certificates(session)
 
     def planned(now: ClusterState) -> Plan:
         dates = dict.fromkeys(now.hosts, f"{datetime.now(UTC):%Y%m%dT%H%M%S}") | half_moved(session, now)

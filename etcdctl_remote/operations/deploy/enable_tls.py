@@ -65,7 +65,8 @@ def ending_http(want: DesiredState, now: ClusterState) -> list[str]:
 
 def with_notes(todo: Plan, want: DesiredState, now: ClusterState) -> Plan:
     """Say what changes for clients. A step back from TLS needs the cluster's name: the inventory may be an old copy."""
-    order, wanted = get_args(ClientTls), want.cluster.tls.clients
+    order = get_args(ClientTls)
+    wanted = want.cluster.tls.clients
     runs = [tls.clients for host in now.hosts.values() if (tls := host.unit.tls)]
     if any(order.index(mode) > order.index(wanted) for mode in runs):
         what = (
@@ -82,13 +83,15 @@ def with_notes(todo: Plan, want: DesiredState, now: ClusterState) -> Plan:
 
 def refuse_plain_clients(session: Session, want: DesiredState, now: ClusterState) -> None:
     """Refuse to end http while clients are seen to use it."""
-    cluster, names = want.cluster, ending_http(want, now)
+    cluster = want.cluster
+    names = ending_http(want, now)
     if not names:
         return
 
     def on(host: Host) -> Seen:
         seen = now.hosts[host.name]
-        port, stay = ports_of(seen, cluster.ports).client, client_urls(cluster, cluster.node(host.name))
+        port = ports_of(seen, cluster.ports).client
+        stay = client_urls(cluster, cluster.node(host.name))
         kept = {
             urlsplit(url.replace("localhost", "127.0.0.1")).hostname or ""
             for url in stay

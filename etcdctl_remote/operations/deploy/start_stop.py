@@ -81,7 +81,8 @@ def stop(session: Session, consent: Consent) -> Plan:
 
 def _seen(session: Session, *, settle: bool = False) -> tuple[ClusterState, Generation | None]:
     """Observe, and load the certificates (None if there are none). Their token identifies this cluster's hosts."""
-    held, nodes = session.certs.held(), session.cluster.nodes
+    held = session.certs.held()
+    nodes = session.cluster.nodes
     layout = session.cluster.paths
     paths = {node.name: (layout.identity, layout.restore_note) for node in nodes}
     now = session.observer.examined(settled(session, paths)) if settle else session.observe(paths)
@@ -98,12 +99,14 @@ def plan_start(cluster: ClusterSpec, now: ClusterState, held: Generation | None 
         refuse_unreachable(now)
     token = held.token if held else None
     unsafe = {name: why for name, host in now.hosts.items() if (why := _unsafe(cluster, now, host, token))}
-    able, left_out = sorted(now.hosts.keys() - unsafe.keys()), {**unsafe, **now.unreachable}
+    able = sorted(now.hosts.keys() - unsafe.keys())
+    left_out = {**unsafe, **now.unreachable}
     voting = {name for name in unsafe if _still_votes(cluster, now.hosts[name], token)}
     _refuse_too_few(cluster, now, len(able) + len(voting), left_out)
     _refuse_moved(cluster, now)
     down = [name for name in able if not now.hosts[name].unit.running]
-    steps, missing = start_steps(cluster, now, down, held), tuple(sorted(left_out.keys() - voting))
+    steps = start_steps(cluster, now, down, held)
+    missing = tuple(sorted(left_out.keys() - voting))
     stage = Stage("Start all members", steps, until=conditions.all_serve(able), deadline=DEADLINE)
     notes = [_left_out(name, why, now, runs=name in voting) for name, why in sorted(left_out.items())]
     notes += [f"{name} {why}" for name in down if (why := describe_cause(cluster, now, name))]
@@ -111,7 +114,8 @@ def plan_start(cluster: ClusterSpec, now: ClusterState, held: Generation | None 
     incomplete = bool(unhealthy) or any(
         name in (*unsafe, *now.theirs) or _busy(left_out[name]) for name in missing
     )
-    title, stages = f"start {cluster.name}", (stage,) if down else ()
+    title = f"start {cluster.name}"
+    stages = (stage,) if down else ()
     return Plan(title, stages, (*notes, *unhealthy), left_out=missing, incomplete=incomplete)
 
 
@@ -121,7 +125,8 @@ def _still_votes(cluster: ClusterSpec, host: HostState, token: str | None) -> bo
 
 def _refuse_too_few(cluster: ClusterSpec, now: ClusterState, count: int, left_out: dict[str, str]) -> None:
     """Refuse if the `count` members that could run are no quorum."""
-    size, hint = now.size(len(cluster.nodes)), "follow the advice for each host above"
+    size = now.size(len(cluster.nodes))
+    hint = "follow the advice for each host above"
     if not count:
         hint = "run `deploy`" if len(data_loss.never_deployed(now)) == len(now.hosts) else hint
         raise Refused(f"no node of {cluster.name} has a member to start", hint, left_out)

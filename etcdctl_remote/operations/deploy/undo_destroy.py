@@ -39,7 +39,9 @@ from .destroyed import Destroyed, destroys, moved_data
 
 def undo_destroy(session: Session, consent: Consent, date: str = "") -> Plan:
     """Undo the last destroy, or that of `date`; return the plan that was carried out."""
-    cluster, held, now = resolved(session.cluster), require_certificates(session), session.observe()
+    cluster = resolved(session.cluster)
+    held = require_certificates(session)
+    now = session.observe()
     refuse_unreachable(now)
     found = list(destroys(cluster, now, moved_data(session)))
     chosen = _chosen(cluster, now, found, date)
@@ -114,7 +116,8 @@ def plan(cluster: ClusterSpec, now: ClusterState, destroyed: Destroyed) -> Plan:
 
 def _old_keys(session: Session, found: list[Destroyed], chosen: Destroyed) -> Plan:
     """Say which locks and leaders come back. Patroni can have chosen another primary only with a later cluster."""
-    node, data = min(chosen.aside), session.cluster.paths.data
+    node = min(chosen.aside)
+    data = session.cluster.paths.data
     places = _directories(data, chosen)[node]
     old = old_keys.newest(session, _directories(data, chosen))
     todo = Plan("").with_notes(old.notes(with_patroni=True))
@@ -152,7 +155,8 @@ def _store_notes(held: Generation, former: Generation) -> Iterator[str]:
 
 def _mark(cluster: ClusterSpec, name: str, whose: Identity) -> WriteFiles:
     paths = cluster.paths
-    identity, marker = FileSpec(paths.identity, whose.encode()), LinkSpec(paths.marker, "identity")
+    identity = FileSpec(paths.identity, whose.encode())
+    marker = LinkSpec(paths.marker, "identity")
     return WriteFiles(
         name, "mark the host as a member again", (identity,), (DirSpec(paths.config, 0o750),), (marker,)
     )
@@ -166,7 +170,8 @@ def _other_dates(found: list[Destroyed], chosen: Destroyed) -> Iterator[str]:
 
 def _deploy(session: Session, consent: Consent, nodes: set[str]) -> Plan:
     """Deploy to the nodes that have their data. With one missing, the cluster cannot be verified against the inventory."""
-    cluster, held = resolved(session.cluster), session.certs.prepare(moving=True)
+    cluster = resolved(session.cluster)
+    held = session.certs.prepare(moving=True)
     execute = apply.execute_and_verify if len(nodes) == len(cluster.nodes) else apply.execute
     session = session.among(nodes)
     want = DesiredState(session.cluster, held if consent.dry_run else session.certs.signed(held))

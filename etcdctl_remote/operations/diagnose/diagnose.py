@@ -69,7 +69,8 @@ class Findings:
 def diagnose(session: Session, since: int) -> Findings:
     """Look at the last `since` seconds. A member that does not answer delays no other."""
     session.require_a_host()
-    hosts, end = session.fleet.hosts, time.monotonic() + DEADLINE
+    hosts = session.fleet.hosts
+    end = time.monotonic() + DEADLINE
     gaps = [f"{name}: {bare(name, problem)}" for name, problem in session.unreachable.items()]
 
     def start(what: str, read: Callable[[Host], T]) -> dict[str, tuple[str, Future[T]]]:
@@ -130,7 +131,8 @@ def _host_samples(session: Session, host: Host) -> Samples:
 
 def _metric_samples(session: Session, host: Host) -> Samples:
     running = session.observer.running(host.name)
-    address, port = running.node(host.name).bind, running.ports.client
+    address = running.node(host.name).bind
+    port = running.ports.client
     context = session.observer.tls_context(host.name, HTTP1)
     with closing(reached(host, address, port)) as tunnel:
         member = Gateway(tunnel, context, address, APART)
@@ -166,7 +168,8 @@ def _member(seen: HostState, host: Samples, measured: Samples, log: Log, wal: Wa
 
 def _gaps(evidence: Evidence, member: MemberEvidence) -> Iterator[str]:
     """Say which rules have had nothing to read."""
-    settings, host = evidence.cluster.node(member.node).settings, member.host
+    settings = evidence.cluster.node(member.node).settings
+    host = member.host
     if only_files(settings) or (evidence.cluster.version.line == "3.4" and settings.get("logger") != "zap"):
         yield "etcd's log: it is read only from the journal, with `logger: zap`"
     elif member.log.complete_since == math.inf:

@@ -85,7 +85,8 @@ def absences(member: MemberEvidence, evidence: Evidence) -> Iterator[Absence]:
             each for each in about if each.kind is EventKind.PEER_LOST and "timeout" in each.get("error")
         ):
             back = (each.at for each in about if each.kind is EventKind.PEER_BACK and each.at >= lost.at)
-            began, ended = lost.at - READ_TIMEOUT, min(back, default=evidence.now)
+            began = lost.at - READ_TIMEOUT
+            ended = min(back, default=evidence.now)
             restarted = any(
                 began < each.at < ended + 1 for each in member.log.of(EventKind.STARTING, EventKind.EXITED)
             )

@@ -37,7 +37,8 @@ class Sign:
 
 
 def cpu_limit(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
-    host, slow = member.host, member.log.of(*SLOW)
+    host = member.host
+    slow = member.log.of(*SLOW)
     if not (host["cpu.cfs_quota_us"] and host["cpu.cfs_period_us"]):
         return
     limit = f"its limit is {host['cpu.cfs_quota_us'] / host['cpu.cfs_period_us']:.0%} of a core"
@@ -55,7 +56,8 @@ def memory_limit(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
     host = member.host
     limits = (host[f"memory.{name}"] for name in ("max", "high", "limit_in_bytes"))
     limit = min((each for each in limits if 0 < each < 1 << 50), default=0)
-    used, free = host["memory.current"] or host["memory.usage_in_bytes"], 1024 * host["MemAvailable:"]
+    used = host["memory.current"] or host["memory.usage_in_bytes"]
+    free = 1024 * host["MemAvailable:"]
     help = f"{wording_of(evidence.cluster).say(Remedy.RAISE_MEMORY_LIMIT)}, add memory, or see `usage`"
     if host.rate("faults") >= 10 or host.rate("pressure:memory.pressure") >= 100_000:
         waits = f"it read {host.rate('faults'):.0f} pages a second back from disk"
@@ -71,7 +73,8 @@ def memory_limit(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
 
 def busy_neighbour(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
     host = member.host
-    waited, stolen = host.rate("waited") / 1e9, host.ratio("steal", "ticks")
+    waited = host.rate("waited") / 1e9
+    stolen = host.ratio("steal", "ticks")
     name, ticks = host.fastest("ticks")
     if stolen >= 0.2:
         said = f"the hypervisor gave {stolen:.0%} of this host's CPU time to other machines (steal)"
@@ -97,7 +100,8 @@ def paused(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
 
 
 def slow_disk(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
-    metrics, host = member.metrics, member.host
+    metrics = member.metrics
+    host = member.host
     name, rate = host.fastest("wrote")
     beside = _pressure(member, "io") + (f"; {name} writes {size(rate)} a second" if rate >= 10 << 20 else "")
     help = "give etcd a local SSD of its own"
@@ -171,7 +175,8 @@ def many_watches(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
 
 def large_log(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
     """Every cluster reaches etcd's usual six files in time. They are a finding only if they were filled just now."""
-    wal, database = member.wal, int(member.metrics["database"])
+    wal = member.wal
+    database = int(member.metrics["database"])
     unusual = wal.size >= 7 * wal_size.FILE or wal.age < evidence.now - evidence.since
     if database and unusual and wal.outgrows(database):
         yield Sign(
@@ -182,7 +187,8 @@ def large_log(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
 
 def short_timeouts(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
     if far := blamed(member, evidence, lambda link: latency.too_far(evidence.cluster, link.least)):
-        link, (beat, election) = max(far, key=lambda link: link.least), latency.timeouts(evidence.cluster)
+        link = max(far, key=lambda link: link.least)
+        beat, election = latency.timeouts(evidence.cluster)
         better = latency.heartbeat_for(link.least)
         settings = f"heartbeat-interval: {better}, election-timeout: {10 * better}"
         yield Sign(

@@ -112,8 +112,10 @@ def tree(prefix: bytes, keys: Iterable[Share], depth: int) -> Share:
     largest: list[tuple[int, bytes, Share]] = []
     for name, same in groupby(keys, lambda key: _next_level(prefix, key.name)) if depth else [(None, keys)]:
         for part in same if name is None else [tree(name, same, depth - 1)]:
-            count, live = count + part.keys, live + part.live
-            history, writes = history + part.history, writes + part.writes
+            count = count + part.keys
+            live = live + part.live
+            history = history + part.history
+            writes = writes + part.writes
             if name is not None:
                 keep = heapq.heappush if len(largest) < BRANCHES else heapq.heappushpop
                 keep(largest, (part.size, name, part))

@@ -126,7 +126,8 @@ class OurInstallation(Installation):
 
 def _certificate_notes(session: Session, want: DesiredState) -> Iterator[str]:
     """Warn of a new CA, and of a move to hosts that the certificates do not know."""
-    name, held = want.cluster.name, session.certs.held()
+    name = want.cluster.name
+    held = session.certs.held()
     if want.generation.new_authorities:
         yield (
             f"there are no certificates of {name} on this computer or next to this backup: a new CA will be created, and "

@@ -99,13 +99,15 @@ def _refuse_instead_of_lost(want: DesiredState, now: ClusterState, names: Sequen
 
 def plan(want: DesiredState, now: ClusterState, names: Sequence[str]) -> Plan:
     """Let one node join after the other; then write the new member list into all units."""
-    cluster, members = want.cluster, now.members
+    cluster = want.cluster
+    members = now.members
     stages: list[Stage] = []
     joined: dict[str, HostState] = {}
     for name in names:
         joiner = Joiner(want, cluster.node(name), now.hosts[name], members)
         stages += join(joiner, now)
-        members, joined[name] = joiner.members_after, joiner.host_after
+        members = joiner.members_after
+        joined[name] = joiner.host_after
     stages.append(initial_cluster.updating(cluster, now, members, joined))
     voters = sum(not member.learner for member in members)
     return Plan(

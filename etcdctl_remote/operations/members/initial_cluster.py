@@ -43,7 +43,8 @@ def updating(
 
     On disk only: etcd does not read it as long as it has its data.
     """
-    nodes, wanted = nodes_by_id(cluster, now), value(cluster, members)
+    nodes = nodes_by_id(cluster, now)
+    wanted = value(cluster, members)
     staying = {nodes[member.id].name for member in members if member.id in nodes}
     hosts = {name: host for name, host in now.hosts.items() if name in staying and host.installed}
     steps: list[Step] = []

@@ -83,7 +83,8 @@ class Joiner:
 
 def join(joiner: Joiner, now: ClusterState) -> Iterator[Stage]:
     """Yield the remaining stages of: install, add as a learner, start, wait until it has caught up, promote."""
-    name, member = joiner.node.name, joiner.member
+    name = joiner.node.name
+    member = joiner.member
     if member and member.started and not member.learner:
         return
     if not joiner.started:
@@ -104,7 +105,9 @@ def catching_up(start: StartEtcd, gate: Gate) -> Stage:
 
 def _record_ids(joiner: Joiner) -> Iterator[Stage]:
     """Write the identity of a learner that a reboot started before it was written. Its log has the ids."""
-    cluster, name, ids = joiner.want.cluster, joiner.node.name, joiner.host.written_by
+    cluster = joiner.want.cluster
+    name = joiner.node.name
+    ids = joiner.host.written_by
     path = cluster.paths.identity
     if path not in joiner.host.paths and ids and joiner.member and joiner.member.id == ids[1]:
         file = FileSpec(path, Identity(cluster.name, f"{ids[0]:x}", f"{ids[1]:x}", name).encode())
@@ -116,7 +119,8 @@ def _set_aside(joiner: Joiner, now: ClusterState) -> Iterator[Stage]:
 
     A host that was rebooted after the install starts etcd before it is in the member list, and etcd keeps failing.
     """
-    cluster, name = joiner.want.cluster, joiner.node.name
+    cluster = joiner.want.cluster
+    name = joiner.node.name
     alone = replace(now, hosts={name: joiner.host})
     stopping = failing(alone, [name]) if joiner.member else started_without_log(alone)
     yield from (
@@ -126,7 +130,8 @@ def _set_aside(joiner: Joiner, now: ClusterState) -> Iterator[Stage]:
 
 def _install_and_add(joiner: Joiner, now: ClusterState) -> Iterator[Stage]:
     """Install etcd and add the learner. For a voter that was added by hand, only record its id."""
-    name, spec = joiner.node.name, joiner.spec()
+    name = joiner.node.name
+    spec = joiner.spec()
     install = (*installing(joiner.want, spec, joiner.host), installed(joiner.want, now, spec))
     by_hand = joiner.member is not None and not joiner.member.learner
     gate = _blank(name) if by_hand else conditions.every(_blank(name), _addable(joiner))
@@ -200,7 +205,8 @@ def unaddable(cluster: ClusterSpec, node: NodeSpec, now: ClusterState, advice: s
 
 def _too_few(now: ClusterState) -> str | None:
     """Say why too few voters are healthy. etcd needs the quorum of one more member; before 3.5.30 and 3.6.11, all."""
-    voters, away = now.voters, membership.silent_voters(now)
+    voters = now.voters
+    away = membership.silent_voters(now)
     strict = any(_wants_all(host.endpoint.version) for host in now.hosts.values() if host.endpoint)
     need = len(voters) if strict or len(voters) == 1 else quorum(len(voters) + 1)
     if len(voters) - len(away) >= need:
@@ -247,7 +253,8 @@ class CatchUp:
             return conditions.name_unhealthy(now, self.node)
         if host.endpoint is None:
             return self._received(now, host.received) or conditions.name_unhealthy(now, self.node)
-        furthest, applied = now.furthest, host.endpoint.raft_applied
+        furthest = now.furthest
+        applied = host.endpoint.raft_applied
         if host.health.serves_reads or (furthest - applied <= LAG and applied >= NEAR * furthest):
             return None
         pace = self._pace("entries", now, applied, furthest, lambda rate: f"{rate:.0f}")

@@ -67,7 +67,8 @@ class Leaver:
 def from_list(leaver: Leaver, now: ClusterState, gate: Permit) -> Iterator[Stage]:
     """Transfer leadership and remove the member; a majority of the others confirms it."""
     target = leaver.target
-    member, node = target.member, target.node.name if target.node else ""
+    member = target.member
+    node = target.node.name if target.node else ""
     if member is None:
         return
     if node in now.hosts and not member.learner:
@@ -85,7 +86,8 @@ def from_list(leaver: Leaver, now: ClusterState, gate: Permit) -> Iterator[Stage
 
 def from_host(leaver: Leaver, now: ClusterState) -> Iterator[Stage]:
     """Move the data aside and remove what deploy installed, if the host can be reached and is ours."""
-    cluster, node = leaver.cluster, leaver.target.node
+    cluster = leaver.cluster
+    node = leaver.target.node
     host = now.hosts.get(node.name) if node else None
     if host and leaver.owns(host):
         steps = uninstall_steps(cluster, host, leaver.stamp, delete_data=False)
@@ -126,7 +128,8 @@ def from_inventory(session: Session, now: ClusterState, node: NodeSpec) -> None:
 
     Failed unless a majority confirms that no member could be this node.
     """
-    name, source = node.name, session.cluster.source
+    name = node.name
+    source = session.cluster.source
     if reason := membership.confirmed(now, partial(listed_as, session.cluster, now, node), but=name):
         raise Failed(f"{name} stays in {source.name}: {reason}", "see `members`, then run the task again")
     held = session.certs.held()
@@ -143,7 +146,8 @@ def listed_as(
     cluster: ClusterSpec, now: ClusterState, node: NodeSpec, members: Sequence[Member]
 ) -> str | None:
     """Name the member of a list that may be this node: by its name, its address, or what its host claims."""
-    url, claimed = peer_url(cluster, node), membership.claimed_ids(now.hosts.get(node.name))
+    url = peer_url(cluster, node)
+    claimed = membership.claimed_ids(now.hosts.get(node.name))
     found = [m for m in members if m.name == node.name or url in m.peer_urls or m.id in claimed]
     if found:
         return f"member {found[0].id:x} at {' '.join(found[0].peer_urls)} is still in the member list"

@@ -33,7 +33,8 @@ def move_leader(session: Session, consent: Consent, to: str = "") -> Plan:
 def plan(cluster: ClusterSpec, now: ClusterState, to: str) -> Plan:
     """Ask the leader itself: no other member can transfer leadership."""
     membership.refuse_no_quorum(cluster, now)
-    leader, title = now.leader, f"move the leader of {cluster.name}"
+    leader = now.leader
+    title = f"move the leader of {cluster.name}"
     if leader is None:
         raise Refused(
             f"{cluster.name}: the leader is unreachable or not in the inventory; nothing was changed",
@@ -41,7 +42,8 @@ def plan(cluster: ClusterSpec, now: ClusterState, to: str) -> Plan:
         )
     if to == leader:
         return Plan(title, notes=(Fact(f"{to} is already the leader"),))
-    successor, config = _successor(cluster, now, to, leader), now.hosts[leader].installed
+    successor = _successor(cluster, now, to, leader)
+    config = now.hosts[leader].installed
     if config is None:
         raise Refused(
             f"{leader} is the leader, but its etcd was not installed by etcdctl-remote; nothing was changed",

@@ -64,7 +64,8 @@ def refuse_unfit_nodes(want: DesiredState, now: ClusterState, names: Sequence[st
 
 def _refuse_address(want: DesiredState, now: ClusterState, node: NodeSpec) -> None:
     """Refuse a node that is a member at another address, and an address that another member has."""
-    peer, host = want.cluster.peer_url(node), now.hosts.get(node.name)
+    peer = want.cluster.peer_url(node)
+    host = now.hosts.get(node.name)
     found = at(now.members, peer)
     own = member_of(want.cluster, now, node)
     if own and found is None:

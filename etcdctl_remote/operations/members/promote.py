@@ -41,7 +41,8 @@ def plan(cluster: ClusterSpec, now: ClusterState, name: str) -> Plan:
     """Promote only learners. For a node that is already a voter, only the units' member lists may need an update."""
     membership.refuse_no_quorum(cluster, now)
     nodes = [cluster.node(name)] if name else list(cluster.nodes)
-    title, notes = f"promote in {cluster.name}", list[str]()
+    title = f"promote in {cluster.name}"
+    notes = list[str]()
     stages: list[Stage] = []
     for node in nodes:
         member = member_of(cluster, now, node)

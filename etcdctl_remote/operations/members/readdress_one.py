@@ -32,7 +32,8 @@ def readdress_one(session: Session, consent: Consent, name: str, address: str) -
     editing.refuse_uneditable(editing.set_address, cluster.source, name, address)
     now = apply.observe(session, DesiredState(cluster, session.certs.prepare()))
 
-    node, there = cluster.node(name), moved(cluster, name, address)
+    node = cluster.node(name)
+    there = moved(cluster, name, address)
     membership.refuse_no_quorum(cluster, now)
     refuse_unreachable(now)
     refuse_non_voter(there, now, name)

@@ -125,7 +125,8 @@ class Move:
 
 def survey(session: Session, now: ClusterState, going: frozenset[str]) -> Move:
     """Work out the move of these members to their addresses in the session's cluster."""
-    cluster, held = session.cluster, session.certs.held()
+    cluster = session.cluster
+    held = session.certs.held()
     for other in sorted(_misplaced(cluster, now) - going):
         cluster = staying(cluster, now, other, held)
     refuse_taken(cluster, now, going)
@@ -215,7 +216,8 @@ def _misplaced(cluster: ClusterSpec, now: ClusterState) -> set[str]:
     found = set(rebinding(cluster, now))
     for node in cluster.nodes:
         running = as_running(cluster, now.hosts[node.name])
-        url, member = cluster.peer_url(node), member_of(cluster, now, node)
+        url = cluster.peer_url(node)
+        member = member_of(cluster, now, node)
         if (member and url not in member.peer_urls) or url != running.peer_url(running.node(node.name)):
             found.add(node.name)
     return found
@@ -259,7 +261,8 @@ def _former_addresses(
     cluster: ClusterSpec, now: ClusterState, name: str, held: Generation | None
 ) -> tuple[str, ...]:
     """Return the addresses at which peers reach a member until it restarts, and that its new certificates would lack."""
-    there, node = as_running(cluster, now.hosts[name]).node(name), cluster.node(name)
+    there = as_running(cluster, now.hosts[name]).node(name)
+    node = cluster.node(name)
     found = {there.bind, there.advertised.lower()} & _certified(held, name)
     return tuple(sorted(found - {each.lower() for each in (node.bind, node.advertised, *node.names)}))
 

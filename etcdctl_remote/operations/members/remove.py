@@ -48,7 +48,8 @@ def remove_node(session: Session, consent: Consent, name: str) -> Plan:
     """Remove a node, or a member that has no node, by its name or id."""
     if not session.cluster.managed:
         return remove_dead(session, consent, name)
-    cluster, held = session.cluster, require_certificates(session)
+    cluster = session.cluster
+    held = require_certificates(session)
     now = observe_members(session, held)
     if is_unknown(cluster, now, name) and was_node(session.certs.store().root, name):
         done = _removed_already(cluster, held, name)
@@ -89,7 +90,8 @@ def _removed_already(cluster: ClusterSpec, held: Generation, name: str) -> Plan:
 
 def plan(leaver: Leaver, now: ClusterState) -> Plan:
     """Remove the member from the list, clear its host, and write the new list into the other units."""
-    cluster, target = leaver.cluster, leaver.target
+    cluster = leaver.cluster
+    target = leaver.target
     membership.refuse_no_quorum(cluster, now)
     _refuse_only_voter(leaver, now)
     left = leaver.others(now.members)

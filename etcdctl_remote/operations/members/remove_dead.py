@@ -32,7 +32,8 @@ from .target import find
 
 def remove_dead(session: Session, consent: Consent, name: str) -> Plan:
     """Remove a member by its name or id, and then its node from the inventory."""
-    cluster, now = session.cluster, observe_members(session)
+    cluster = session.cluster
+    now = observe_members(session)
     target = find(cluster, now, name)
     editing.refuse_uneditable(editing.drop_node, cluster.source, name)
     if alive := _dead(target.name)(now):

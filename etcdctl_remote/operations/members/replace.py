@@ -97,7 +97,9 @@ def refuse(hosts: MemberHosts, now: ClusterState, change: Replacement) -> None:
     hosts.refuse_unfit(now, change)
     if change.going is None:
         return
-    cluster, old, new = hosts.cluster, change.old.target.name, change.new.name
+    cluster = hosts.cluster
+    old = change.old.target.name
+    new = change.new.name
     if not change.old.others(now.voters):
         fix = f"first add another node with `add-node`, then run `remove-node --name {old}`"
         if old in now.hosts and runs_without_data(cluster, now.hosts[old]):

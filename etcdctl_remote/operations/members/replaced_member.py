@@ -85,7 +85,8 @@ def identify(
     new: NodeSpec,
 ) -> Replacement:
     """Tell the old member from its successor: on the same host, the listed member can be either."""
-    change, member = Replacement(old, new, resumed=False), old.target.member
+    change = Replacement(old, new, resumed=False)
+    member = old.target.member
     note = _note(now, change.name, new.name)
     if member is None or not change.same_host:
         return replace(change, resumed=note is not None and (member is None or member.id == note.member_id))
@@ -96,7 +97,8 @@ def identify(
 
 def _has_joined(now: ClusterState, node: NodeSpec) -> bool:
     """Whether a sound member runs on this node, with its data."""
-    host, member = now.hosts.get(node.name), quorum_view(now).find(node.name)
+    host = now.hosts.get(node.name)
+    member = quorum_view(now).find(node.name)
     return bool(host and host.data is Data.MEMBER and member and member.sound)
 
 

@@ -78,7 +78,8 @@ def serving(session: Session) -> list[str]:
 
 def warnings(session: Session, etcd: Version, *, auth: bool) -> Plan:
     """Compare each host's Patroni with an etcd version. A pair that cannot work needs the cluster's name."""
-    todo, debians = Plan(""), session.cluster.release.distribution
+    todo = Plan("")
+    debians = session.cluster.release.distribution
     for name, patroni in versions(session).items():
         if patroni is None:
             todo = todo.with_notes(

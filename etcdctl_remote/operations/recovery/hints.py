@@ -24,7 +24,8 @@ def hint_on_failure(*undos: str) -> Iterator[None]:
     try:
         yield
     except Problem as problem:
-        problem.hint, problem.rerun = "; or ".join((problem.with_rerun(again), *undos)), True
+        problem.hint = "; or ".join((problem.with_rerun(again), *undos))
+        problem.rerun = True
         raise
     except KeyboardInterrupt as pressed:
         raise KeyboardInterrupt("; or ".join((again, *undos))) from pressed

@@ -308,7 +308,8 @@ def _may_serve_unseen(state: ClusterState) -> list[str]:
 
 def refuse_startable(cluster: ClusterSpec, now: ClusterState, node: str) -> None:
     """Refuse if no data is left, or if a majority has its data and the operator named no `node`."""
-    name, size = cluster.name, now.size(len(cluster.nodes))
+    name = cluster.name
+    size = now.size(len(cluster.nodes))
     alive = data_loss.with_data(now)
     if len(alive) >= quorum(size) and not node:
         raise Refused(

@@ -70,7 +70,8 @@ class KeyRequest:
 
 def restore_keys(session: Session, consent: Consent, request: KeyRequest) -> Plan:
     """Create the selected keys that are missing; with `overwrite`, also put back those that differ."""
-    cluster, source = resolved(session.cluster), request.source
+    cluster = resolved(session.cluster)
+    source = request.source
     if not isinstance(source, int):
         refuse_other_cluster(cluster, source)
     now = observe_members(session)
@@ -215,9 +216,11 @@ def _read(
 
 
 def _collected(found: Iterable[KeyValue]) -> Keys:
-    kept, weight = {}, 0
+    kept = {}
+    weight = 0
     for each in found:
-        kept[each.key], weight = each, weight + _weight([each])
+        kept[each.key] = each
+        weight = weight + _weight([each])
         if weight > LARGEST:
             said = f"the selected keys take more than {size(LARGEST)}"
             raise Refused(said, "choose longer prefixes, and run the task for each")

@@ -34,7 +34,8 @@ def restore_command_with_bump(
 
     `revision` is the snapshot's. None means not read yet: then each host reads it before it restores.
     """
-    version, words = cluster.version, restore_command(cluster.version, cluster.releases)
+    version = cluster.version
+    words = restore_command(cluster.version, cluster.releases)
     if not can_raise(version):
         return words
     highest = max((revision for revision in _revisions(now).values() if revision <= _furthest(at)), default=0)

@@ -17,7 +17,9 @@ def trial_restore(site: DrillSite, source: FetchedBackup, *, dry_run: bool) -> R
 
     None if there is no etcd or no free space for the test, and no running member would be stopped for an untested backup.
     """
-    session, version, known = site.session, site.version, source.manifest
+    session = site.session
+    version = site.version
+    known = source.manifest
     size = source.path.stat().st_size
     try:
         with StageReporter(session, 1).stage(

@@ -41,7 +41,8 @@ def needed(release: Version, running: Collection[Version]) -> bool:
 def plan(change: ReleaseChange, now: ClusterState, runs: Version) -> Plan:
     """Plan to start a downgrade from the version that `runs`, wait for the snapshots, and cancel the downgrade."""
     below = f"{runs.major}.{runs.minor - 1}"
-    cluster, nodes = change.cluster, change.nodes
+    cluster = change.cluster
+    nodes = change.nodes
     node, etcdctl = newest_etcdctl(cluster, now)
     title = f"start a downgrade to {below}, only to make every member write a snapshot"
     begin = EnableDowngrade(node, below, etcdctl, title)

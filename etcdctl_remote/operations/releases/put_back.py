@@ -114,7 +114,8 @@ def put_back_stranded(session: Session, consent: Consent, change: ReleaseChange,
     refuse_unreachable(now)
     note = f"{back.node} does not start with etcd {back.new} and will be rolled back. Afterwards, {RERUN}"
     todo = replace(plan(change, back, now), notes=(note,))
-    change, problem = replace(change, agreed=risks(todo)), Failed(f"`logs --node {back.node}` shows why")
+    change = replace(change, agreed=risks(todo))
+    problem = Failed(f"`logs --node {back.node}` shows why")
     carry_out(
         session, consent, todo, now, lambda each: _start_old(each, change, back, now, problem), canary=False
     )
@@ -136,7 +137,9 @@ def _start_old(
     session: Session, change: ReleaseChange, back: Fallback, now: ClusterState, problem: Problem
 ) -> NoReturn:
     """Restart the member with its former release, and end the run with both results."""
-    node, new, old = back.node, back.new, back.old
+    node = back.node
+    new = back.new
+    old = back.old
     session.ui.tell(f"{node} did not come back with etcd {new}; rolling it back to {old}")
     try:
         take_back(session, within(plan(change, back, now), change.agreed))
@@ -226,7 +229,8 @@ def _files_in_use(spec: HostSpec, host: HostState, version: Version) -> HostSpec
         for each in spec.dirs
         if (was := seen.get(each.path)) and was.kind == "directory"
     ]
-    digest, unit = host.unit.digest, seen.get(Layout.UNIT)
+    digest = host.unit.digest
+    unit = seen.get(Layout.UNIT)
     started = digest and unit and digest in (unit.text or "") and _has_flags_of(unit.text or "", host.unit)
     linked = f"{Layout.release(version)}/etcd" in [link.target for link in links]
     whole = all(file.sha256 == seen[file.path].sha256 for file in files)

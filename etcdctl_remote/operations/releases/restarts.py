@@ -96,7 +96,8 @@ def progress_reported(session: Session, cluster: ClusterSpec, before: ClusterSta
             now = session.observe({node.name: (cluster.paths.etcd,) for node in cluster.nodes})
         except Problem:
             raise problem from None
-        old, new = _releases(cluster, before), _releases(cluster, now)
+        old = _releases(cluster, before)
+        new = _releases(cluster, now)
         back = version_conditions.going_back(now)
         if all(old[name] == new[name] for name in new) and back == version_conditions.going_back(before):
             raise

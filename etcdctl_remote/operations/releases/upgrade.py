@@ -65,7 +65,8 @@ def upgrade(session: Session, consent: Consent, request: UpgradeRequest) -> Plan
 
     The plan that is shown is a forecast. Each restart is planned again, within the risks that were agreed to.
     """
-    cluster, target = resolved(session.cluster), request.target
+    cluster = resolved(session.cluster)
+    target = request.target
     change = ReleaseChange(cluster, steps.certificates(session), pause=request.pause)
     want = change.desired(target)
     now = apply.observe(session, want)
@@ -87,7 +88,8 @@ def upgrade(session: Session, consent: Consent, request: UpgradeRequest) -> Plan
     todo = plan(change, first, now, usage)
     if todo:
         todo = todo.then(client_warnings(session, target))
-    change, finished = replace(change, agreed=risks(todo)), True
+    change = replace(change, agreed=risks(todo))
+    finished = True
 
     def run(session: Session) -> None:
         nonlocal finished
@@ -141,11 +143,14 @@ def _through_releases(session: Session, change: ReleaseChange, usage: V2Usage | 
 
 def plan(change: ReleaseChange, first: Plan, now: ClusterState, usage: V2Usage | None = None) -> Plan:
     """Plan the whole upgrade: the `first` stages, then each version as if the earlier ones were reached."""
-    name, releases = change.cluster.name, change.releases
+    name = change.cluster.name
+    releases = change.releases
     if not releases:
         return replace(first, title=f"upgrade {name}")
     running = sorted(set(steps.running_releases(change.cluster, now).values()))
-    stages, then, before = [*first.stages], steps.as_installed(now, releases), running
+    stages = [*first.stages]
+    then = steps.as_installed(now, releases)
+    before = running
     v2 = Plan("no v2 API")
     for release in releases:
         want = change.desired(release)
@@ -157,7 +162,8 @@ def plan(change: ReleaseChange, first: Plan, now: ClusterState, usage: V2Usage |
             stages += checkpoint.plan(change, then, max(before)).stages
         restarts = rolling(want, then).stages
         stages += [replace(stage, title=f"etcd {release}: {stage.title}") for stage in restarts]
-        then, before = as_deployed(want, then), [release]
+        then = as_deployed(want, then)
+        before = [release]
     verb = "downgrade" if releases[-1] < running[-1] else "upgrade"
     via = " → ".join(dict.fromkeys(map(str, (*running, *releases))))
     dangers = tuple(coded("known-bugs", filter(None, [advisories.cost(releases[-1])])))
@@ -186,7 +192,8 @@ def _preparation(change: ReleaseChange, now: ClusterState, usage: V2Usage | None
 
 def _notes(change: ReleaseChange, now: ClusterState) -> Iterator[str]:
     """Explain each intermediate version, the target's known issues, and other changes that the restarts apply."""
-    running, target = steps.running_releases(change.cluster, now), change.releases[-1]
+    running = steps.running_releases(change.cluster, now)
+    target = change.releases[-1]
     for release, why in upgrade_path.intermediates(running, change.releases).items():
         yield f"intermediate version {release}, because {why}"
     if not versions.listed(target):

@@ -86,9 +86,11 @@ def stored(session: Session, nodes: Iterable[str]) -> list[V2Files]:
 
 def _unused_keys(api: V2Api) -> tuple[V2Key, ...]:
     """Refuse whatever was confirmed: without its keys, Patroni demotes its primary."""
-    before, writes = api.listed(), api.writes()
+    before = api.listed()
+    writes = api.writes()
     time.sleep(WATCH)
-    keys, writes = api.listed(), api.writes() - writes
+    keys = api.listed()
+    writes = api.writes() - writes
     patroni = _patroni_members(keys)
     if writes or patroni:
         said = (

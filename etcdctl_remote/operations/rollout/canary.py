@@ -49,7 +49,8 @@ END = 5.0
 """Seconds for reading back and cleaning up."""
 PAGE = 1000
 """Keys read back at once."""
-GRANTED, GONE = "lease already exists", "requested lease not found"
+GRANTED = "lease already exists"
+GONE = "requested lease not found"
 """What etcd answers to a repeated request, when we did not wait for the first answer."""
 EXPIRED = "the lease of the test keys expired, perhaps because this computer was asleep"
 
@@ -60,7 +61,8 @@ class MemberClient:
     """A member, with one connection for each role. The thread that watches the member keeps them open."""
 
     def __init__(self, name: str, connect: Callable[[], MemberApi]) -> None:
-        self.name, self._connect = name, connect
+        self.name = name
+        self._connect = connect
         self._open: dict[Role, MemberApi] = {}
         self.error = ""
         """The last error."""
@@ -112,10 +114,13 @@ class Canary:
         self._tally = Tally([member.name for member in self._members], time.monotonic)
         self._turn: dict[Role, int] = {"write": 0, "read": 0}
         self._prefix = f"{PREFIX}{session.journal.run if session.journal else time.time_ns()}/"
-        self._over, self._done = threading.Event(), threading.Event()
-        self._lease, self._kept = str(secrets.randbits(62) | 1), 0.0
+        self._over = threading.Event()
+        self._done = threading.Event()
+        self._lease = str(secrets.randbits(62) | 1)
+        self._kept = 0.0
         self._lost: int | None = None
-        self._why, self._expired = "", False
+        self._why = ""
+        self._expired = False
         self._writer: threading.Thread | None = None
         self.report: CanaryReport | None = None
         """The result after `stop`; None if the canary never ran."""
@@ -161,7 +166,8 @@ class Canary:
 
     def _write(self) -> None:
         """Write one key after the other, then read all of them back."""
-        number, began = 0, time.monotonic()
+        number = 0
+        began = time.monotonic()
         while not self._over.is_set():
             if any(member.open("write") for member in self._members):
                 self._tally.asked()
@@ -175,7 +181,8 @@ class Canary:
                     self._why = worded(error)
                     break
                 if GONE in str(error):
-                    self._why, self._expired = EXPIRED, True
+                    self._why = EXPIRED
+                    self._expired = True
                     return
                 self._tally.refused()
                 self._over.wait(PAUSE / 5)
@@ -271,7 +278,9 @@ class Canary:
             else:
                 break
         if self._lost and clock() - self._kept > TTL / 2:
-            self._lost, self._why, self._expired = None, EXPIRED, True
+            self._lost = None
+            self._why = EXPIRED
+            self._expired = True
 
     def _found(self, number: int) -> set[int]:
         """Read all keys of this run by linearizable reads; return which have the value that was written."""
@@ -296,7 +305,8 @@ def connect(session: Session, name: str) -> MemberApi:
     Use the loopback address, because the plan may change the member's other address. An adopted member may not listen
     there, or lack it in its certificate.
     """
-    node, held = session.cluster.node(name), session.certs.held()
+    node = session.cluster.node(name)
+    held = session.certs.held()
     leaf = held.leaves.get((name, Kind.SERVER)) if held else None
     local = not session.cluster.listen.client and (leaf is None or loopback(node) in leaf.names)
     return (session.contact.connections or MemberConnections(session.observer.tls_context)).connect(

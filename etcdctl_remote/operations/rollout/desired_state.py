@@ -58,7 +58,8 @@ class DesiredState:
 
     def _founded(self, now: HostState) -> bool:
         """Whether the host keeps the unit of its first start. With the marker, that unit means `existing`."""
-        unit, marker = now.paths.get(Layout.UNIT), now.paths.get(self.cluster.paths.marker)
+        unit = now.paths.get(Layout.UNIT)
+        marker = now.paths.get(self.cluster.paths.marker)
         marked = marker is not None and marker.target == "identity"
         return marked and unit is not None and FOUNDING in (unit.text or "")
 

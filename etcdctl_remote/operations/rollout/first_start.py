@@ -35,7 +35,8 @@ def bootstrap(want: DesiredState, now: ClusterState) -> Plan:
 
     Members that still wait for their first quorum get a start, too: it does nothing, but they are awaited.
     """
-    stopping, seen = started_without_log(now), now
+    stopping = started_without_log(now)
+    seen = now
     now = as_stopped(now, stopping)
     specs = {node.name: want.spec(node, now.hosts[node.name], formed=False) for node in want.cluster.nodes}
     starts = {name: start_or_restart(spec, now.hosts[name]) for name, spec in specs.items()}

@@ -34,7 +34,8 @@ def _new_at_start(want: DesiredState, host: HostState) -> Iterator[str]:
 
 def release_steps(want: DesiredState, host: HostState) -> list[Step]:
     """Return the step that gives a host the wanted version, or a newer build of it; none if it has that."""
-    version, build = str(want.cluster.version), want.package(host)
+    version = str(want.cluster.version)
+    build = want.package(host)
     if build and (version not in host.releases or build != host.builds.get(version)):
         return [UnpackPackage(host.node, version, build)]
     if version not in host.releases and isinstance(archive := want.archives[host.arch], Archive):

@@ -75,7 +75,8 @@ def deployed(cluster: ClusterSpec) -> bool:
     tasks: dict[str, object] = {}
     found = False
     for entry in entries(lines(beside(cluster.source))):
-        run, event = str(entry.get("run")), entry.get("event")
+        run = str(entry.get("run"))
+        event = entry.get("event")
         if event == "start":
             tasks[run] = entry.get("task")
         found = found or event == "step"

@@ -18,7 +18,8 @@ def observe_members(session: Session, held: Generation | None = None) -> Cluster
 
     Raises Refused if the hosts do not belong to the `held` certificates (by default the store's), or have no quorum.
     """
-    cluster, dials = session.cluster, tuple(session.fleet.hosts)
+    cluster = session.cluster
+    dials = tuple(session.fleet.hosts)
     if has_store(cluster):
         held = held or require_certificates(session)
     now = session.observer.examined(settled(session, installed(cluster), dials))

@@ -62,7 +62,8 @@ def recording(change: PendingChange, now: ClusterState) -> Stage:
 
     The host that leaves may be broken, so its note is deleted only when that host is cleared.
     """
-    path, own = Layout.PENDING_CHANGE, DirSpec(Layout.OWN, 0o700)
+    path = Layout.PENDING_CHANGE
+    own = DirSpec(Layout.OWN, 0o700)
     note = FileSpec(path, f"{change.task} {change.name} {change.member_id:x}\n".encode(), 0o600)
     step = WriteFiles(change.host, f"write {path}, until the task is done", (note,), (own,))
     older = (deleting(host) for host in _hosts(now, change.names) if host not in (change.host, change.name))

@@ -52,7 +52,8 @@ def repair_without_quorum(want: DesiredState, now: ClusterState) -> Plan:
     """
     if majority_readdressed(want.cluster, now):
         raise lost_quorum(want, now)
-    stopping, seen = retrying_elsewhere(now), now
+    stopping = retrying_elsewhere(now)
+    seen = now
     now = as_stopped(now, stopping)
     specs = {node.name: want.spec(node, now.hosts[node.name], formed=True) for node in want.cluster.nodes}
     install = [step for name, spec in specs.items() for step in installing(want, spec, now.hosts[name])]

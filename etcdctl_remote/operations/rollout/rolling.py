@@ -32,10 +32,12 @@ def rolling(want: DesiredState, now: ClusterState) -> Plan:
     Unhealthy members restart first. That costs no quorum, and the gate lets no other member restart
     while they are unhealthy.
     """
-    cluster, hosts = want.cluster, {node.name: now.hosts[node.name] for node in want.cluster.nodes}
+    cluster = want.cluster
+    hosts = {node.name: now.hosts[node.name] for node in want.cluster.nodes}
     waiting = [name for name in hosts if awaits_first_start(want, now, name)]
     specs = {name: want.spec(cluster.node(name), hosts[name], formed=name not in waiting) for name in hosts}
-    stopping, down = failing(now, waiting), [name for name in hosts if not hosts[name].unit.running]
+    stopping = failing(now, waiting)
+    down = [name for name in hosts if not hosts[name].unit.running]
     restart = [name for name in hosts if name not in down + waiting and stale(specs[name], hosts[name].unit)]
     if restart and now.denied:
         raise denied(want, now)
@@ -63,9 +65,11 @@ def _without_restart(
     want: DesiredState, now: ClusterState, specs: Iterable[HostSpec]
 ) -> tuple[list[Step], list[Stage]]:
     """Return what is written on all hosts at once, and a stage for each member whose certificates are in use."""
-    writes, switches = [], []
+    writes = []
+    switches = []
     for spec in specs:
-        host, node = now.hosts[spec.node], want.cluster.node(spec.node)
+        host = now.hosts[spec.node]
+        node = want.cluster.node(spec.node)
         if host.health.serves_reads and (steps := switch_certificates.write_steps(want, spec, host)):
             switches.append(switch_certificates.switch(want, node, steps, list(now.serving)))
             spec = switch_certificates.split_off_pki(want, spec)[1]
@@ -84,7 +88,8 @@ def _one_by_one(
     repaired = [*fixed, *turns, *away]
     for number, name in enumerate(turns, 1):
         spec, as_user = _handing_over(want, specs[name], now.hosts[name])
-        writes, stayed = installing(want, spec, now.hosts[name]), data_stayed(want, now, [name])
+        writes = installing(want, spec, now.hosts[name])
+        stayed = data_stayed(want, now, [name])
         back = conditions.restarted(name, partial(stale, spec))
         prepare, restarting = restart_stages(name, now, writes, stayed, back, repaired, as_user)
         yield prepare
@@ -98,7 +103,8 @@ def _handing_over(
     want: DesiredState, spec: HostSpec, host: HostState
 ) -> tuple[HostSpec, RestartAsUser | None]:
     """If a running member's data is root's and is to be a user's, leave its directories to the restart."""
-    user, places = want.cluster.user, want.cluster.paths.directories
+    user = want.cluster.user
+    places = want.cluster.paths.directories
     data = directory(host, want.cluster.paths.data)
     if user == "root" or data is None or data.owner != "root":
         return spec, None
@@ -135,10 +141,12 @@ def _moving(want: DesiredState, now: ClusterState, member: Member, turns: Sequen
 
     The request goes to a member that has not restarted yet, or else to the first one, at its new address.
     """
-    name, nodes = turns[-1], want.cluster.nodes
+    name = turns[-1]
+    nodes = want.cluster.nodes
     if any(other not in turns for other in now.serving) or len(nodes) == 1:
         via, etcdctl = membership.voter_to_ask(now, but=turns if len(nodes) > 1 else ())
     else:
-        via, etcdctl = turns[0], argv(want.cluster, want.cluster.node(turns[0]))
+        via = turns[0]
+        etcdctl = argv(want.cluster, want.cluster.node(turns[0]))
     url = want.cluster.peer_url(want.cluster.node(name))
     return MoveMember(via, name, member.id, url, etcdctl)

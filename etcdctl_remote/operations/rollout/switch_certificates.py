@@ -142,7 +142,8 @@ def damaged(want: DesiredState, spec: HostSpec, host: HostState) -> Iterator[str
 
 def other_bundle(want: DesiredState, node: str, host: HostState) -> bool:
     """Whether the CA bundles in use on a host are known and differ from the desired ones."""
-    current, wanted = want.cluster.paths.certificates, want.generation.node_files(node)
+    current = want.cluster.paths.certificates
+    wanted = want.generation.node_files(node)
     found = {name: host.paths.get(f"{current}/{name}") for name in BUNDLES}
     return any(
         state is not None and state.sha256 is not None and state.sha256 != FileSpec("", wanted[name]).sha256

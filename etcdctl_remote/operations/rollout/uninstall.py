@@ -57,7 +57,8 @@ def uninstall_steps(
     others = (Layout.UNIT, *schedule.installed(cluster), *_directories(cluster))
     files = tuple(path for path in installed(cluster)[host.node] if path in host.paths and path not in others)
     if files or releases:
-        taken, pki = (*releases, *files), cluster.paths.pki
+        taken = (*releases, *files)
+        pki = cluster.paths.pki
         title = f"remove {', '.join(pki if path == cluster.paths.certificates else path for path in taken)}"
         taken += () if for_undo else (Layout.LAST_CHANGE,)
         parents = (pki, cluster.paths.config, Layout.RELEASES, Layout.OWN)

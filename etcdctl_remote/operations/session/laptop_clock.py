@@ -37,7 +37,8 @@ def refuse_undated(made: Generation, hosts: Mapping[str, HostState]) -> None:
 
     Certificates that have expired by this clock too are ignored: perhaps only others were renewed.
     """
-    here, ahead = datetime.now(UTC), _ahead(hosts)
+    here = datetime.now(UTC)
+    ahead = _ahead(hosts)
     others = {
         name: offset
         for name, offset in ahead.items()
@@ -50,7 +51,8 @@ def refuse_undated(made: Generation, hosts: Mapping[str, HostState]) -> None:
 
 
 def _wrong(others: Mapping[str, timedelta], why: str) -> Refused:
-    here, others = datetime.now(UTC), dict(sorted(others.items()))
+    here = datetime.now(UTC)
+    others = dict(sorted(others.items()))
     return Refused(
         f"this computer's clock ({here:%Y-%m-%d %H:%M} UTC) disagrees with {', '.join(others)}: {why}; nothing "
         "was changed",

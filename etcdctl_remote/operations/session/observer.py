@@ -187,7 +187,8 @@ class Observer:
         connections = self.contact.connections
         if connections is None:
             return observe(self.cluster, question, host)
-        running, by_etcdctl = self.running(host.name), connections.needs_etcdctl(host.name)
+        running = self.running(host.name)
+        by_etcdctl = connections.needs_etcdctl(host.name)
         address = running.node(host.name).bind
         answers = started(connections.ask, host, address, running.ports.client)
         seen = observe(self.cluster, replace(question, etcdctl=by_etcdctl), host)
@@ -218,7 +219,8 @@ class Observer:
 
     def _ask_again(self, seen: HostState) -> HostState | None:
         """See `refreshed`. If the metrics come too late, the member keeps the links that it was seen with."""
-        connections, running = self.contact.connections, self.running(seen.node)
+        connections = self.contact.connections
+        running = self.running(seen.node)
         if connections is None:
             return None
         place = self.fleet.hosts[seen.node], running.node(seen.node).bind, running.ports.client

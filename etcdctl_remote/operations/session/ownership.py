@@ -93,7 +93,8 @@ def store_is_wrong(cluster: ClusterSpec, token: str | None, hosts: Collection[Ho
 
 def foreign_process_reason(cluster: ClusterSpec, host: HostState, token: str) -> str:
     """Describe an etcd on the host that etcdctl-remote did not install."""
-    unit, found = host.unit, other_installation_reason(cluster, host)
+    unit = host.unit
+    found = other_installation_reason(cluster, host)
     if not found and unit.running and unit.digest is None and host.token != token:
         found = f"etcd runs from a unit that etcdctl-remote did not install ({unit.fragment}, {unit.program})"
     return found and f"{found}: {STAYS}"
@@ -101,7 +102,8 @@ def foreign_process_reason(cluster: ClusterSpec, host: HostState, token: str) ->
 
 def foreign_data_reason(cluster: ClusterSpec, host: HostState, token: str) -> str:
     """Describe data on a host that is not, or may not be, this cluster's."""
-    marked, seen = host.marker is not None, ""
+    marked = host.marker is not None
+    seen = ""
     ours = marked or host.token == token
     for path, data in data_paths(cluster, host):
         if data is Data.UNKNOWN:
@@ -125,7 +127,8 @@ def other_cluster_reason(cluster: ClusterSpec, host: HostState, token: str | Non
 
     If this laptop has no token (its certs folder is elsewhere, or lost), only the name is compared.
     """
-    name, found = _cluster_name(cluster, host), host.token
+    name = _cluster_name(cluster, host)
+    found = host.token
     if name not in ("", cluster.name):
         return (
             f"is a member of the cluster {name}, not of {cluster.name}; if you renamed the cluster, put the old name "
@@ -148,7 +151,8 @@ def other_installation_reason(cluster: ClusterSpec, host: HostState) -> str:
 
 def wrong_identity_reason(cluster: ClusterSpec, held: Generation, now: ClusterState, name: str) -> str:
     """Say why a host is not the member of this name in this cluster, by its marker and its token."""
-    host, identity = now.hosts[name], cluster.paths.identity
+    host = now.hosts[name]
+    identity = cluster.paths.identity
     marker = host.marker
     if marker and not marker.cluster:
         return (
@@ -170,7 +174,8 @@ def wrong_identity_reason(cluster: ClusterSpec, held: Generation, now: ClusterSt
 
 def _confirmed(held: Generation, now: ClusterState, name: str) -> bool:
     """Whether other evidence shows that the host's cluster is ours. The deploy then corrects the host's marker."""
-    id, formed = now.hosts[name].cluster_id, held.formed
+    id = now.hosts[name].cluster_id
+    formed = held.formed
     others = {host.marker.cluster_id for other, host in now.hosts.items() if host.marker and other != name}
     return list(now.cluster_ids) != [id] or (formed is not None and formed.cluster_id == id) or others == {id}
 

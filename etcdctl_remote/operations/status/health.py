@@ -108,9 +108,11 @@ def _ask(session: Session, host: Host) -> HealthAnswer:
 def _ask_directly(session: Session, host: Host) -> HealthAnswer:
     """Do the same through etcd's API, where there is no etcdctl of ours."""
     running = session.observer.running(host.name)
-    address, port = running.node(host.name).bind, running.ports.client
+    address = running.node(host.name).bind
+    port = running.ports.client
     connections = session.contact.connections or answers.MemberConnections(session.observer.tls_context)
-    endpoint, began = session.cluster.client_url(session.cluster.node(host.name)), time.monotonic()
+    endpoint = session.cluster.client_url(session.cluster.node(host.name))
+    began = time.monotonic()
     try:
         with closing(connections.connect(host, address, port, TIMEOUT)) as etcd:
             found = answers.asked(etcd)

@@ -40,7 +40,8 @@ class Summary:
 
 def summary(session: Session, inventory: Path) -> Summary:
     """Look at a cluster and at its backups."""
-    found, backups = status(session), None
+    found = status(session)
+    backups = None
     with suppress(Problem):
         backups = listed(session.cluster, opened(session.cluster), datetime.now(UTC))
     return Summary(inventory, found, backups)

@@ -24,7 +24,8 @@ def schedule_faults(session: Session, now: ClusterState) -> Iterator[Coded]:
     for node in failed:
         said = f"{node.node}: its last scheduled backup failed ({node.said or node.result})"
         yield Coded("schedule-failed", f"{said}. Once the cause is gone, run `backup.schedule`")
-    had, all_answered = usual(kept), len(kept) == len(session.cluster.nodes)
+    had = usual(kept)
+    all_answered = len(kept) == len(session.cluster.nodes)
     if had and serving and all_answered and not failed and is_late(kept, had, datetime.now(UTC)):
         said = f"no node has a scheduled backup from the last {LATE} intervals"
         yield Coded("schedule-failed", f"{said}: `backup.schedule` takes one, or shows why it cannot")

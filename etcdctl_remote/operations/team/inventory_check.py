@@ -34,19 +34,24 @@ class Revert:
 
     def __str__(self) -> str:
         if self.key.startswith(RECIPIENT) and self.ours:
-            change, here = "removed", "still has that key, whose owner would get ALL FUTURE SECRETS"
+            change = "removed"
+            here = "still has that key, whose owner would get ALL FUTURE SECRETS"
         elif not self.applied:
-            change, here = "removed", "still has it"
+            change = "removed"
+            here = "still has it"
         elif HASHED in self.applied + self.ours or self.applied == "listed":
-            change, here = "set", "has another value" if self.ours else "lacks it"
+            change = "set"
+            here = "has another value" if self.ours else "lacks it"
         else:
-            change, here = f"set to {self.applied}", f"has {self.ours}" if self.ours else "lacks it"
+            change = f"set to {self.applied}"
+            here = f"has {self.ours}" if self.ours else "lacks it"
         return f"`{self.key}` was {change} by {self.by}, but this inventory {here}"
 
     @property
     def changes_access(self) -> bool:
         """Whether it takes away TLS, auth or some access, or lets in again whom the other folder has removed."""
-        section, order = self.key.partition(".")[0], get_args(ClientTls)
+        section = self.key.partition(".")[0]
+        order = get_args(ClientTls)
         if section == "tls":
             return self.applied in order[order.index(self.ours) + 1 :]
         if section == "clients":
@@ -68,7 +73,8 @@ def applies(duties: Duties, key: str) -> bool:
 
 def unseen(session: Session) -> list[Revert]:
     """List all keys in which this inventory differs from a change that it never saw, or names a removed recipient."""
-    ours, last = summary(session.cluster), session.records.last
+    ours = summary(session.cluster)
+    last = session.records.last
     found = [
         Revert(key, ours.get(key, ""), entry.value, entry.by)
         for key, entry in sorted(last.inventory.items() if last else ())

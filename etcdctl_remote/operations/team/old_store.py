@@ -33,7 +33,8 @@ def dangers(session: Session) -> Plan:
 
 
 def _details(session: Session) -> Iterator[str]:
-    held, fleet = require_certificates(session), session.fleet
+    held = require_certificates(session)
+    fleet = session.fleet
     answers = fleet.spread(fleet.hosts, lambda host: by_certificates.public_files(session.cluster, host))
     hosts = answered(answers, "read certificates")[0].values()
     names = {one.leaf.serial: one.name for one in issued(session.certs.store().root)}

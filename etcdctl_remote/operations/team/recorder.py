@@ -38,7 +38,9 @@ class Recorder:
     """The record of one run, which holds the lock."""
 
     def __init__(self, session: Session, duties: Duties, journal: Journal) -> None:
-        self._session, self._duties, self._journal = session, duties, journal
+        self._session = session
+        self._duties = duties
+        self._journal = journal
         self._by = Author(journal.run, operator(), duties.task, f"{datetime.now(UTC):%Y-%m-%dT%H:%M:%SZ}")
         self._blank = Record(session.cluster.name, self._by)
         self._record = _inherited(session, self._blank)
@@ -50,7 +52,8 @@ class Recorder:
         self._started = False
         self._summary = summary(session.cluster)
         self._unseen = {each.key for each in inventory_check.unseen(session)}
-        held, root = session.certs.readable(), session.certs.store().root
+        held = session.certs.readable()
+        root = session.certs.store().root
         self._first = history.parts(root, held) if held and duties.installs else {}
         self._first_held = held
         self._first_content = content_of(root) if self._shares and held else ""
@@ -81,7 +84,8 @@ class Recorder:
 
     def finish(self) -> None:
         """Record what the task did last. One that had nothing to do only makes up for what a record lacks."""
-        last, before = self._session.records.last, self._record
+        last = self._session.records.last
+        before = self._record
         if self._started:
             self._follow_own_edits()
         if self._started or (self._duties.installs and (last or self._shares)):
@@ -145,7 +149,8 @@ class Recorder:
         """Take the keys that this task applies. Another folder's change is reverted only by a confirmed plan."""
         found = dict(self._record.inventory)
         for key in {*found, *self._summary}:
-            value, applies = self._summary.get(key, ""), inventory_check.applies(self._duties, key)
+            value = self._summary.get(key, "")
+            applies = inventory_check.applies(self._duties, key)
             taken = (
                 (applies and self._started) if key in self._unseen else (applies or key.startswith(RECIPIENT))
             )
@@ -154,7 +159,8 @@ class Recorder:
         return found
 
     def _state(self, held: Generation) -> StoreState:
-        root, before = self._session.certs.store().root, self._record.store
+        root = self._session.certs.store().root
+        before = self._record.store
         parts = history.parts(root, held)
         if before and before.digests == parts:
             return before
@@ -199,7 +205,8 @@ class Recorder:
 
     def _write(self, names: Collection[str]) -> None:
         """A host with a full disk must not hold up its own repair. It is then judged by its certificates."""
-        fleet, link = self._session.fleet, self._session.cluster.paths.certificates
+        fleet = self._session.fleet
+        link = self._session.cluster.paths.certificates
 
         def write(host: Host) -> Record:
             text = self._for(host.name).encode()

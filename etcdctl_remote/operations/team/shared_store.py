@@ -111,7 +111,8 @@ def content_of(root: Path) -> str:
 
 def catch_up(session: Session, duties: Duties, records: Records) -> None:
     """Take the store that the hosts vouch for, if it is new here. If that fails, the store is judged as it is."""
-    copy, root = _vouched(duties, records), session.certs.store().root
+    copy = _vouched(duties, records)
+    root = session.certs.store().root
     try:
         if copy and _is_needed(session, records, copy) and not _only_here(session, records):
             session.ui.tell(f"took the newer certificate store {copy.name}: {_take(session, records, copy)}")
@@ -158,14 +159,16 @@ def _is_needed(session: Session, records: Records, copy: SharedCopy) -> bool:
 
 def _only_here(session: Session, records: Records) -> bool:
     """Whether this store has the hosts' state, and the location does not."""
-    last, held = records.last, session.certs.readable()
+    last = records.last
+    held = session.certs.readable()
     if not (last and last.store and last.unshared and held):
         return False
     return last.store.digests == history.parts(session.certs.store().root, held)
 
 
 def _unvouched(session: Session, records: Records) -> Refused:
-    url, last = _location(session)[1].url, records.last
+    url = _location(session)[1].url
+    last = records.last
     take = (
         Certificates(url, last.shared.name).command if last and last.shared else "`certs.restore --from FILE`"
     )
@@ -177,7 +180,8 @@ def _unvouched(session: Session, records: Records) -> Refused:
 
 
 def _take(session: Session, records: Records, copy: SharedCopy, *, replacing: bool = False) -> str:
-    store, found = session.certs.store(), _fetch(session, copy)
+    store = session.certs.store()
+    found = _fetch(session, copy)
     with staged(store) as newer:
         if not replacing and not _is_needed(session, records, copy):
             return "another run was faster"
@@ -211,7 +215,8 @@ def _fetch(session: Session, copy: SharedCopy) -> archive.StoreArchive:
 
 def _unshared(store: Store, newer: Store) -> Iterator[str]:
     """Name what this store has, and the newer one never had."""
-    held, theirs = store.load(), newer.load()
+    held = store.load()
+    theirs = newer.load()
     if held is None:
         return
     own = Stamp.of(0, history.parts(store.root, held)).content

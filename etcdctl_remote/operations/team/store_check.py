@@ -32,7 +32,8 @@ SECONDS = {"read": 10.0, "command": 10.0, "change": 60.0}
 
 def read_records(session: Session, duties: Duties) -> Records:
     """Ask all hosts. If most are blank, the manifest of the backup that is to be restored answers for them."""
-    cluster, fleet = session.cluster, session.fleet
+    cluster = session.cluster
+    fleet = session.fleet
     answers = fleet.spread(fleet.hosts, lambda host: change_record.read(cluster, host, SECONDS[duties.mode]))
     hosts, failed = answered(answers, "read the record of the last change")
     if duties.installs and failed and len(failed) >= len(hosts):
@@ -49,7 +50,8 @@ def read_records(session: Session, duties: Duties) -> Records:
 
 def judged(session: Session, duties: Duties, records: Records) -> Session:
     """Return the session with the hosts' records and the verdict. Refused if the task must not use this store."""
-    session, held = replace(session, records=records), session.certs.readable()
+    held = session.certs.readable()
+    session = replace(session, records=records)
     if held is None or (duties.store is StoreUse.REPLACES and not session.access.proven):
         return session
     try:
@@ -65,7 +67,8 @@ def judged(session: Session, duties: Duties, records: Records) -> Session:
     if _forbids(duties, session.access.behind) and not duties.outdated:
         raise unchanged(Refused(describe(session), advise(session, duties)))
     if session.access.behind and duties.store is StoreUse.OPTIONAL:
-        access, contact = replace(session.access, ignored=True), replace(session.contact, connections=None)
+        access = replace(session.access, ignored=True)
+        contact = replace(session.contact, connections=None)
         return replace(session, access=access, contact=contact)
     return session
 
@@ -85,7 +88,8 @@ def token_of(held: Generation) -> str:
 
 def _of_this_cluster(session: Session, duties: Duties, held: Generation) -> Records:
     """Drop the records that a destroyed cluster of this name has left, unless it had this store or a later one."""
-    records, known = session.records, history.read(session.certs.store().root)
+    records = session.records
+    known = history.read(session.certs.store().root)
     revives = duties.outdated is not None and held.formed is not None
 
     def ours(record: Record | None) -> bool:
@@ -106,8 +110,10 @@ def _of_this_cluster(session: Session, duties: Duties, held: Generation) -> Reco
 
 def _behind(session: Session, held: Generation, records: Records) -> Behind:
     """Let each host vote: by its record, or else by its certificates."""
-    store, voters = session.certs.store(), records.voters
-    parts, known = history.parts(store.root, held), history.read(store.root).states
+    store = session.certs.store()
+    voters = records.voters
+    parts = history.parts(store.root, held)
+    known = history.read(store.root).states
     states = {name: host.record.store for name, host in voters.items() if host.record and host.record.store}
     votes = {name: _changes(parts, state) for name, state in states.items() if state.stamp not in known}
     unknown = {
@@ -157,7 +163,8 @@ def advise(session: Session, duties: Duties | None = None) -> str:
 
     A task for the other folder has no backticks: the output would add this folder's `-i` to it.
     """
-    name, last = session.cluster.name, session.records.last
+    name = session.cluster.name
+    last = session.records.last
     ways = [
         "replace it with the newer one: run the task certs.backup in the folder that made that change, then "
         "`certs.restore --from FILE` here, and take that folder's inventory too"

@@ -60,7 +60,8 @@ def _refuse(session: Session, consent: Consent, now: ClusterState, found: Compar
     """Raise an alarm for the first member that differs, if needed, and refuse."""
     if not found.majority:
         raise refusal(found)
-    todo, first = plan_named_alarm(session, now, found.odd[0]), ""
+    todo = plan_named_alarm(session, now, found.odd[0])
+    first = ""
     if todo and not carry_out(session, consent, todo, now):
         first = "without --dry-run, this task first reports the member with the wrong data to etcd; then "
     raise Refused(
@@ -72,7 +73,8 @@ def _refuse(session: Session, consent: Consent, now: ClusterState, found: Compar
 
 def plan_named_alarm(session: Session, now: ClusterState, name: str) -> Plan:
     """Plan an alarm for a member if the only alarm names none. Another member gets the request."""
-    id, stands = now.hosts[name].member_id or NO_ID, raised(now)
+    id = now.hosts[name].member_id or NO_ID
+    stands = raised(now)
     via, _ = membership.voter_to_ask(now, but=[name])
     step = RaiseCorruptAlarm(via, name, id, partial(connect, session, via))
     needed = NO_ID in stands and CORRUPT not in stands.get(id, ())

@@ -49,7 +49,8 @@ class Thresholds:
         """Whether this member's database reaches both thresholds."""
         if host.endpoint is None:
             return False
-        whole, free = host.endpoint.db_size, host.endpoint.db_size - host.endpoint.db_in_use
+        whole = host.endpoint.db_size
+        free = host.endpoint.db_size - host.endpoint.db_in_use
         return whole >= self.size << 20 and 100 * free >= self.free * whole
 
 

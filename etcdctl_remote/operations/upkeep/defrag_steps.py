@@ -124,7 +124,8 @@ def step(host: HostState, known: DefragLimits) -> Defragment:
     """Build the step for one member, with its estimated downtime."""
     if host.endpoint is None or host.installed is None:
         raise Failed(f"{host.node} does not report the size of its database", "see `status`")
-    size, used = host.endpoint.db_size, host.endpoint.db_in_use
+    size = host.endpoint.db_size
+    used = host.endpoint.db_in_use
     stalls = defrag_time.estimate(host.node, used, known.seen).seconds
     version = host.endpoint.version
     sync = not version or advisories.has(advisory_table.UNSYNCED, Version.leading(version))
@@ -231,7 +232,8 @@ def _taken(session: Session, todo: Plan, now: ClusterState, name: str) -> Measur
 
     ui = replace(session.ui, listen=broadcast(session.ui.listen, measure))
     after = replace(session, ui=ui).execute(todo, now) or settled(session)
-    before, then = now.hosts[name].endpoint, after.hosts[name].endpoint
+    before = now.hosts[name].endpoint
+    then = after.hosts[name].endpoint
     if before is None or then is None:
         raise Failed(f"{name} was defragmented, but does not report its new size", "see `status`")
     session.announce(Defragmented(name, before.db_size, then.db_size, round(lasted[-1], 3)))

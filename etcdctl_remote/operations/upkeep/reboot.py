@@ -69,7 +69,8 @@ def reboot(session: Session, consent: Consent, request: RebootRequest) -> Plan:
             session.execute(todo, now)
         except Problem as problem:
             afterwards = _keep_stopped(session) or _AFTERWARDS
-            problem.hint, problem.rerun = "; ".join(filter(None, (problem.hint, afterwards))), True
+            problem.hint = "; ".join(filter(None, (problem.hint, afterwards)))
+            problem.rerun = True
             raise
         except KeyboardInterrupt as interrupt:
             raise KeyboardInterrupt(_AFTERWARDS) from interrupt
@@ -129,7 +130,8 @@ def _turn(
     yield Stage(f"Stop {name}", (*restart.steps[:-1], StopForReboot(name)), gate=restart.gate)
     if request.command:
         yield Stage(f"Patch {name}", (RunCommand(name, PlainLines(request.command), session.ui.tell),))
-    host, directories = session.fleet.hosts[name], want.cluster.paths.directories
+    host = session.fleet.hosts[name]
+    directories = want.cluster.paths.directories
     needed = cache(lambda: read_boot(host, directories).needs_reboot)
     asks = needed if request.if_needed and request.command else None
     step = Reboot(name, request.within, session.fleet.reconnect, session.guards.lock_again, asks)

@@ -41,14 +41,18 @@ class NodeReader:
         self, session: Session, name: str, stop: threading.Event, password: Callable[[str], Secret]
     ) -> None:
         """`password` repeats what was typed for the first connection."""
-        self._session, self._name, self._stop, self._password = session, name, stop, password
+        self._session = session
+        self._name = name
+        self._stop = stop
+        self._password = password
         self._certificates_at = -math.inf
         self.latest: MemberReading | None = None
         self.certificate_days: int | None = None
 
     def run(self) -> None:
         """Use the session's connection to the host, and new ones once that is lost."""
-        cluster, problem = self._session.cluster, self._session.unreachable.get(self._name)
+        cluster = self._session.cluster
+        problem = self._session.unreachable.get(self._name)
         node = cluster.node(self._name)
         if problem is None:
             self._read_through(self._session.fleet.hosts[self._name])
@@ -71,7 +75,8 @@ class NodeReader:
     def _read_through(self, host: Host) -> None:
         """Return when the host does not answer."""
         cluster = self._session.observer.running(self._name)
-        address, port = cluster.node(self._name).bind, cluster.ports.client
+        address = cluster.node(self._name).bind
+        port = cluster.ports.client
         while not self._stop.is_set():
             try:
                 tunnel = host.dial(address, port, DIAL_SECONDS)
@@ -95,10 +100,8 @@ class NodeReader:
 
     def _read_member(self, host: Host, tunnel: Tunnel, address: str, port: int) -> None:
         """Read until an error. Then both connections are closed at once: a member that stops waits for them."""
-        pages, counters = (
-            Gateway(tunnel, self._session.observer.tls_context(self._name, HTTP1), address, WAIT),
-            None,
-        )
+        pages = Gateway(tunnel, self._session.observer.tls_context(self._name, HTTP1), address, WAIT)
+        counters = None
         connections = self._session.contact.connections or answers.MemberConnections(
             self._session.observer.tls_context
         )

@@ -16,7 +16,8 @@ from ...observed.state import quorum
 
 STALE = 2.0
 """Seconds without a reading after which a member is shown as not answering."""
-STEP, STEPS = 10, 30
+STEP = 10
+STEPS = 30
 """Graphs have a point for so many seconds, and so many points."""
 EVENTS = 50
 
@@ -114,10 +115,8 @@ class Timeline:
         known = {*fresh, *(each.member_id for each in seen.values())}
         others = (each for each in self._listed if not known & {each.name, each.id})
         rows += [MemberNow(each.name or f"{each.id:x}", None, "not in the inventory") for each in others]
-        before, self.now = (
-            self.now,
-            ClusterNow(self._state(fresh, alarms), self._leader(seen), alarms, tuple(rows)),
-        )
+        before = self.now
+        self.now = ClusterNow(self._state(fresh, alarms), self._leader(seen), alarms, tuple(rows))
         changes = list(_changes(before, self.now))
         self.events.extend((when, change) for change in changes)
         return changes
@@ -144,7 +143,8 @@ class Timeline:
         return names.get(latest.leader, f"{latest.leader:x}") if latest else ""
 
     def _member(self, name: str, reading: MemberReading, furthest: int) -> MemberNow:
-        last, past = reading.counters, self._past.setdefault(name, deque(maxlen=STEPS))
+        last = reading.counters
+        past = self._past.setdefault(name, deque(maxlen=STEPS))
         if reading.status is None or last is None:
             return MemberNow(name, reading.status, reading.error, reading.down)
         if not past or last.at - past[-1].at >= STEP or last.started != past[-1].started:

@@ -54,7 +54,8 @@ class Passwords:
     """Asks for each password once, before the view takes the terminal; later it only repeats the answers."""
 
     def __init__(self, ask: Callable[[str], Secret] | None) -> None:
-        self._ask, self._typed = ask, dict[str, Secret]()
+        self._ask = ask
+        self._typed = dict[str, Secret]()
 
     def ask(self, prompt: str) -> Secret:
         """Ask, and remember."""
@@ -72,7 +73,8 @@ class Passwords:
 @contextmanager
 def watching(session: Session, password: Callable[[str], Secret]) -> Iterator[Watch]:
     """Watch until the block ends. It begins once every member has answered, or has had the time to."""
-    stop, cluster = threading.Event(), session.cluster
+    stop = threading.Event()
+    cluster = session.cluster
     watch = Watch(
         cluster.name, {node.name: NodeReader(session, node.name, stop, password) for node in cluster.nodes}
     )

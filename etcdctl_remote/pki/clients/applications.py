@@ -86,7 +86,8 @@ def stem(name: str, kind: str) -> str:
 
 def application(cluster: ClusterSpec, asked: IssueOptions) -> Application:
     """Validate the flags; UsageError lists every mistake."""
-    kind, wrong = asked.kind, []
+    kind = asked.kind
+    wrong = []
     if kind not in KINDS:
         known = [word for word in KINDS if word]
         wrong.append(f"--kind {kind}: {meant(kind, known, ', '.join(known))}")

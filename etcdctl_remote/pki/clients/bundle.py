@@ -73,7 +73,9 @@ class Bundle:
 
     def _present(self, folder: int) -> Mapping[str, ExistingFile]:
         """Read the files that will be replaced; Refused if one is unrelated, or its owner cannot be kept."""
-        unknown, others, found = [], [], {}
+        unknown = []
+        others = []
+        found = {}
         for name in self.former:
             try:
                 was = safe_write.existing(folder, name)

@@ -35,7 +35,8 @@ def due(
     """Name the clients that need a new certificate, each with the reason."""
 
     def why(client: ClientSpec) -> str:
-        one, profile = present.get(client.name), _application(cluster, client).profile
+        one = present.get(client.name)
+        profile = _application(cluster, client).profile
         if one is None or held is None:
             return "new"
         if one.leaf.serial in held.revocations.serials:
@@ -52,12 +53,14 @@ def issue(
     store: Store, cluster: ClusterSpec, held: Generation, clients: Iterable[ClientSpec], now: datetime
 ) -> None:
     """Sign a certificate for each client, and enter it in the register. An external CA gets all requests at once."""
-    signer, wanted = signers(held).client, [_application(cluster, client) for client in clients]
+    signer = signers(held).client
+    wanted = [_application(cluster, client) for client in clients]
     requests = [Request(one.name, "application", one.profile, signer) for one in wanted]
     answers = store.requested(cluster, requests, now) if signer.outside and requests else {}
     for one, request in zip(wanted, requests, strict=True):
         made = answers.get(request.label) or signer.issue(one.profile, now)
-        pem, key = made.certificate_pem, made.key_pem
+        pem = made.certificate_pem
+        key = made.key_pem
         entry = Issued(
             "", one.name, one.kind, signers(held).place, pem, key, read_leaf(pem, key), declared=True
         )

@@ -19,7 +19,8 @@ from ..profiles import Usage
 
 LIMIT = 1 << 16
 """Bytes; the largest RSA request has some thousands."""
-_SMALLEST_RSA, _LARGEST_RSA = 2048, 8192  # Go's crypto/tls verifies no larger one
+_SMALLEST_RSA = 2048
+_LARGEST_RSA = 8192  # Go's crypto/tls verifies no larger one
 _CURVES = ("secp256r1", "secp384r1")
 _WANTED = "RSA with 2048 to 8192 bits, ECDSA P-256 or P-384, or (for clients only) Ed25519"
 

@@ -136,8 +136,11 @@ def named(found: Iterable[Issued], name: str) -> tuple[Issued, ...]:
 
 def _entry(folder: Path) -> Issued:
     with reading.record(folder / META) as about:
-        name, kind, authority = str(about["name"]), str(about["kind"]), str(about["authority"])
-        serial, days = str(about["serial"]), int(about.get("days", 0))
+        name = str(about["name"])
+        kind = str(about["kind"])
+        authority = str(about["authority"])
+        serial = str(about["serial"])
+        days = int(about.get("days", 0))
         declared = about.get("declared") is True or about.get("was_declared") is True
         carried_over = about.get("carried_over") is True
         if not NAME.fullmatch(name):
@@ -148,7 +151,8 @@ def _entry(folder: Path) -> Issued:
             "use the version of etcdctl-remote that wrote it, or a newer one",
         )
     path = folder / f"{name}.crt"
-    pem, key = reading.required(path), reading.private_key(folder / f"{name}.key", folder.parents[1])
+    pem = reading.required(path)
+    key = reading.private_key(folder / f"{name}.key", folder.parents[1])
     try:
         leaf = read_leaf(pem, key)
     except ValueError as error:

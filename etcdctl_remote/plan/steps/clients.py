@@ -49,7 +49,8 @@ class WriteFolder:
         return self.title
 
     def run(self, host: Host, progress: Progress) -> None:
-        place, links = self.folder / self.files.name, [self.folder / name for name in self.links]
+        place = self.folder / self.files.name
+        links = [self.folder / name for name in self.links]
         with disk.writing("the client's files", self.folder, "choose a folder that you can write to"):
             disk.directory(place)
             gitignore.ignore(self.folder, gitignore.CLIENT_FILES)
@@ -80,7 +81,8 @@ class Reload:
         return ", then ".join(f"{verb} '{command}'" for verb, command in commands.items() if command)
 
     def run(self, host: Host, progress: Progress) -> None:
-        client, key = self.client, f"clients.{self.client.name}"
+        client = self.client
+        key = f"clients.{self.client.name}"
         reload = "" if client.reload == STATIC_POD else client.reload
         words = (f"{client.to}/{LOADED}", self.files, reload, client.ready, str(READY_SECONDS))
         timeout = RELOAD_SECONDS + READY_SECONDS

@@ -19,7 +19,8 @@ BAD_ARCHIVE = 65
 """Exit code of the script if the archive has no usable etcd (EX_DATAERR)."""
 LONG = 20.0
 """Seconds of an upload from which we name the faster way."""
-SETTLED, WINDOW = 3.0, 2 << 20
+SETTLED = 3.0
+WINDOW = 2 << 20
 """An upload's speed shows after these seconds, and without the bytes that SSH takes before it has sent any."""
 
 
@@ -50,7 +51,8 @@ class InstallRelease:
         return f"install etcd {self.version} into {Layout.release(self.version, self.releases)}{source}"
 
     def run(self, host: Host, progress: Progress) -> None:
-        release, archive = Layout.release(self.version, self.releases), f"{self.releases}/{self.archive.name}"
+        release = Layout.release(self.version, self.releases)
+        archive = f"{self.releases}/{self.archive.name}"
         if self.origin is None:
             self._upload(host, archive, _naming_fetch(progress))
         elif why := files.download(host, self.origin.url, self.origin.login, archive, self.sha256):
@@ -83,7 +85,8 @@ class InstallRelease:
 
 def _naming_fetch(progress: Progress) -> Callable[[int, int], None]:
     """Pass progress on, and say once that hosts can download if the upload will take long."""
-    began, said = time.monotonic(), False
+    began = time.monotonic()
+    said = False
 
     def report(done: int, total: int) -> None:
         nonlocal said

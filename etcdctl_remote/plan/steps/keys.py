@@ -13,7 +13,8 @@ from ...remote.host import Host
 from ...values.quantities import counted
 from ..step import Progress, adding_up
 
-KEYS, BYTES = 64, 1 << 19
+KEYS = 64
+BYTES = 1 << 19
 """The most in a transaction of several keys. By default etcd accepts twice as many, and three times as much."""
 MOD_REVISION = 2
 """What a transaction compares. It is 0 for a key that does not exist."""

@@ -22,7 +22,8 @@ from ...remote.host import Command, Host
 from ..step import Progress, adding_up
 from .data import ASIDE, IN_USE
 
-BAD, NO_ROOM = 65, 28
+BAD = 65
+NO_ROOM = 28
 """Exit codes of `scripts/restore/prepare.sh`: etcd rejects the snapshot; there is not enough free space."""
 MARGIN = 256 << 20
 """Bytes that stay free beside the restored data: two log files, and what etcd writes until an operator checks."""
@@ -117,7 +118,8 @@ class SwapData:
     diff: str = ""
 
     def __str__(self) -> str:
-        data, kept = self.places.data, self.places.kept
+        data = self.places.data
+        kept = self.places.kept
         where = f" to {data}/{ASIDE}.{kept}" if self.places.first else ""
         return f"move {data}/member aside{where}, and put the restored data in its place"
 

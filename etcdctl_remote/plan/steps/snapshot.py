@@ -163,7 +163,8 @@ def _saved(download: SnapshotSource, into: Path, sent: Callable[[int], None]) ->
 
 
 def _written(download: SnapshotSource, into: Path, sent: Callable[[int], None], most: int) -> Sums:
-    trailed, errors = TrailerCheck(), ""
+    trailed = TrailerCheck()
+    errors = ""
     with os.fdopen(os.open(into, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb") as file:
 
         def take(data: bytes) -> None:

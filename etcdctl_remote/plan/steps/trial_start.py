@@ -26,7 +26,9 @@ PKI = f"{Layout.TRIAL}/pki"
 """The directory for certificates that are not installed on the host yet."""
 UNIT = "etcdctl-remote-trial.service"
 
-CLIENTS, MEMBERS, OTHERS = 81, 82, 83
+CLIENTS = 81
+MEMBERS = 82
+OTHERS = 83
 """Exit codes of the script: etcd runs, but the handshake with these fails."""
 REASONS = {
     CLIENTS: "would start, but no client could use it",

@@ -120,7 +120,8 @@ class DisarmAlarms:
             ) from error
 
 
-_ACTIVATE, _CORRUPT = 1, 2
+_ACTIVATE = 1
+_CORRUPT = 2
 """etcd's numbers for that action and that alarm."""
 
 

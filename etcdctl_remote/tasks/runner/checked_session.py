@@ -50,7 +50,9 @@ def _attached(session: Session, duties: Duties) -> Iterator[Session]:
 @contextmanager
 def _managed(session: Session, duties: Duties) -> Iterator[Session]:
     """After a change, complete the hosts' record of it."""
-    cluster, ui, changes = session.cluster, session.ui, duties.mode == "change"
+    cluster = session.cluster
+    ui = session.ui
+    changes = duties.mode == "change"
     if session.unreachable and duties.needs_all_hosts:
         from ...operations.connect import unreachable_hosts
 
@@ -146,7 +148,8 @@ def _locked(session: Session, duties: Duties) -> Iterator[Session]:
     from ...plan.journal import operator
     from ...remote.lock import hold, hold_most
 
-    fleet, tell = session.fleet, session.ui.tell
+    fleet = session.fleet
+    tell = session.ui.tell
     if duties.needs_all_hosts:
         holding = hold(fleet, operator(), duties.task, tell=tell)
     else:

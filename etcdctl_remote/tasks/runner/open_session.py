@@ -43,7 +43,8 @@ def session(
     """
     from ...remote.fleet import Fleet
 
-    ui, cluster = ui or UserInterface(), reader.load(path)
+    ui = ui or UserInterface()
+    cluster = reader.load(path)
     refuse_attached(cluster, duties.task)
     with ExitStack() as stack:
         read_only = duties.mode == "read"

@@ -31,7 +31,8 @@ def terminable() -> Iterator[None]:
     if threading.current_thread() is not threading.main_thread():
         yield
         return
-    main, report = threading.get_ident(), sys.unraisablehook
+    main = threading.get_ident()
+    report = sys.unraisablehook
     ours = signal.getsignal(signal.SIGTERM) is signal.SIG_DFL
     first: list[float] = []
     ended = threading.Event()

@@ -25,7 +25,8 @@ PIGSTY = replace(
 )
 def test_auth_stays_as_it_is_and_every_task_works(lab_factory, tmp_path, monkeypatch, installer):
     lab = lab_factory(version=installer.version)
-    node, confirm = lab.nodes[0], ("--confirm", lab.name)
+    node = lab.nodes[0]
+    confirm = ("--confirm", lab.name)
 
     def as_root(*words):
         return installers.etcdctl(node, installer, "--user=root:se:c ret", *words).split()
@@ -79,7 +80,8 @@ def test_auth_stays_as_it_is_and_every_task_works(lab_factory, tmp_path, monkeyp
 
 def test_without_roots_password_the_data_moves_by_the_printed_restore(lab_factory, tmp_path, monkeypatch):
     lab = lab_factory(2, version=PIGSTY.version)
-    (old, new), inventory = lab.nodes, lab.inventory.read_text()
+    old, new = lab.nodes
+    inventory = lab.inventory.read_text()
     theirs = replace(lab, nodes=(old,))
     with installed(theirs, PIGSTY, tmp_path):
         for words in ("user add root:lost", "user grant-role root root", "auth enable"):

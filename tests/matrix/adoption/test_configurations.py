@@ -30,7 +30,8 @@ SAID = {
 def test_it_is_adopted_and_given_back(lab_factory, tmp_path, name):
     installer = CONFIGURATIONS[name]
     lab = lab_factory(1, version=installer.version)
-    (node,), confirm = lab.nodes, ("--confirm", lab.name)
+    (node,) = lab.nodes
+    confirm = ("--confirm", lab.name)
     with installed(lab, installer, tmp_path):
         if name == "linode":
             execute(node, re.search("`(sudo [^`]+ member update [^`]+)`", adopting.look(lab).err)[1])
@@ -127,7 +128,8 @@ def test_clients_with_tls_1_2_connect_after_tls_is_turned_on_under_rsa_suites(la
 
 
 def test_an_old_copy_of_the_log_is_never_used_and_a_lost_link_comes_back(lab_factory, tmp_path):
-    installer, link = CONFIGURATIONS["binary-kubernetes"], "/var/lib/etcd/wal/wal"
+    installer = CONFIGURATIONS["binary-kubernetes"]
+    link = "/var/lib/etcd/wal/wal"
     lab = lab_factory(1, version=installer.version)
     (node,) = lab.nodes
     with installed(lab, installer, tmp_path):
@@ -149,7 +151,9 @@ def test_an_old_copy_of_the_log_is_never_used_and_a_lost_link_comes_back(lab_fac
 def test_certificates_with_the_subject_of_their_ca_serve_until_they_are_renewed(lab_factory, tmp_path):
     installer = CONFIGURATIONS["binary-kubernetes"]
     lab = lab_factory(2, version=installer.version)
-    theirs, new, confirm = replace(lab, nodes=lab.nodes[:1]), lab.nodes[1], ("--confirm", lab.name)
+    theirs = replace(lab, nodes=lab.nodes[:1])
+    new = lab.nodes[1]
+    confirm = ("--confirm", lab.name)
     with installed(theirs, installer, tmp_path):
         inventory, _ = adopting.written(theirs)
         drive.must(lab, "adopt", *confirm, "--import", f"{tmp_path}/ca.crt,{tmp_path}/ca.key")
@@ -165,7 +169,8 @@ def test_certificates_with_the_subject_of_their_ca_serve_until_they_are_renewed(
 
 
 def test_advice_for_a_log_of_root_gives_away_no_other_file(lab_factory, tmp_path):
-    installer, wal = CONFIGURATIONS["binary-kubernetes"], "/var/lib/etcd/wal"
+    installer = CONFIGURATIONS["binary-kubernetes"]
+    wal = "/var/lib/etcd/wal"
     lab = lab_factory(1, version=installer.version)
     (node,) = lab.nodes
     with installed(lab, replace(installer, user="etcd"), tmp_path):

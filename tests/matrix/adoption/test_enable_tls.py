@@ -39,7 +39,8 @@ def deploy(lab, clients, peers="on", *more):
 def test_peers_and_then_clients_get_tls_without_a_failed_write(
     lab_factory, tmp_path, record_property, version
 ):
-    lab, installer = lab_factory(version=version), replace(INSTALLER, version=version)
+    lab = lab_factory(version=version)
+    installer = replace(INSTALLER, version=version)
     with installed(lab, installer, tmp_path):
         adopted(lab)
         assert drive.document(lab, "status")["advice_codes"] == ["no-tls", "no-tls"]

@@ -15,7 +15,8 @@ from tests.cluster.rotation_killed import killed
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
-OFF_THE_LIST, MOVED_ASIDE = 2, 4
+OFF_THE_LIST = 2
+MOVED_ASIDE = 4
 """The steps of a removal after which the member is gone, and after which its data is, too, and its host remembers it."""
 
 

@@ -67,7 +67,8 @@ def added_again(lab: Lab) -> None:
 
 def copied_data(lab: Lab) -> None:
     """Somebody gave a host the data of another member, to mend it."""
-    two, three = lab.node("n2"), lab.node("n3")
+    two = lab.node("n2")
+    three = lab.node("n3")
     execute(three, f"systemctl stop etcd; rm -r {DATA}/member")
     data = execute(
         two, f"systemctl stop etcd; tar -C {DATA} -czf - member | base64 -w0; systemctl start etcd"

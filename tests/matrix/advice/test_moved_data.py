@@ -12,7 +12,8 @@ from tests.cluster import drive, follow_advice, saved_cluster
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
-DATA, SSD = "/var/lib/etcd", "/mnt/ssd/etcd"
+DATA = "/var/lib/etcd"
+SSD = "/mnt/ssd/etcd"
 
 
 @pytest.fixture
@@ -174,7 +175,8 @@ def test_data_that_all_hosts_moved_without_a_link_is_found_by_the_inventory(lab:
 
 def test_an_unmounted_disk_behind_a_link_is_mounted_and_not_replaced(lab: Lab) -> None:
     """systemd knows the mount of the link's target."""
-    two, unit = lab.node("n2"), "/etc/systemd/system/mnt-ssd.mount"
+    two = lab.node("n2")
+    unit = "/etc/systemd/system/mnt-ssd.mount"
     mount = "[Mount]\nWhat=/srv/disk\nWhere=/mnt/ssd\nType=none\nOptions=bind"
     execute(
         two,

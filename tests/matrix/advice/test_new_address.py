@@ -83,7 +83,8 @@ def test_a_member_that_cannot_bind_its_old_address_comes_back(named: Lab, first:
 
 def test_a_member_that_still_runs_at_its_old_address_is_restarted(named: Lab) -> None:
     """The address changed under the process. While the inventory has the old one, `readdress` says so."""
-    two, new = named.node("n2"), renumber(named, "n2")
+    two = named.node("n2")
+    new = renumber(named, "n2")
     drive.edit_node(named, "n2", f"{{host: {new['n2']}, address: {two.address}, advertise: {name_of(two)}}}")
     drive.fails(named, 4, f"n2: does not have the address {two.address}", task="readdress")
     publish(named, new)
@@ -106,7 +107,8 @@ def test_node_with_only_a_dns_name_follows_its_new_address(
     named: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The inventory does not change. This computer resolves the name by its OpenSSH configuration."""
-    two, config = named.node("n2"), tmp_path / "config"
+    two = named.node("n2")
+    config = tmp_path / "config"
     (tmp_path / "ssh").write_text(f'#!/bin/sh\nexec {shutil.which("ssh")} -F {config} "$@"\n')
     (tmp_path / "ssh").chmod(0o755)
     monkeypatch.setenv("PATH", str(tmp_path), prepend=":")

@@ -73,7 +73,8 @@ def test_every_source_is_named_and_its_advice_takes_the_setting_away(lab):
 def test_no_task_starts_or_restarts_the_member(lab):
     drive.must(lab, "backup")
     execute(lab.node("n2"), FORGOTTEN + RELOAD)
-    before, confirm = drive.pids(lab), ("--confirm", lab.name)
+    before = drive.pids(lab)
+    confirm = ("--confirm", lab.name)
     refused(lab, "check", code=1)
     refused(lab, "may", "--node", "n2")
     refused(lab, "plan")
@@ -121,7 +122,8 @@ def test_a_first_deploy_refuses_a_setting_that_an_earlier_cluster_has_left(lab3)
 
 
 def test_an_old_unit_with_the_setting_is_neither_taken_over_nor_given_back(lab3, tmp_path):
-    installer, node = INSTALLERS["kubespray"], lab3.node("n2")
+    installer = INSTALLERS["kubespray"]
+    node = lab3.node("n2")
     with installed(lab3, installer, tmp_path):
         adopting.written(lab3)
         execute(node, f"printf '\\n{FORCE}\\n' >>{installer.config}")

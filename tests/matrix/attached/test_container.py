@@ -13,7 +13,8 @@ from tests.waiting import until
 
 pytestmark = pytest.mark.cluster
 
-VERSION, PACKAGES = "3.5.37", ("podman", "crun")
+VERSION = "3.5.37"
+PACKAGES = ("podman", "crun")
 _RUN = r"""set -e
 apt-get update -qq
 DEBIAN_FRONTEND=noninteractive apt-get install -qq -y --no-install-recommends "$@" >/dev/null

@@ -74,7 +74,8 @@ def test_a_crashing_member_is_found_and_explained(k8s):
 
 
 def test_a_full_database_takes_writes_again(k8s):
-    node, old = k8s.nodes[0], attached.processes(k8s)[0]
+    node = k8s.nodes[0]
+    old = attached.processes(k8s)[0]
     kubelet.edit_etcd(node, rf"s/- --name=n1/&\n    - --quota-backend-bytes={12 << 20}/")
     until(lambda: attached.processes(k8s)[0] not in (old, []), "the restart", pause=1.0)
     kubelet.await_write(node)

@@ -18,7 +18,8 @@ chown --reference=. etcdctl-remote.restored"""
 
 @pytest.mark.parametrize("name", ["debian", "how-to", "percona"])
 def test_restore_undo_and_recover(lab3, tmp_path, name):
-    confirm, installer = f"--confirm {lab3.name}", INSTALLERS[name]
+    confirm = f"--confirm {lab3.name}"
+    installer = INSTALLERS[name]
     with changed_after_backup(lab3, name, tmp_path) as etcdctl:
         a_colleagues_copy = lab3.inventory.read_text()
         execute(

@@ -106,7 +106,8 @@ def test_a_member_that_runs_alone_with_the_same_cluster_id_stops_all_changes(lab
 
 
 def test_auth_and_another_cluster_id(lab3, tmp_path):
-    installer, password = INSTALLERS["kubespray"], {"ROOT": "the password"}
+    installer = INSTALLERS["kubespray"]
+    password = {"ROOT": "the password"}
     with installed(lab3, installer, tmp_path):
         adopting.attach(lab3)
         for words in (("user", "add", "root:the password"), ("auth", "enable")):

@@ -191,7 +191,8 @@ def _refused_if_damaged(lab: Lab, name: str, folder: Path) -> None:
     good = (lab.inventory.parent / "backups" / name).read_bytes()
     document = json.loads((lab.inventory.parent / "backups" / f"{name}.json").read_text("utf-8"))
     cluster = reader.load(lab.inventory)
-    path, manifest = folder / name, folder / f"{name}.json"
+    path = folder / name
+    manifest = folder / f"{name}.json"
 
     def refused(content: bytes, **lies: object) -> Refused:
         path.write_bytes(content)
@@ -390,7 +391,8 @@ def test_restore_works_with_other_releases_and_cluster_sizes(
     lab_factory: drive.Factory, tmp_path: Path, version: str, members: int
 ) -> None:
     lab = lab_factory(members, version=version)
-    first, last = lab.nodes[0], lab.nodes[-1]
+    first = lab.nodes[0]
+    last = lab.nodes[-1]
     drive.deploy(lab)
     clients.equip(lab, tmp_path)
     with clients.writing(lab, tmp_path, retry=True, pause=PACE) as seen:
@@ -511,7 +513,8 @@ def test_cluster_is_rebuilt_from_the_store_after_losing_laptop_and_hosts(lab3: L
 
 def test_backup_goes_to_folder_sftp_and_s3_and_restores_from_there(lab3: Lab, tmp_path: Path) -> None:
     saved_cluster.restore(lab3)
-    first, nas = lab3.nodes[0], lab3.nodes[2]
+    first = lab3.nodes[0]
+    nas = lab3.nodes[2]
     ssh = tmp_path / "ssh"
     ssh.write_text(f'#!/bin/sh\nexec {shutil.which("ssh")} -F {tmp_path}/config "$@"\n')
     ssh.chmod(0o755)
@@ -541,7 +544,8 @@ def test_backup_goes_to_folder_sftp_and_s3_and_restores_from_there(lab3: Lab, tm
 
 def test_backup_is_restored_onto_other_hosts(lab_factory: drive.Factory) -> None:
     lab = lab_factory(4)
-    old, new = replace(lab, nodes=lab.nodes[:1]), replace(lab, nodes=lab.nodes[1:])
+    old = replace(lab, nodes=lab.nodes[:1])
+    new = replace(lab, nodes=lab.nodes[1:])
     text = lab.inventory.read_text("utf-8")
 
     def names(some: Lab) -> None:

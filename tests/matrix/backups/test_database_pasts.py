@@ -36,8 +36,12 @@ class Member:
     """A cluster of one that is stopped, restored and started again."""
 
     def __init__(self, programs, folder, stack):
-        self.programs, self.folder, self.stack = programs, folder, stack
-        self.data, self.numbers, self.login = folder / "data", count(), ()
+        self.programs = programs
+        self.folder = folder
+        self.stack = stack
+        self.data = folder / "data"
+        self.numbers = count()
+        self.login = ()
 
     def start(self, version, *flags):
         self.release = self.programs(version)
@@ -107,7 +111,8 @@ def assert_holds(path, answer):
     }
     found = keys_in_backup(FetchedBackup(path, path.name), Selection((b"",)))
     assert {each.key: (each.value, each.leased) for each in found} == wanted
-    measured, old = usage(path), old_keys.in_file(path)
+    measured = usage(path)
+    old = old_keys.in_file(path)
     assert (measured.tree.keys, old.count) == (len(wanted), len(wanted))
     assert old.leased == {key for key, (_, leased) in wanted.items() if leased}
     assert (measured.revision, History.read("n1", path).last) == (revision, revision)
@@ -171,7 +176,8 @@ def test_a_snapshot_whose_passwords_are_lost_gets_our_login(member, version, use
     member.write()
     for words in ("user add known:x", "user add root:x", "user grant-role root root", "auth enable"):
         member.etcdctl(*words.split())
-    member.login, edited = ("--user=root:x",), tmp_path / "edited.db"
+    member.login = ("--user=root:x",)
+    edited = tmp_path / "edited.db"
     where = str(member.data), "root", str(max(member.release.glob("etcd?tl")))
     step = EditSnapshot(
         "n1", "edit", member.assert_read(), edited, lambda _: (), *where, Login(user, Secret(b"y"))

@@ -36,7 +36,8 @@ def test_deleted_keys_come_back_and_newer_writes_stay(lab3, auth):
     newer = {"/app/changed": "new", "/app/new": "new"}
     for key, value in newer.items():
         drive.put(node, key, value)
-    pids, words = drive.pids(lab3), ("restore", "--from", "latest", "--prefix", "/app/")
+    pids = drive.pids(lab3)
+    words = ("restore", "--from", "latest", "--prefix", "/app/")
 
     shown = drive.must(lab3, *words, "-n").out
     assert "missing: 3; with another value: 1; unchanged: 0; only in the cluster, and kept: 1" in shown
@@ -84,7 +85,8 @@ def test_usage_works_during_nospace_and_no_key_is_written(lab3, tmp_path):
 def test_packed_snapshots_are_restored_and_a_large_value_passes_a_slow_line(lab3, tmp_path):
     """The value needs 35 s to the member, and 19 s back."""
     drive.deploy(lab3)
-    node, digest = lab3.nodes[0], "etcdctl.sh get /large | sha256sum"
+    node = lab3.nodes[0]
+    digest = "etcdctl.sh get /large | sha256sum"
     execute(node, "head -c 1400000 /dev/urandom | etcdctl.sh put /large")
     wanted = execute(node, digest)
     drive.edit(lab3, backup=f"{{to: [{tmp_path}/plain]}}")

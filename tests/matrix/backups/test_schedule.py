@@ -88,7 +88,8 @@ def test_one_node_takes_a_backup_that_restores(lab: Lab) -> None:
     found = {name: files for name, files in backups(lab).items() if files}
     assert [len(files) for files in found.values()] == [2], found
     ((actor, (name, beside)),) = found.items()
-    node, path = lab.node(actor), f"{folder(lab)}/{name}"
+    node = lab.node(actor)
+    path = f"{folder(lab)}/{name}"
     manifest = Manifest.decode(execute(node, 'cat "$1"', f"{folder(lab)}/{beside}").encode(), beside)
     assert (manifest.name, manifest.cluster, manifest.node, manifest.version) == (
         name,

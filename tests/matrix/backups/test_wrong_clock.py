@@ -13,7 +13,8 @@ from tests.cluster import clocks, drive, saved_cluster
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
-HOUR, YEAR = timedelta(hours=1), timedelta(days=365)
+HOUR = timedelta(hours=1)
+YEAR = timedelta(days=365)
 DAMAGED = (
     b'[1]\nnull\n{"run": 5, "event": "start"}\n' + b"\0" * 5000 + b"\n" + '{"run": "x"}\n'.encode("utf-16")
 )
@@ -31,7 +32,8 @@ def saved(lab: Lab, ahead: timedelta, value: str, expected: str) -> str:
 def test_newest_backup_is_found_despite_wrong_dates_and_damaged_files(lab3: Lab, tmp_path: Path) -> None:
     lab = lab3
     saved_cluster.restore(lab)
-    store, other = tmp_path / "store", tmp_path / "other"
+    store = tmp_path / "store"
+    other = tmp_path / "other"
     keep = "{last: 1, hourly: 0, daily: 0, weekly: 0, monthly: 0}"
     drive.edit(lab, backup=f"{{to: [{store}, {other}], keep: {keep}}}")
     first = saved(lab, 0 * HOUR, "first", "store the backup … done")
@@ -54,7 +56,8 @@ def test_newest_backup_is_found_despite_wrong_dates_and_damaged_files(lab3: Lab,
     drive.assert_line(done, f"{store}: its copy of {last} was skipped")
     assert drive.get(lab.nodes[1], "last") == "last"
 
-    running, disk = drive.pids(lab), (lab.state / "certs" / lab.name / "current").readlink()
+    running = drive.pids(lab)
+    disk = (lab.state / "certs" / lab.name / "current").readlink()
     refused = clocks.run(lab, 3 * YEAR, "restore", "--undo", "--confirm", lab.name)
     assert refused.code == 4, refused
     drive.assert_line(refused, "this computer's clock (", "nothing was issued; nothing was changed")

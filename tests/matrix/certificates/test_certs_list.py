@@ -96,9 +96,11 @@ def monitored(lab: Lab) -> None:
 
 def spoil(lab: Lab) -> None:
     """n1: another key, a file gone. n2: a peer certificate with other names, an expired client certificate."""
-    one, two = lab.node("n1"), lab.node("n2")
+    one = lab.node("n1")
+    two = lab.node("n2")
     execute(one, 'cd "$1" && cat peer.key >server.key && rm etcdctl.crt', drive.PKI)
-    cluster, held = reader.load(lab.inventory), store(lab)
+    cluster = reader.load(lab.inventory)
+    held = store(lab)
     profiles = node_profiles(cluster, cluster.node("n2"))
     begun = held.authorities.client.parsed.not_valid_before_utc + timedelta(seconds=1)
     strange = replace(profiles[Kind.PEER], addresses=(), dns=("elsewhere",))
@@ -141,7 +143,8 @@ def diagnosed(found: Any) -> None:
 
 def without_store(lab: Lab) -> None:
     """A machine that only monitors has no certificates: disk and wire are judged all the same."""
-    certs, aside = lab.state / "certs", lab.state / "aside"
+    certs = lab.state / "certs"
+    aside = lab.state / "aside"
     certs.rename(aside)
     try:
         found = drive.document(lab, "certs")

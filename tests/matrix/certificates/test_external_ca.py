@@ -71,7 +71,8 @@ def test_cluster_runs_on_certificates_signed_by_an_external_command(
         f"n1 server serverAuth,clientAuth {names}",
     ]
     drive.assert_converged(lab)
-    before, running = shown(lab), drive.pids(lab)
+    before = shown(lab)
+    running = drive.pids(lab)
     drive.must(lab, "rotate-certs", "--force", "-y", "--confirm", lab.name)
     assert not {one.serial_number for one in shown(lab)} & {one.serial_number for one in before}
     assert drive.pids(lab) == running
@@ -125,7 +126,8 @@ def test_deploy_waits_for_an_external_ca_to_sign_through_a_folder(
     assert issuers(lab) == ["CN=signer,O=Example", "CN=peer-root,O=Example"]
     drive.assert_converged(lab)
 
-    before, running = shown(lab), drive.pids(lab)
+    before = shown(lab)
+    running = drive.pids(lab)
     again = drive.run(lab, "rotate-certs", "--force", "-y", "--confirm", lab.name)
     assert again.code == 4, again
     drive.assert_line(again, "not signed yet: the existing n1-server.crt answers an earlier request")
@@ -183,7 +185,9 @@ def an_application_through_it(lab: Lab, authority: openssl.Made, peers: openssl.
 
 @pytest.mark.preinstalled
 def test_encrypted_ca_keys_are_opened_only_to_sign_and_survive_a_backup(lab1: Lab, tmp_path: Path) -> None:
-    lab, identity, away = lab1, tmp_path / "identity.txt", tmp_path / "away.txt"
+    lab = lab1
+    identity = tmp_path / "identity.txt"
+    away = tmp_path / "away.txt"
     made = pyrage.x25519.Identity.generate()
     identity.write_text(f"{made}\n")
     secrets.opened_by(made)

@@ -49,7 +49,8 @@ def test_imported_cas_work_for_deploy_issue_and_revoke(
         authorities.verify(node, 2380, root.certificate, tmp_path)
     intermediates_are_listed(lab3)
     kinds(lab3, programs(NEWEST), tmp_path)
-    older, app = tmp_path / "older.age", tmp_path / "patroni"
+    older = tmp_path / "older.age"
+    app = tmp_path / "patroni"
     drive.must(lab3, "certs.backup", "--out", str(older), "--passphrase", "env:BACKUP_PHRASE")
     a_former_peer(lab3, tmp_path)
     assert authorities.etcdctl(programs(NEWEST), lab3, app, "patroni", "put", "k", "after").strip() == "OK"
@@ -59,7 +60,8 @@ def test_imported_cas_work_for_deploy_issue_and_revoke(
 def taken_in(lab: Lab, clients: openssl.Made, peers: openssl.Made, phrases: pytest.MonkeyPatch) -> None:
     """Import, deploy, deploy again: for what is there already no passphrase is needed."""
     drive.edit(lab, pki=PKI, ports=PORTS)
-    ours, theirs = f"{clients.certificate},{encrypted(clients)}", f"{peers.chain},{encrypted(peers)}"
+    ours = f"{clients.certificate},{encrypted(clients)}"
+    theirs = f"{peers.chain},{encrypted(peers)}"
     given = ("--import", ours, "--import-peer", theirs, "--passphrase", "env:IMPORT_PHRASE")
     drive.must(lab, "certs.init", *given)
     store = lab.state / "certs" / lab.name
@@ -119,7 +121,8 @@ def a_former_peer(lab: Lab, folder: Path) -> None:
     """What was n2's is refused by all members, also from n2; what n2 and others have now is not."""
     one, two, _ = lab.nodes
     former = authorities.saved(lab, two, folder / "former")
-    before, running = authorities.in_force(lab), drive.pids(lab)
+    before = authorities.in_force(lab)
+    running = drive.pids(lab)
     done = drive.must(lab, "rotate-certs", "--node", "n2", "--only", "peer", "--within", "400d", "-y")
     drive.assert_line(done, "peer certificate for n2 (expires in 364 days")
     assert authorities.changed(before, authorities.in_force(lab)) == {"n2": {"peer.crt", "peer.key"}}

@@ -20,7 +20,8 @@ def test_peer_ca_is_replaced_alone_and_can_be_rolled_back(
     monkeypatch.setenv("BACKUP_PHRASE", "a secret of the test")
     saved_cluster.restore(lab3)
     drive.put(lab3.nodes[0], "before", "1")
-    older, own = tmp_path / "older.age", authorities.saved(lab3, lab3.nodes[1], tmp_path / "old")
+    older = tmp_path / "older.age"
+    own = authorities.saved(lab3, lab3.nodes[1], tmp_path / "old")
     drive.must(lab3, "certs.backup", "--out", str(older), "--passphrase", "env:BACKUP_PHRASE")
     authorities.replaced(lab3, "peer")
     assert taken(lab3, own) == {0}

@@ -54,7 +54,8 @@ def asked(opened: HTTPSConnection) -> int:
 def request(folder: Path, name: str) -> Path:
     """Make a key that stays with its owner, and a request for it."""
     key = ec.generate_private_key(ec.SECP256R1())
-    pem, pkcs8 = serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8
+    pem = serialization.Encoding.PEM
+    pkcs8 = serialization.PrivateFormat.PKCS8
     (folder / f"{name}.key").write_bytes(key.private_bytes(pem, pkcs8, serialization.NoEncryption()))
     subject = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, "somebody-else")])
     made = x509.CertificateSigningRequestBuilder(subject).sign(key, hashes.SHA256())
@@ -65,7 +66,8 @@ def request(folder: Path, name: str) -> Path:
 def test_revoked_application_is_refused_and_other_clients_are_not(
     lab3: Lab, programs: Release, tmp_path: Path
 ) -> None:
-    release, out = programs(NEWEST), tmp_path / "client"
+    release = programs(NEWEST)
+    out = tmp_path / "client"
     saved_cluster.restore(lab3)
     exported = drive.document(lab3, "certs.export", "--out", str(out))
     operator = exported["etcdctl"]
@@ -77,7 +79,8 @@ def test_revoked_application_is_refused_and_other_clients_are_not(
     drive.must(lab3, "certs.issue", "--name", "app", "--out", str(out))
     app = operator.replace("operator.", "app.")
     assert members_accept(lab3, release, app) == {True}
-    older, before = shutil.copytree(store(lab3), tmp_path / "older", symlinks=True), drive.pids(lab3)
+    older = shutil.copytree(store(lab3), tmp_path / "older", symlinks=True)
+    before = drive.pids(lab3)
     with traffic(lab3, lab3.nodes[0]) as seen:
         done = drive.must(lab3, "certs.revoke", "--name", "app", "-y")
     drive.assert_line(done, "restarts every member once")

@@ -72,7 +72,8 @@ def new_leaves(lab: Lab, folder: Path) -> str:
 
 def test_new_names_renew_the_leaves_concerned_and_no_other(lab3: Lab) -> None:
     drive.deploy(lab3)
-    before, pids = drive.certificates(lab3), drive.pids(lab3)
+    before = drive.certificates(lab3)
+    pids = drive.pids(lab3)
     drive.edit_node(lab3, "n2", f'{{address: "{lab3.nodes[1].address}", names: [etcd.example.org]}}')
     planned = drive.run(lab3, "plan", "-o", "json").json()
     alone = drive.document(lab3, "rotate-certs", "--dry-run")

@@ -44,7 +44,9 @@ def test_no_private_key_appears_in_arguments_output_or_leftover_files(
     lab: Lab, identity: Path, tmp_path: Path, record_property: Callable[[str, object], None]
 ) -> None:
     can_tell = not why_no_audit(lab.nodes[0])
-    node, out, copy = lab.nodes[0], tmp_path / "app", str(tmp_path / "copy.age")
+    node = lab.nodes[0]
+    out = tmp_path / "app"
+    copy = str(tmp_path / "copy.age")
     by = ("--passphrase", "env:PHRASE")
     agreed = ("-y", "--confirm", lab.name)
     runs = (
@@ -57,7 +59,8 @@ def test_no_private_key_appears_in_arguments_output_or_leftover_files(
         ("certs.backup", "--out", copy, *by),
         ("certs.restore", "--from", copy, *by),
     )
-    keys, said = secrets.Keys.below(), []
+    keys = secrets.Keys.below()
+    said = []
     with watched(node) as seen:
         for words in runs:
             done = drive.run(lab, *words, program=drive.TYPED, env={"PHRASE": PHRASE})

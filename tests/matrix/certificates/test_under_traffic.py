@@ -22,7 +22,8 @@ def test_leaves_and_cas_are_replaced_while_applications_write(lab3: Lab, tmp_pat
 def new_leaves(lab: Lab, folder: Path) -> None:
     """Every port shows a new certificate, and no member restarts."""
     clients.equip(lab, folder)
-    pids, shown = drive.pids(lab), served_serials(lab)
+    pids = drive.pids(lab)
+    shown = served_serials(lab)
     with clients.writing_on(lab, folder) as seen:
         drive.must(lab, "rotate-certs", "--force", "-y")
     invariants.nothing_lost(lab, seen)

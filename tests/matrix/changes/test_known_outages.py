@@ -184,7 +184,8 @@ def ungated(lab: Lab, story: Story) -> drive.Done:
 
 def test_host_is_not_wiped_while_its_member_is_still_listed(lab: Lab) -> None:
     words = ("remove-node", "--name", "n3", "--no-canary", "-y", "--confirm", lab.name)
-    host, before = lab.node("n3"), drive.pids(lab)
+    host = lab.node("n3")
+    before = drive.pids(lab)
     done = drive.run(lab, *words, program=with_bug("gated", "missed_removal"))
     assert done.code == 4, done
     drive.assert_line(done, "Stop n3", "is still in the member list")

@@ -157,7 +157,8 @@ def test_lost_quorum_is_reported_and_fixed_by_start(lab: Lab) -> None:
             drive.assert_line(done, f"{node.name}:", "inactive")
         assert "there is no quorum" in drive.must(lab, "status").out
     assert _healthy(lab) == {"n1": False, "n2": False, "n3": False}
-    unhealthy, sudo = lab.nodes[0], "/usr/local/sbin/sudo"
+    unhealthy = lab.nodes[0]
+    sudo = "/usr/local/sbin/sudo"
     execute(unhealthy, f"printf '#!/bin/sh\\nexit 1\\n' >{sudo} && chmod 755 {sudo}")
     try:
         assert (
@@ -171,7 +172,8 @@ def test_lost_quorum_is_reported_and_fixed_by_start(lab: Lab) -> None:
 
 
 def test_powered_off_host_is_reported_and_deploy_changes_nothing(lab: Lab) -> None:
-    gone, rest = lab.nodes[2], lab.nodes[:2]
+    gone = lab.nodes[2]
+    rest = lab.nodes[:2]
     faults.power_off(gone)
     try:
         drive.edit(lab, settings='{snapshot-count: "20000"}')

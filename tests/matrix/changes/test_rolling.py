@@ -108,7 +108,9 @@ def test_a_setting_is_changed_one_member_at_a_time(lab3: Lab) -> None:
     positions = [text.index(f"Restart {host}") for host in restarts]
     assert positions == sorted(positions)
 
-    before, starts, since = drive.pids(lab3), drive.started(lab3), time.time()
+    before = drive.pids(lab3)
+    starts = drive.started(lab3)
+    since = time.time()
     with traffic(lab3, lab3.nodes[0]) as seen:
         drive.deploy(lab3)
     after = drive.pids(lab3)
@@ -213,10 +215,8 @@ def test_canary_reports_a_lossless_restart_and_detects_a_fault(lab3: Lab) -> Non
     saved_cluster.restore(lab3)
     since = time.time()
     done = drive.must(lab3, "restart", "-y", "-o", "json")
-    seen, outage = (
-        canaries.last_report(lab3),
-        {gone.node: (gone.back - gone.gone) / 1e6 for gone in outages(lab3, since)},
-    )
+    seen = canaries.last_report(lab3)
+    outage = {gone.node: (gone.back - gone.gone) / 1e6 for gone in outages(lab3, since)}
     assert (seen["lost"], seen["stale"], seen["why"]) == (0, 0, "")
     assert seen["acknowledged"] > 20
     led = elections(lab3, since)

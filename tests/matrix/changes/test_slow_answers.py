@@ -47,7 +47,8 @@ def test_deploy_does_not_restart_a_member_that_its_plan_left_alone(lab3):
     saved_cluster.restore(lab3)
     n1, n2, _ = lab3.nodes
     drive.edit_node(lab3, "n1", f"{{host: {n1.address}, settings: {{snapshot-count: 5000}}}}")
-    pid, runs = drive.pids(lab3)["n2"], runs_so_far(lab3)
+    pid = drive.pids(lab3)["n2"]
+    runs = runs_so_far(lab3)
     process = drive.start(lab3, "deploy", "-y")
     drive.await_event(lab3, process, "stage", runs=runs)
     dropin = "/etc/systemd/system/etcd.service.d"
@@ -68,7 +69,8 @@ def test_adopt_waits_for_an_adopted_member_that_falls_silent_during_the_run(lab3
         until(lambda: "ours" in adopting.managers(lab3, installer))
         adopted = lab3.nodes[adopting.managers(lab3, installer).index("ours")]
         execute(adopted, "systemctl start etcd")  # returns once it is ready
-        pid, runs = drive.pids(lab3)[adopted.name], runs_so_far(lab3)
+        pid = drive.pids(lab3)[adopted.name]
+        runs = runs_so_far(lab3)
         process = drive.start(lab3, "adopt", "-y")
         drive.await_event(lab3, process, "stage", "Store the backup", runs)
         with faults.frozen(adopted, "etcd.service"):

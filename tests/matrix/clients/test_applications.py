@@ -32,7 +32,8 @@ RESTARTING = ("deploy", "rotate-certs", "restart", "upgrade")
 def test_applications_last_through_every_task(lab_factory, release, record_property, os, newest, versions):
     release(versions[1])
     lab = lab_factory(6, version=versions[0], os=os)
-    host, confirm = lab.node("n6"), ("--confirm", lab.name)
+    host = lab.node("n6")
+    confirm = ("--confirm", lab.name)
     drive.name_only(lab, "n1", "n2", "n3")
     with applications.installed(lab, host, newest=newest) as patroni:
         clients.declare(lab, **applications.declared(host))

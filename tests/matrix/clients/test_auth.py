@@ -92,7 +92,8 @@ def scheduled_backup_works(lab):
 @pytest.mark.parametrize("version", ["3.4.23", "3.5.37", "3.6.18"])
 def test_tasks_create_the_users_that_auth_by_hand_lacks(lab_factory, version):
     lab = lab_factory(4, version=version)
-    n1, confirm = lab.node("n1"), ("--confirm", lab.name)
+    n1 = lab.node("n1")
+    confirm = ("--confirm", lab.name)
     drive.name_only(lab, "n1", "n2", "n3")
     drive.deploy(lab)
     drive.must(lab, "backup")
@@ -127,7 +128,8 @@ def test_an_old_store_never_takes_a_password_away(lab_factory, tmp_path):
     lab = lab_factory(1)
     (node,) = lab.nodes
     secrets.opened_by("a passphrase")
-    env, words = {"PHRASE": "a passphrase"}, ("--confirm", lab.name)
+    env = {"PHRASE": "a passphrase"}
+    words = ("--confirm", lab.name)
     drive.edit(lab, pki="{ca_key: {protect: passphrase, passphrase: 'env:PHRASE'}}")
     clients.declare(lab, True, **DECLARED)
     assert drive.run(lab, "deploy", *words, env=env).code == 0
@@ -145,7 +147,8 @@ def test_an_old_store_never_takes_a_password_away(lab_factory, tmp_path):
 
 def test_after_a_failed_reload_the_printed_task_finishes_auth_and_new_passwords(lab_factory):
     lab = lab_factory(1)
-    (node,), words = lab.nodes, ("--confirm", lab.name)
+    (node,) = lab.nodes
+    words = ("--confirm", lab.name)
     declared = {"pg": {**DECLARED["pg"], "reload": "test ! -e /run/etcd-broken"}}
     clients.declare(lab, **declared)
     drive.deploy(lab)

@@ -63,7 +63,8 @@ def test_a_failed_ready_stops_that_client_only_and_its_reload_is_made_up_for(lab
 
 def test_a_new_ca_waits_for_a_host_that_is_away(lab_factory):
     lab = lab_factory(4)
-    n1, away = lab.node("n1"), lab.node("n4")
+    n1 = lab.node("n1")
+    away = lab.node("n4")
     drive.shorten_connect_timeout(lab)
     drive.name_only(lab, "n1", "n2", "n3")
     clients.declare(lab, app={"hosts": [{"name": "db", "ip": away.address}, "n1"], "reload": NOTE})

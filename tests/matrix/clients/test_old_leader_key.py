@@ -24,7 +24,8 @@ def lead(lab, name):
 
 def test_undo_of_a_destroy_is_refused_and_the_advised_restore_has_no_leader_key(lab3, tmp_path):
     saved_cluster.restore(lab3)
-    first, confirm = lab3.nodes[0], ("--confirm", lab3.name)
+    first = lab3.nodes[0]
+    confirm = ("--confirm", lab3.name)
     lead(lab3, "pg1")
     drive.put(first, "/app", "old")
     drive.must(lab3, "destroy", *confirm)

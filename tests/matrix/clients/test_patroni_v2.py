@@ -20,7 +20,8 @@ DEBIAN = replace(
 def test_the_primary_is_kept(lab_factory, programs, tmp_path):
     lab = lab_factory(version=DEBIAN.version)
     hosts = ",".join(f"{node.address}:2379" for node in lab.nodes)
-    section, upgrade = f"etcd:\n  hosts: {hosts}\n", ("upgrade", "--to", "3.6.18")
+    section = f"etcd:\n  hosts: {hosts}\n"
+    upgrade = ("upgrade", "--to", "3.6.18")
     with (
         installers.installed(lab, DEBIAN, tmp_path),
         patroni_pair.deployed(lab, programs, declared=False, section=section) as pair,

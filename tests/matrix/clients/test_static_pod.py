@@ -31,7 +31,9 @@ def as_in_the_manual():
 
 @pytest.mark.parametrize("former", ["0.3.0"], indirect=True)
 def test_a_static_pod_follows_new_certificates_cas_and_endpoints(lab, former):
-    node, files, confirm = lab.node("n1"), clients.directory(lab, "kube"), ("--confirm", lab.name)
+    node = lab.node("n1")
+    files = clients.directory(lab, "kube")
+    confirm = ("--confirm", lab.name)
 
     def pod_has_the_files():
         places = (files, f"/proc/{kubelet.api_server(node)}/root{files}")

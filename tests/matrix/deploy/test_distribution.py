@@ -19,7 +19,8 @@ def with_mirror(lab, packages, version):
 
 @pytest.mark.parametrize(("os", "size"), [("debian12", 5), ("debian13", 3)])
 def test_the_package_is_unpacked_and_its_rebuild_is_rolled_out(lab_factory, tmp_path, os, size):
-    lab, packages = lab_factory(size, os=os), fetched(os)
+    lab = lab_factory(size, os=os)
+    packages = fetched(os)
     with_mirror(lab, packages, VERSIONS[os])
     assert f"offers etcd {VERSIONS[os]}" in drive.must(lab, "check").out
     drive.deploy(lab)

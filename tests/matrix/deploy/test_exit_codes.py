@@ -59,7 +59,8 @@ def test_wrong_usage_exits_2(lab3: Lab) -> None:
 
 
 def test_without_a_yes_and_without_a_terminal_nothing_is_deployed(lab3: Lab) -> None:
-    before, here = drive.all_files(lab3), set(drive.folder(lab3.state))
+    before = drive.all_files(lab3)
+    here = set(drive.folder(lab3.state))
     done = drive.run(lab3, "deploy")
     assert done.code == 2
     assert "start etcd" in done.err

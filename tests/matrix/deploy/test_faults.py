@@ -65,7 +65,8 @@ def _install_foreign_etcd(node: LabNode, archive: Path) -> None:
 
 def test_a_bad_archive_changes_nothing(lab3: Lab, release: Release, tmp_path: Path) -> None:
     good = release(NEWEST)
-    theirs, ours = good.read_bytes(), tmp_path / good.name
+    theirs = good.read_bytes()
+    ours = tmp_path / good.name
     drive.edit(lab3, release=f'{{archive: "{tmp_path}/etcd-v{{version}}-linux-{{arch}}.tar.gz"}}')
     sums = tmp_path / "SHA256SUMS"
     right = hashlib.sha256(theirs).hexdigest()
@@ -112,7 +113,8 @@ def _archive_of(program: bytes) -> bytes:
     with tarfile.open(fileobj=packed, mode="w:gz") as tar:
         for name in ("etcd", "etcdctl", "etcdutl"):
             entry = tarfile.TarInfo(f"etcd/{name}")
-            entry.mode, entry.size = 0o755, len(program)
+            entry.mode = 0o755
+            entry.size = len(program)
             tar.addfile(entry, io.BytesIO(program))
     return packed.getvalue()
 
@@ -189,14 +191,16 @@ def test_a_full_disk_is_refused_before_the_first_change(small: Lab) -> None:
     faults.fill(small.node("n3"), "/mnt/disk", leave_kb=40 << 10)
     with drive.untouched(small):
         done = drive.fails(small, 4, "nothing was changed")
-    opt, data = "only 40 MiB free on /opt", "only 40 MiB free on /mnt/disk"
+    opt = "only 40 MiB free on /opt"
+    data = "only 40 MiB free on /mnt/disk"
     drive.assert_line(done, "n2:", opt, "256 MiB are needed to install etcd")
     drive.assert_line(done, "n3:", data, "256 MiB are needed")
     assert not (small.state / "certs").exists()
 
 
 def test_disk_filling_up_during_deploy_is_reported_and_a_rerun_finishes(small: Lab) -> None:
-    second, third = small.node("n2"), small.node("n3")
+    second = small.node("n2")
+    third = small.node("n3")
     with _filling(second, "/opt", when="id etcd"):
         done = drive.fails(small, 1, "/opt has", "KiB free", "KiB are needed", "free some space")
     assert "n2" in done.err

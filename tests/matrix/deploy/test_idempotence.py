@@ -14,7 +14,8 @@ pytestmark = pytest.mark.cluster
 
 
 def test_planning_a_first_deploy_touches_nothing(lab3: Lab) -> None:
-    nodes, here = drive.all_files(lab3), drive.folder(lab3.state)
+    nodes = drive.all_files(lab3)
+    here = drive.folder(lab3.state)
     text = drive.run(lab3, "plan")
     found = drive.run(lab3, "plan", "-o", "json")
     dry = drive.run(lab3, "deploy", "--dry-run", "-o", "json")
@@ -42,7 +43,9 @@ def test_looking_at_a_running_cluster_touches_nothing(lab3: Lab) -> None:
     saved_cluster.restore(lab3)
     drive.put(lab3.nodes[0], "a", "b")
     term = drive.document(lab3, "status")["members"][0]["raft_term"]
-    nodes, here, running = at_rest(lab3), drive.folder(lab3.state), drive.pids(lab3)
+    nodes = at_rest(lab3)
+    here = drive.folder(lab3.state)
+    running = drive.pids(lab3)
     for words in (
         ["plan"],
         ["plan", "-o", "json"],
@@ -58,7 +61,8 @@ def test_looking_at_a_running_cluster_touches_nothing(lab3: Lab) -> None:
     after = drive.all_files(lab3)
     if drive.document(lab3, "status")["members"][0]["raft_term"] != term:
         # A machine that is very busy has made them elect anew: that is in their logs.
-        nodes, after = without_data(nodes), without_data(after)
+        nodes = without_data(nodes)
+        after = without_data(after)
     assert not drive.differences(nodes, after)
 
     # `etcdctl endpoint health` lists the alarms, and that goes through the log of raft.
@@ -76,11 +80,13 @@ def at_rest(lab: Lab) -> dict[str, str]:
     noted = 'until etcdctl.sh endpoint status -w json | grep -q \'"storageVersion":"3\'; do sleep 0.2; done'
     each(lab.nodes, lambda node: execute(node, noted))
     deadline = time.monotonic() + 60
-    before, now = {"": ""}, drive.all_files(lab)
+    before = {"": ""}
+    now = drive.all_files(lab)
     while drive.changed(before, now):
         assert time.monotonic() < deadline, drive.differences(before, now)
         time.sleep(0.5)
-        before, now = now, drive.all_files(lab)
+        before = now
+        now = drive.all_files(lab)
     return now
 
 
@@ -92,8 +98,10 @@ def without_data(listing: dict[str, str]) -> dict[str, str]:
 def test_deploying_twice_is_deploying_once(lab3: Lab) -> None:
     first = drive.deploy(lab3)
     assert "every member is healthy. Next" in first.out
-    nodes, here = without_data(drive.all_files(lab3)), drive.folder(lab3.state)
-    running, serials = drive.pids(lab3), drive.certificates(lab3)
+    nodes = without_data(drive.all_files(lab3))
+    here = drive.folder(lab3.state)
+    running = drive.pids(lab3)
+    serials = drive.certificates(lab3)
     again = drive.must(lab3, "deploy", "-y", "-o", "json")
     assert again.json()["changes"] == 0
     assert "nothing to do" in drive.must(lab3, "deploy", "-y", program=drive.INVOKE).out
@@ -107,7 +115,8 @@ def test_deploying_twice_is_deploying_once(lab3: Lab) -> None:
 @pytest.mark.preinstalled
 def test_manual_damage_to_files_is_fixed_without_a_restart(lab3: Lab) -> None:
     saved_cluster.restore(lab3)
-    before, running = drive.all_files(lab3), drive.pids(lab3)
+    before = drive.all_files(lab3)
+    running = drive.pids(lab3)
     one, two, three = lab3.nodes
     # Not the owner of the data directory: etcd, which lists its log every 30 s, would end by itself.
     execute(one, "chmod 0644 /etc/etcd/pki/current/server.key; chown ops /etc/etcd/pki/current/server.crt")

@@ -40,7 +40,8 @@ def first_deploy(lab: Lab, cut: Cut, *, installed: bool) -> None:
     """Die at the cut of a first deploy; the next run brings the rest and disturbs nobody."""
     begin_again(lab, installed=installed)
     killed_at(lab, cut)
-    served, pids = early(lab), drive.pids(lab)
+    served = early(lab)
+    pids = drive.pids(lab)
     converges(lab)
     if served:
         assert drive.get(lab.nodes[2], "early") == "kept"

@@ -250,14 +250,16 @@ def test_members_cut_off_from_each_other_are_explained(lab3: labs.Lab) -> None:
     saved_cluster.restore(lab3)
     faults.isolate(lab3, lab3.nodes[0])
     faults.kill(lab3.nodes[0])
-    deadline, why = time.monotonic() + 90, ""
+    deadline = time.monotonic() + 90
+    why = ""
     with connected(lab3) as (_, _, fleet):
         while (
             not all(f"{node.address}:2380" in why for node in lab3.nodes[1:]) and time.monotonic() < deadline
         ):
             time.sleep(1)
             if found := read_failure(HostState("n1"), fleet.hosts["n1"]):
-                why, fix = found.seen, found.fix
+                why = found.seen
+                fix = found.fix
     assert "are lost or rejected" in why
     assert all(f"{node.address}:2380" in why for node in lab3.nodes[1:])
     assert "`check`" in fix

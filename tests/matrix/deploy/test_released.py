@@ -44,7 +44,8 @@ def test_json_exit_codes_and_backups_of_a_released_version_still_work(
 @SINCE_0_3
 def test_clients_and_auth_of_a_released_version_stay_as_they_are(lab_factory, former, tmp_path):
     lab = lab_factory(version=compatibility.ETCD)
-    n1, program = lab.nodes[0], compatibility.program(former)
+    n1 = lab.nodes[0]
+    program = compatibility.program(former)
     execute(n1, "touch /srv/reloads")
     app = {"hosts": ["n1"], "prefix": "/app/", "reload": "echo reloaded >>/srv/reloads"}
     clients.declare(lab, True, app=app, web={**app, "kind": "gateway"})
@@ -71,7 +72,8 @@ def test_clients_and_auth_of_a_released_version_stay_as_they_are(lab_factory, fo
 
 @SINCE_0_3
 def test_cluster_adopted_by_a_released_version_needs_no_restart_and_can_be_given_back(lab3, former, tmp_path):
-    installer, program = INSTALLERS["kubespray"], compatibility.program(former)
+    installer = INSTALLERS["kubespray"]
+    program = compatibility.program(former)
     with installed(lab3, installer, tmp_path):
         assert adopting.look(lab3, program=program).code == 0
         before = adopting.files(lab3)

@@ -29,7 +29,8 @@ DAILY = {
 
 
 def test_a_first_deploy_does_nothing_twice(lab3: Lab, tmp_path: Path) -> None:
-    result, first = tmp_path / "counted.json", lab3.nodes[0]
+    result = tmp_path / "counted.json"
+    first = lab3.nodes[0]
     since = execute(first, "date +@%s.%6N").strip()
     drive.must(lab3, str(result), first.name, "deploy", "-y", program=COUNTED)
     found = json.loads(result.read_text("utf-8"))

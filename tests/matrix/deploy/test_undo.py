@@ -113,7 +113,8 @@ def test_a_destroy_that_was_killed_between_data_and_log_is_undone(lab3):
     drive.edit(lab3, paths="{wal: /var/lib/etcd-wal}")
     drive.deploy(lab3)
     drive.put(lab3.nodes[0], "kept", "yes")
-    id, words = drive.document(lab3, "status")["cluster_id"], ("destroy", "--confirm", lab3.name)
+    id = drive.document(lab3, "status")["cluster_id"]
+    words = ("destroy", "--confirm", lab3.name)
     assert drive.run(lab3, "all", "move /var/lib/etcd aside *", "held", *words, program=CUT).code == KILLED
     for node in lab3.nodes:
         execute(node, "test -d /var/lib/etcd-wal/wal && test ! -e /var/lib/etcd")

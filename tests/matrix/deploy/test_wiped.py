@@ -143,7 +143,8 @@ def test_cluster_that_once_ran_is_not_bootstrapped_again_until_destroyed(lab3: L
 def test_second_inventory_with_the_same_cluster_name_is_refused(lab3: Lab) -> None:
     """In one folder they would share CAs and token: its hosts get nothing, and are not taken for ours."""
     first, second, third = lab3.nodes
-    text, other = lab3.inventory.read_text(), lab3.inventory.with_name("other.yaml")
+    text = lab3.inventory.read_text()
+    other = lab3.inventory.with_name("other.yaml")
     one, *two = (f"  {node.name}: {node.address}\n" for node in lab3.nodes)
     other.write_text(text.replace(one, ""))
     lab3.inventory.write_text(text.replace("".join(two), ""))

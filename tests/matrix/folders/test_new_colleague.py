@@ -15,7 +15,8 @@ pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 def test_a_colleague_needs_only_the_inventory_and_a_key_and_both_catch_up(lab3, tmp_path):
     saved_cluster.restore(lab3)
-    first, second = folders.copy(lab3, tmp_path / "a"), folders.copy(lab3, tmp_path / "b", "certs", "*.jsonl")
+    first = folders.copy(lab3, tmp_path / "a")
+    second = folders.copy(lab3, tmp_path / "b", "certs", "*.jsonl")
     recipients = [folders.new_identity(each.state) for each in (first, second)]
     shared = {"at": "../shared", "recipients": recipients, "identity": "identity"}
     drive.edit(first, pki=json.dumps({"shared": shared}))

@@ -17,7 +17,8 @@ pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 def test_a_new_laptop_gets_the_store_from_each_location_and_a_dead_one_holds_up_nothing(
     lab_factory, tmp_path, monkeypatch
 ):
-    lab, ssh = lab_factory(1), tmp_path / "ssh"
+    lab = lab_factory(1)
+    ssh = tmp_path / "ssh"
     ssh.write_text(f'#!/bin/sh\nexec {shutil.which("ssh")} -F {tmp_path}/config "$@"\n')
     ssh.chmod(0o755)
     (tmp_path / "config").write_text(f"IdentityFile {lab.key}\nUserKnownHostsFile {lab.known_hosts}\n")
@@ -41,7 +42,8 @@ def test_a_new_laptop_gets_the_store_from_each_location_and_a_dead_one_holds_up_
 
 def test_an_old_inventory_does_not_put_the_store_into_a_backup_for_a_former_colleague(lab_factory, tmp_path):
     lab = lab_factory(1)
-    former, own = folders.new_identity(tmp_path), folders.new_identity(tmp_path)
+    former = folders.new_identity(tmp_path)
+    own = folders.new_identity(tmp_path)
     shared = {"at": str(tmp_path / "shared"), "identity": str(tmp_path / "identity")}
     drive.edit(lab, backup=json.dumps({"encrypt": [former, own]}))
     drive.edit(lab, pki=json.dumps({"shared": {**shared, "recipients": [former, own]}}))

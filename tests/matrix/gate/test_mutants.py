@@ -30,7 +30,8 @@ SUMS = "".join(f"{hashlib.sha256((ROOT / file).read_bytes()).hexdigest()}  {file
 def test_gate_matches_the_specification_and_every_mutant_is_detected():
     for size in (6, 7):
         assert gate_model.agrees(UNCHANGED, gate_model.cases(size))
-    tried, alive = dict.fromkeys(SOURCES, 0), []
+    tried = dict.fromkeys(SOURCES, 0)
+    alive = []
     for name, source in SOURCES.items():
         for change, code in mutants(source, REPORTS):
             tried[name] += 1

@@ -201,7 +201,8 @@ def test_data_that_was_restored_by_hand_stays_where_it_is(lab_factory: drive.Fac
     execute(node, make, "restored", "restored.new")
     look = "find /var/lib/etcd -path '*/restored*' -printf '%p %u %i\\n' | sort"
     before = execute(node, look)
-    restore, destroy = "restore --from latest", "destroy --delete-data"
+    restore = "restore --from latest"
+    destroy = "destroy --delete-data"
     for words in (restore, "restore --undo", destroy, restore, "destroy", "deploy -y"):
         drive.must(lab, *words.split(), "--confirm", lab.name)
         assert execute(node, look) == before, words

@@ -131,7 +131,8 @@ def test_root_login_works_with_an_encrypted_key_in_an_agent(lab3: Lab, tmp_path:
 @contextmanager
 def _agent(key: Path, folder: Path) -> Iterator[str]:
     """Run an agent that holds a key with a passphrase."""
-    socket, asker = folder / "agent", folder / "ask"
+    socket = folder / "agent"
+    asker = folder / "ask"
     asker.write_text(f"#!/bin/sh\necho '{terminal.PASSPHRASE}'\n")
     asker.chmod(0o700)
     agent = subprocess.Popen(["ssh-agent", "-D", "-a", str(socket)], stdout=subprocess.DEVNULL)

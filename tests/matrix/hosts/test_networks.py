@@ -170,7 +170,8 @@ def test_deploy_works_with_custom_ports_paths_user_and_key_type(lab3: Lab) -> No
     _deployed(lab3)
     assert drive.must(lab3, "health").out.count(":12379 is healthy") == 3
     for node in lab3.nodes:
-        client, peer = drive.served(node, 12379), drive.served(node, 12380)
+        client = drive.served(node, 12379)
+        peer = drive.served(node, 12380)
         assert client.issuer == peer.issuer
         assert _key(client) == _key(peer) == "secp384r1"
         owned = execute(

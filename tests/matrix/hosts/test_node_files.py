@@ -201,7 +201,8 @@ def test_snapshot_on_a_node_avoids_another_users_temporary_folder(lab3: Lab, tmp
 def test_schedule_removal_deletes_planted_links_but_not_their_targets(lab3: Lab) -> None:
     saved_cluster.restore(lab3)
     drive.must(lab3, "backup.schedule", "--every", "6h", "-y")
-    folder, name = f"/var/backups/etcd-{lab3.name}", f"{lab3.name}-20261220T000000Z.db"
+    folder = f"/var/backups/etcd-{lab3.name}"
+    name = f"{lab3.name}-20261220T000000Z.db"
     with others(lab3):
         his(lab3.nodes[0], f"ln -s /srv/secret {name}.part; ln -s /srv/theirs {name}.json.part", folder)
         drive.must(lab3, "backup.schedule", "--remove", "-y")

@@ -25,7 +25,8 @@ ANYWHERE = (
 def test_mirror_login_is_used_and_never_shown_or_stored(
     lab_factory: LabFactory, release: Release, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    lab, archive = lab_factory(nodes=1), release(NEWEST)
+    lab = lab_factory(nodes=1)
+    archive = release(NEWEST)
     content = archive.read_bytes()
     mirror = Mirror({f"/v{NEWEST}/{archive.name}": content}, login="me:s3cret")
     server = serve(mirror)

@@ -98,7 +98,8 @@ def test_hosts_download_the_release_or_get_an_upload(lab3: Lab) -> None:
 @pytest.mark.preinstalled
 def test_snapshots_travel_compressed_and_are_stored_plain(lab3: Lab, tmp_path: Path) -> None:
     saved_cluster.restore(lab3)
-    size, first = 12_000_000, lab3.nodes[0]
+    size = 12_000_000
+    first = lab3.nodes[0]
     with closing(GatewayClient(first, trusted(first, tmp_path))) as client:
         fill_with_text(client, size)
     before = drive.get(first, "text/00003/007")

@@ -55,7 +55,8 @@ def test_ops_becomes_root_without_a_password(lab3: nodes.Lab) -> None:
 
 def test_admin_becomes_root_with_a_password_only(lab3: nodes.Lab) -> None:
     node = lab3.nodes[0]
-    former, password = access.give_password(lab3), access.give_password(lab3)
+    former = access.give_password(lab3)
+    password = access.give_password(lab3)
     assert ssh(lab3, node, "sudo -n id -u", "admin").returncode != 0
     assert ssh(lab3, node, "sudo -S -p '' id -u", "admin", f"{former}\n").returncode != 0
     for each in lab3.nodes:
@@ -74,7 +75,8 @@ def neighbour() -> Iterator[Callable[[str], bool]]:
 
     It is a network namespace. This machine forwards what comes from there, as one does that shares its connection.
     """
-    name, link = f"lab-{os.getpid()}", f"lab{os.getpid()}"
+    name = f"lab-{os.getpid()}"
+    link = f"lab{os.getpid()}"
     rules = [
         [tables, "-w", "{}", "FORWARD", "-i", link, "-j", "ACCEPT"] for tables in ("iptables", "ip6tables")
     ]

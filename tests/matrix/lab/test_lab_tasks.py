@@ -47,7 +47,8 @@ def test_lab_tasks_create_list_and_remove_a_usable_lab(tmp_path: Path, lab_pool:
 def test_a_lab_belongs_to_its_folder(tmp_path: Path, lab_pool: object) -> None:
     """Two checkouts have a lab of the same name each; neither sees, takes up or removes the other's."""
     name = f"both-{owners.me().partition(':')[0]}"
-    ours, theirs = tmp_path / "ours", tmp_path / "theirs"
+    ours = tmp_path / "ours"
+    theirs = tmp_path / "theirs"
     try:
         for folder in (ours, theirs):
             folder.mkdir()

@@ -47,7 +47,8 @@ def test_new_releases_are_listed_with_the_flags_that_changed(tmp_path: Path) -> 
     except Failed as error:
         pytest.skip(error.message)
     known = versions.newest()
-    patch, minor = f"{known.line}.{known.patch + 1}", f"3.{known.minor + 1}.0-rc.0"
+    patch = f"{known.line}.{known.patch + 1}"
+    minor = f"3.{known.minor + 1}.0-rc.0"
     assert "no release has appeared" in report(tmp_path / "quiet", {str(known): NAME})
     said = report(tmp_path / "news", {str(known): NAME + OLD, patch: NAME + OLD, minor: NAME + NEW})
     assert f"{patch}\n  added since {known}: no flag\n  removed since {known}: no flag\n" in said

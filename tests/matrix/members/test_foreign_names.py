@@ -62,7 +62,8 @@ def lines(node: LabNode) -> list[str]:
 def test_hostile_member_name_reaches_no_unit_and_can_be_removed(lab_factory: LabFactory) -> None:
     lab = lab_factory(4)
     drive.deploy(lab)
-    stay, inventory = lab.nodes[:3], lab.inventory.read_bytes()
+    stay = lab.nodes[:3]
+    inventory = lab.inventory.read_bytes()
     before = [lines(node) for node in stay]
     id = joins(lab, lab.node("n1"))
     (ghost,) = (row for row in drive.document(lab, "members")["members"] if row["role"] == "ghost")

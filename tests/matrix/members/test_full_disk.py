@@ -44,7 +44,8 @@ def test_a_learner_with_a_full_disk_ends_the_wait_and_joins_once_there_is_room(l
 def test_a_host_without_room_for_the_database_is_not_added(lab_factory, tmp_path):
     disk = "/mnt/disk"
     lab = lab_factory(4, disks={disk: 600})
-    first, fourth = lab.node("n1"), lab.node("n4")
+    first = lab.node("n1")
+    fourth = lab.node("n4")
     only_base(lab)
     drive.edit(lab, paths=f"{{data: {disk}/etcd}}")
     drive.deploy(lab)

@@ -32,7 +32,8 @@ def _added_without_identity(lab, *words) -> str:
 @pytest.mark.parametrize("task", ["add-node", "replace-node --name n3 --with n4"])
 def test_a_learner_that_started_without_its_identity_joins_at_the_next_run(lab_factory, task):
     lab = lab_factory(4)
-    fourth, words = lab.node("n4"), (*task.split(), "-y")
+    fourth = lab.node("n4")
+    words = (*task.split(), "-y")
     only_base(lab)
     drive.deploy(lab)
     recorded = _added_without_identity(lab, *words)
@@ -64,7 +65,8 @@ def test_a_learner_without_identity_that_waits_for_its_database_joins_too(lab_fa
 
 
 def test_deploy_writes_the_lost_identity_of_a_voter_without_a_restart(lab3):
-    third, pid = lab3.node("n3"), "systemctl show -P MainPID etcd"
+    third = lab3.node("n3")
+    pid = "systemctl show -P MainPID etcd"
     drive.deploy(lab3)
     before = execute(third, f"{pid}; cat {IDENTITY}; rm {IDENTITY}")
     drive.deploy(lab3)

@@ -145,7 +145,8 @@ def test_failed_member_is_replaced_in_upgrade_rolled_back_in_downgrade(
     lab = lab_factory(3, version="3.5.37", disks=DATA_IN_MEMORY)
     drive.deploy(lab)
     clients.equip(lab, tmp_path)
-    up, down = ("upgrade", "--to", "3.6.18"), ("downgrade", "--to", "3.5")
+    up = ("upgrade", "--to", "3.6.18")
+    down = ("downgrade", "--to", "3.5")
     with clients.writing(lab, tmp_path, retry=True, pause=PACE) as found:
         drive.must(lab, *up, "--pause", "-y")
         node = left_down(lab, "3.6.18", *up)

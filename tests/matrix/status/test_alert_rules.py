@@ -13,12 +13,12 @@ from tests.cluster.prometheus import promtool
 from tests.unit.desired.inventories import parse_inventory
 
 CLUSTER = parse_inventory()
-MINUTES, DAY = 420, 86400
-SIZE, QUOTA = "etcd_mvcc_db_total_size_in_bytes", {"etcd_server_quota_backend_bytes": 1000}
-FSYNC, TRIP = (
-    "etcd_disk_wal_fsync_duration_seconds_bucket",
-    "etcd_network_peer_round_trip_time_seconds_bucket",
-)
+MINUTES = 420
+DAY = 86400
+SIZE = "etcd_mvcc_db_total_size_in_bytes"
+QUOTA = {"etcd_server_quota_backend_bytes": 1000}
+FSYNC = "etcd_disk_wal_fsync_duration_seconds_bucket"
+TRIP = "etcd_network_peer_round_trip_time_seconds_bucket"
 OURS = "etcdctl_remote_"
 
 

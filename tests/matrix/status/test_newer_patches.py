@@ -14,7 +14,8 @@ pytestmark = pytest.mark.cluster
 
 
 def test_versions_reports_newer_patches_and_works_without_the_site(lab_factory: drive.Factory) -> None:
-    lab, newer = lab_factory(1), f"3.6.{versions.newest('3.6').patch + 1}"
+    lab = lab_factory(1)
+    newer = f"3.6.{versions.newest('3.6').patch + 1}"
     assert "the inventory has `release.archive`" in drive.must(lab, "versions").out
     site = Mirror({f"/v{newer}/SHA256SUMS": f"{'0' * 64}  etcd-v{newer}-linux-amd64.tar.gz\n".encode()})
     with serve(site) as server:

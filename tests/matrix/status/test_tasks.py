@@ -213,7 +213,8 @@ def test_an_installed_package_is_complete(lab3: Lab, tmp_path_factory: pytest.Te
     (wheel,) = folder.glob("etcdctl_remote-*.whl")
     home = folder / "env"
     subprocess.run([sys.executable, "-m", "venv", "--without-pip", str(home)], check=True)
-    python, program = home / "bin/python", home / "bin/etcdctl-remote"
+    python = home / "bin/python"
+    program = home / "bin/etcdctl-remote"
     install = [*pip, "--python", str(python), "install", "--no-deps", "--no-index", str(wheel)]
     subprocess.run(install, check=True, capture_output=True, text=True)
     # Its dependencies are borrowed from the environment that runs the tests, to be quick.

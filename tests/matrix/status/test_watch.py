@@ -72,7 +72,8 @@ def test_a_pipe_gets_each_change_beside_a_restart_with_auth_on(lab3):
 
 
 def test_overview_shows_a_live_cluster_before_a_dead_one_has_timed_out(lab_factory, tmp_path):
-    live, dead = lab_factory(1), lab_factory(1)
+    live = lab_factory(1)
+    dead = lab_factory(1)
     for lab in (live, dead):
         drive.deploy(lab)
     shutil.copy(Path(drive.ROOT, "inventory.yaml"), tmp_path)

@@ -47,7 +47,8 @@ def test_every_host_is_patched_while_stopped_and_locked_again_after_its_reboot(l
 
 def test_if_needed_reboots_only_where_the_system_asks(lab3):
     saved_cluster.restore(lab3)
-    before, pids = boots(lab3), drive.pids(lab3)
+    before = boots(lab3)
+    pids = drive.pids(lab3)
     assert "nothing to do" in drive.must(lab3, "reboot", "--if-needed").out
     execute(lab3.node("n2"), "touch /run/reboot-required")
     drive.must(lab3, "reboot", "--if-needed", "-y")
@@ -64,7 +65,8 @@ def test_if_needed_reboots_only_where_the_system_asks(lab3):
 def test_a_failed_command_or_a_lost_host_stops_the_run(lab3):
     saved_cluster.restore(lab3)
     drive.shorten_connect_timeout(lab3)
-    before, pids = boots(lab3), drive.pids(lab3)
+    before = boots(lab3)
+    pids = drive.pids(lab3)
     done = drive.run(lab3, "reboot", "--run", "echo broken >&2; exit 3", "-y")
     assert done.code == 1, done
     drive.assert_line(done, "| broken")
@@ -83,7 +85,8 @@ def test_a_failed_command_or_a_lost_host_stops_the_run(lab3):
 
 def test_the_command_outlives_a_killed_run_and_the_next_run_waits_for_it(lab3):
     saved_cluster.restore(lab3)
-    node, command = lab3.node("n2"), "touch /var/tmp/begun; sleep 8; echo late; touch /var/tmp/ended"
+    node = lab3.node("n2")
+    command = "touch /var/tmp/begun; sleep 8; echo late; touch /var/tmp/ended"
     process = drive.start(lab3, "reboot", "--node", "n2", "--run", command, "-y")
     until(lambda: execute(node, "ls /var/tmp").count("begun"))
     process.kill()
@@ -95,7 +98,8 @@ def test_the_command_outlives_a_killed_run_and_the_next_run_waits_for_it(lab3):
 
 def test_after_an_interrupt_the_member_starts_by_itself_when_the_command_has_ended(lab3):
     saved_cluster.restore(lab3)
-    node, wait = lab3.node("n2"), "touch /run/etcd-begun; until [ -e /run/etcd-go ]; do sleep 0.2; done"
+    node = lab3.node("n2")
+    wait = "touch /run/etcd-begun; until [ -e /run/etcd-go ]; do sleep 0.2; done"
     process = drive.start(lab3, "reboot", "--node", "n2", "--run", wait, "-y")
     until(lambda: execute(node, "ls /run").count("etcd-begun"))
     drive.assert_line(drive.interrupt(process), "starts by itself")
@@ -114,7 +118,8 @@ def test_no_host_reboots_while_another_member_is_down(lab3):
 
 def test_the_stopped_member_returns_without_a_reboot_if_another_fails_meanwhile(lab3):
     saved_cluster.restore(lab3)
-    before, wait = boots(lab3), "until [ -e /run/etcd-go ]; do sleep 0.2; done"
+    before = boots(lab3)
+    wait = "until [ -e /run/etcd-go ]; do sleep 0.2; done"
     process = drive.start(lab3, "reboot", "--node", "n1", "--run", wait, "-y")
     until(lambda: execute(lab3.node("n1"), "ls /run").count("etcdctl-remote.output"))
     execute(lab3.node("n3"), "systemctl stop etcd")

@@ -123,7 +123,8 @@ PRECIOUS = "precious-precious-precious"
 
 
 def test_member_with_corrupt_data_is_found_and_replaced(upkeep: UpkeepCluster) -> None:
-    lab, node = upkeep.lab, upkeep.lab.nodes[2]
+    lab = upkeep.lab
+    node = upkeep.lab.nodes[2]
     drive.put(lab.nodes[0], "gold", PRECIOUS)
     time.sleep(0.3)  # etcd writes to its database every tenth of a second
     execute(node, SPOIL, PRECIOUS)

@@ -191,7 +191,8 @@ def keys(monkeypatch: pytest.MonkeyPatch) -> None:
 @pytest.fixture
 def scripted_store(keys: None) -> Iterator[Bucket]:
     """A store whose answers a test chooses."""
-    Grudging.answers, Grudging.held = {}, {}
+    Grudging.answers = {}
+    Grudging.held = {}
     with ThreadingHTTPServer(("127.0.0.1", 0), Grudging) as server:
         threading.Thread(target=server.serve_forever, args=(0.02,), daemon=True).start()
         url = f"s3://backups/etcd?endpoint=http://127.0.0.1:{server.server_port}"
@@ -253,7 +254,8 @@ def serving(certificate: Path, key: Path) -> Iterator[Bucket]:
     """Serve a store over TLS."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_cert_chain(certificate, key)
-    Grudging.answers, Grudging.held = {}, {}
+    Grudging.answers = {}
+    Grudging.held = {}
     with ThreadingHTTPServer(("127.0.0.1", 0), Grudging) as server:
         server.socket = context.wrap_socket(server.socket, server_side=True)
         threading.Thread(target=server.serve_forever, daemon=True).start()

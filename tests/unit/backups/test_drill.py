@@ -93,7 +93,8 @@ def on_node(tmp_path: Path) -> Restored:
 
 def test_leftovers_of_the_first_release_are_removed_unless_symlinked(tmp_path: Path) -> None:
     stub(tmp_path / "bin", "etcdutl", 'echo "Error: no snapshot" >&2; exit 1')
-    left, theirs = tmp_path / "former/drill.abcdef/held", tmp_path / "theirs/drill.abcdef/held"
+    left = tmp_path / "former/drill.abcdef/held"
+    theirs = tmp_path / "theirs/drill.abcdef/held"
     for file in (left, theirs):
         file.parent.mkdir(parents=True)
         file.touch()

@@ -58,7 +58,8 @@ def test_file_round_trips_with_private_modes_and_full_progress(
 
 def test_every_folder_gets_a_copy(folder: Folder, source: Path, tmp_path: Path) -> None:
     source.chmod(0o600)
-    content, other = source.read_bytes(), Folder(tmp_path / "other")
+    content = source.read_bytes()
+    other = Folder(tmp_path / "other")
     for each in (folder, other):
         each.put(NAME, source, nothing)
     with (folder.path / NAME).open("r+b") as file:

@@ -24,7 +24,8 @@ def folder(tmp_path: Path) -> Folder:
 
 
 def test_listing_has_only_this_clusters_backups_newest_first(folder: Folder) -> None:
-    old, new = manifest(NOW - HOUR), manifest()
+    old = manifest(NOW - HOUR)
+    new = manifest()
     for each in (old, new, manifest(cluster="demo-2"), manifest(cluster="other")):
         store(folder, each)
     (folder.path / "film.db").write_text("film")
@@ -67,7 +68,8 @@ class Locked(Folder):
 
 
 def test_highest_manifest_number_counts_in_a_store_without_delete(folder: Folder) -> None:
-    locked, found = Locked(folder.path), manifest(drilled=None)
+    locked = Locked(folder.path)
+    found = manifest(drilled=None)
     store(locked, found)
     for number in range(2, 12):
         found = found.after(Drill(NOW + number * HOUR, "laptop", True, 1.0))

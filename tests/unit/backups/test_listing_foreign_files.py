@@ -142,7 +142,8 @@ def test_symlinks_are_not_followed_and_pipes_do_not_block(folder: Folder, tmp_pa
 
 
 def test_download_stops_when_larger_than_expected(tmp_path: Path) -> None:
-    folder, sent = Folder(tmp_path), list[int]()
+    folder = Folder(tmp_path)
+    sent = list[int]()
     with (tmp_path / "endless").open("wb") as file:
         file.truncate(1 << 40)
     with pytest.raises(Damaged, match="endless is larger than expected: more than 3 MiB were received"):

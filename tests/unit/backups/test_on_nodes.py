@@ -159,7 +159,8 @@ def test_only_regular_manifest_files_with_a_backup_are_read(place: Path) -> None
 @runs("backups/list", "backups/list.owner")
 def test_symlinked_manifest_is_read_with_the_rights_of_the_folder_owner(place: Path) -> None:
     """Who owns the folder could have root read him any file."""
-    folder, secret = place / "backups", place / "secret"
+    folder = place / "backups"
+    secret = place / "secret"
     folder.mkdir()
     secret.write_text(manifest())
     (folder / "a").touch()

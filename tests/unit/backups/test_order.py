@@ -24,8 +24,10 @@ def taken(at: datetime, revision: int | None, cluster_id: int = 1) -> Manifest:
 
 def test_journal_order_wins_over_backup_dates() -> None:
     """A clock was two hours ahead, then a year behind; then somebody restored by hand, which took revisions back."""
-    before, ahead = taken(NOW - 5 * HOUR, 100), taken(NOW - HOUR, 200)
-    after, behind = taken(NOW - 2 * HOUR, 300), taken(NOW - 9000 * HOUR, 400)
+    before = taken(NOW - 5 * HOUR, 100)
+    ahead = taken(NOW - HOUR, 200)
+    after = taken(NOW - 2 * HOUR, 300)
+    behind = taken(NOW - 9000 * HOUR, 400)
     restored = taken(NOW - 1.5 * HOUR, 110)
     made = [before, ahead, after, behind, restored]
     for by_revision in (False, True):
@@ -40,27 +42,34 @@ def test_journal_order_wins_over_backup_dates() -> None:
 
 def test_backups_missing_from_the_journal_sort_by_date_or_by_revision() -> None:
     """Either a clock was ahead when the first was taken, or the cluster was restored by hand in between."""
-    first, second, third = taken(NOW - HOUR, 200), taken(NOW - 2 * HOUR, 300), taken(NOW - 3 * HOUR, 100)
+    first = taken(NOW - HOUR, 200)
+    second = taken(NOW - 2 * HOUR, 300)
+    third = taken(NOW - 3 * HOUR, 100)
     for made in ((), (first.name,), (second.name, third.name)):
         assert newest_first([third, first, second], (), made)[0] == first
         assert newest_first([third, first, second], (), made, by_revision=True)[0] == second
 
 
 def test_backups_with_different_cluster_ids_sort_by_date() -> None:
-    first, restored = taken(NOW - 5 * HOUR, 100), taken(NOW - 4 * HOUR, 10**15, OTHER)
-    undone, unopened = taken(NOW - 3 * HOUR, 120), taken(NOW - 2 * HOUR, None)
+    first = taken(NOW - 5 * HOUR, 100)
+    restored = taken(NOW - 4 * HOUR, 10**15, OTHER)
+    undone = taken(NOW - 3 * HOUR, 120)
+    unopened = taken(NOW - 2 * HOUR, None)
     assert newest_first([restored, first, unopened, undone]) == [unopened, undone, restored, first]
 
 
 def test_unverified_backup_does_not_reorder_verified_backups() -> None:
     """A forged one of today, with our cluster's id and a low revision, would bring an old cluster before the one of now."""
-    old, now = taken(NOW - 9 * HOUR, 100), taken(NOW - 5 * HOUR, 10, OTHER)
+    old = taken(NOW - 9 * HOUR, 100)
+    now = taken(NOW - 5 * HOUR, 10, OTHER)
     forged = taken(NOW, 1)
     assert newest_first([old, now, forged], {forged.name}) == [forged, now, old]
 
 
 def test_prune_keeps_the_newer_backup_or_both_when_the_order_is_unknown() -> None:
-    old, ahead, after = taken(NOW - 9 * HOUR, 50), taken(NOW - HOUR, 200), taken(NOW - 2 * HOUR, 300)
+    old = taken(NOW - 9 * HOUR, 50)
+    ahead = taken(NOW - HOUR, 200)
+    after = taken(NOW - 2 * HOUR, 300)
     for made, stay in (((ahead.name, after.name), [after]), ((), [ahead, after])):
         kept = judge([ahead, old, after], KeepSpec(1, 0, 0, 0, 0), NOW, (), made)
         assert [each.manifest for each in kept if each.why] == stay

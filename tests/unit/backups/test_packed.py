@@ -39,7 +39,8 @@ def tarred(files):
             entry.size = len(content)
             archive.addfile(entry, io.BytesIO(content))
         link = tarfile.TarInfo("latest")
-        link.type, link.linkname = tarfile.SYMTYPE, name
+        link.type = tarfile.SYMTYPE
+        link.linkname = name
         archive.addfile(link)
     return data.getvalue()
 

@@ -15,7 +15,8 @@ import pytest
 from etcdctl_remote.backups.programs import local
 from etcdctl_remote.desired.inventory.model import ReleaseSpec, Version
 
-NEW, OLD = Version(3, 6, 14), Version(3, 4, 23)
+NEW = Version(3, 6, 14)
+OLD = Version(3, 4, 23)
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="etcd has no programs for drills elsewhere")
 
@@ -25,7 +26,8 @@ def release(path: Path) -> ReleaseSpec:
     with tarfile.open(path, "w:gz") as tar:
         for name in ("etcd", "etcdctl", "etcdutl", "README.md", "Documentation/etcd"):
             member = tarfile.TarInfo(f"etcd-v3/{name}")
-            member.size, member.mode = len(name), 0o600
+            member.size = len(name)
+            member.mode = 0o600
             tar.addfile(member, io.BytesIO(name.encode()))
     sum_ = hashlib.sha256(path.read_bytes()).hexdigest()
     path.with_name("SHA256SUMS").write_text(f"{sum_}  {path.name}\n")

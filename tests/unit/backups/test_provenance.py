@@ -53,7 +53,8 @@ def signer(tmp_path: Path) -> Signer:
 
 
 def test_changing_any_manifest_field_invalidates_the_signature(signer: Signer) -> None:
-    found, by = signed(SIGNED, signer), Provenance(signer)
+    found = signed(SIGNED, signer)
+    by = Provenance(signer)
     assert by.doubt(Manifest.decode(found.encode(), "x.json")) == ""
     assert OTHERS.keys() == {field.name for field in fields(Manifest)}
     for key, value in OTHERS.items():
@@ -62,7 +63,8 @@ def test_changing_any_manifest_field_invalidates_the_signature(signer: Signer) -
 
 
 def test_agreement_is_signed_and_cannot_be_taken_out(signer):
-    found, by = signed(replace(SIGNED, agreement=OTHERS["agreement"]), signer), Provenance(signer)
+    found = signed(replace(SIGNED, agreement=OTHERS["agreement"]), signer)
+    by = Provenance(signer)
     read = Manifest.decode(found.encode(), "x.json")
     assert (json.loads(found.encode())["format"], by.doubt(read), read.counts) == (3, "", False)
     assert by.doubt(replace(read, agreement=None))

@@ -52,7 +52,8 @@ def newest(found: Iterable[Manifest]) -> Manifest | None:
 @settings(deadline=None)
 @given(histories(), POLICIES)
 def test_newest_backup_of_each_kind_is_always_kept(found: list[Manifest], policy: KeepSpec) -> None:
-    drilled, with_pki = ([each for each in found if each.drilled], [each for each in found if each.pki])
+    drilled = [each for each in found if each.drilled]
+    with_pki = [each for each in found if each.pki]
     for one in map(newest, (found, drilled, with_pki)):
         assert one is None or one.name in kept(found, policy)
 
@@ -111,7 +112,8 @@ def test_default_policy_keeps_28_of_a_year_of_hourly_backups() -> None:
 
 
 def test_a_failed_drill_does_not_displace_a_good_backup() -> None:
-    good, bad = manifest(NOW), manifest(NOW + timedelta(hours=3), drilled=False)
+    good = manifest(NOW)
+    bad = manifest(NOW + timedelta(hours=3), drilled=False)
     later = manifest(NOW + timedelta(days=1))
     assert kept([good, bad, later], KeepSpec(0, 0, 2, 0, 0)) == {good.name, later.name}
 
@@ -124,7 +126,9 @@ def test_newest_backup_with_certificates_is_kept() -> None:
 
 
 def test_future_dated_backup_is_kept_and_displaces_no_other_backup() -> None:
-    good, old, ahead = manifest(NOW), manifest(NOW - timedelta(days=1)), manifest(NOW + timedelta(days=1500))
+    good = manifest(NOW)
+    old = manifest(NOW - timedelta(days=1))
+    ahead = manifest(NOW + timedelta(days=1500))
     first, *rest = judge([old, ahead, good], KeepSpec(1, 0, 0, 0, 0), NOW - timedelta(minutes=4))
     assert (first.manifest, first.why) == (ahead, ("its age is not known",))
     assert "dated 2031-01-28 10:15 UTC, but the time on this computer is 2026-12-20 10:11 UTC" in first.ahead

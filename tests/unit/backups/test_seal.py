@@ -48,7 +48,8 @@ def ssh(tmp_path: Path) -> tuple[Path, str]:
 def test_each_recipient_can_decrypt_the_backup(
     plain: Path, age: tuple[Path, str], ssh: tuple[Path, str], tmp_path: Path
 ) -> None:
-    sealed, sent = tmp_path / "sealed.age", list[int]()
+    sealed = tmp_path / "sealed.age"
+    sent = list[int]()
     stored = seal(plain, sealed, [age[1], ssh[1]], sent.append)
     assert stored == hashlib.sha256(sealed.read_bytes()).hexdigest()
     assert sum(sent) == SIZE

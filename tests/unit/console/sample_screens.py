@@ -76,15 +76,20 @@ from tests.unit.observed.certificates.certificate_states import generation
 from tests.unit.operations.adoption.installations import installation
 
 WIDTH = 80
-ID, SIZE, REVISION = 0x81F4F76F13DBA16D, 345 << 20, 12_345_678
-VERSION, YEAR = Version(3, 6, 14), timedelta(days=365)
+ID = 0x81F4F76F13DBA16D
+SIZE = 345 << 20
+REVISION = 12_345_678
+VERSION = Version(3, 6, 14)
+YEAR = timedelta(days=365)
 
 
 class Sample:
     """The names in all reports. Only the first node, `bad`, has a problem."""
 
     def __init__(self, cluster, node, host, store, user):
-        self.cluster, self.store, self.user = cluster, store, user
+        self.cluster = cluster
+        self.store = store
+        self.user = user
         self.hosts = {node.format(number): host.format(number) for number in (1, 2, 3)}
         self.nodes = tuple(self.hosts)
         self.bad, *self.good = self.nodes
@@ -139,7 +144,8 @@ def _status(sample):
 
 
 def _watched(sample):
-    found, endpoint = Watch(sample.cluster, {}), Endpoint(ID, ID, "3.6.14", ID, 2, 9, 9, SIZE, SIZE, False, 1)
+    found = Watch(sample.cluster, {})
+    endpoint = Endpoint(ID, ID, "3.6.14", ID, 2, 9, 9, SIZE, SIZE, False, 1)
     reading = MemberReading(0, endpoint, (), Counters(0, 1, 0, {}, {}, 2 << 30))
     found.timeline.advance(dict.fromkeys(sample.nodes, reading), 0, NOW)
     return "\n".join(watch.frame(found, plain, WIDTH))
@@ -196,7 +202,8 @@ def _listings(sample):
 
 
 def _backups(sample):
-    backup, timer = sample.backup, Schedule(sample.nodes)
+    backup = sample.backup
+    timer = Schedule(sample.nodes)
     yield "backup.list", backup_list.BackupsView(_listings(sample)), [backup.name]
     verified = Verification((Verified(backup, sample.store),))
     yield "backup.verify", backup_results.verified(verified), [backup.name, sample.store]

@@ -18,7 +18,8 @@ class Terminal(io.StringIO):
 
 def files(format: Literal["text", "json"] = "text") -> tuple[Output, io.StringIO, io.StringIO]:
     """Return an output without a terminal, with both its streams."""
-    out, err = io.StringIO(), io.StringIO()
+    out = io.StringIO()
+    err = io.StringIO()
     return Output(format, out, err, {}), out, err
 
 
@@ -26,5 +27,6 @@ def terminals(
     format: Literal["text", "json"] = "text", environ: Mapping[str, str] | None = None
 ) -> tuple[Output, Terminal, Terminal]:
     """Return an output on a terminal 80 cells wide."""
-    out, err = Terminal(), Terminal()
+    out = Terminal()
+    err = Terminal()
     return Output(format, out, err, {"TERM": "xterm", "COLUMNS": "80", **(environ or {})}), out, err

@@ -23,7 +23,8 @@ COMMON = ("status", "members", "certs", "backup.list", "audit", "usage", "versio
 @pytest.fixture
 def made(monkeypatch):
     """Each table that the test makes, with the file and line of its `Table(`."""
-    tables, construct = {}, Table.__init__
+    tables = {}
+    construct = Table.__init__
 
     def noting(table, *args, **kwargs):
         construct(table, *args, **kwargs)

@@ -48,7 +48,8 @@ def arguments(command: str) -> list[str]:
 
 
 def _word(char: str, rest: Iterator[str]) -> str:
-    word, quote = "", ""
+    word = ""
+    quote = ""
     while char and (quote or char not in " \t"):
         if char == "\\":
             word += {"n": "\n", "t": "\t", "s": " "}.get(char := next(rest), char)
@@ -64,7 +65,8 @@ def _word(char: str, rest: Iterator[str]) -> str:
 
 
 def _literal(word: str) -> str:
-    out, rest = "", iter(word)
+    out = ""
+    rest = iter(word)
     for char in rest:
         if char in "%$":
             assert next(rest, "") == char, f"systemd fills something in for {word!r}"

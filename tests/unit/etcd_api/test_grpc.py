@@ -21,7 +21,9 @@ class Line:
     """A tunnel on which each piece takes so many seconds, and its clock."""
 
     def __init__(self, pieces, seconds):
-        self.pieces, self.seconds, self.now = iter(pieces), seconds, 0
+        self.pieces = iter(pieces)
+        self.seconds = seconds
+        self.now = 0
 
     def monotonic(self):
         return self.now
@@ -55,7 +57,8 @@ def cut(data, size):
 
 
 def answer(value):
-    encode, body = hpack.Encoder().encode, protobuf.message({2: protobuf.message({5: value})})
+    encode = hpack.Encoder().encode
+    body = protobuf.message({2: protobuf.message({5: value})})
     frames = [
         frame.HeadersFrame(1, encode({":status": "200"}), flags=["END_HEADERS"]),
         *(frame.DataFrame(1, each) for each in cut(struct.pack(">BI", 0, len(body)) + body, 16384)),

@@ -8,7 +8,9 @@ from etcdctl_remote.observed.member.member_state import Served, Wire
 from tests.unit.plan.clusters import Voter, observed
 
 ALL = frozenset((1, 2, 3))
-N1, N2, N3 = "10.226.82.11", "10.226.82.12", "10.226.82.13"
+N1 = "10.226.82.11"
+N2 = "10.226.82.12"
+N3 = "10.226.82.13"
 
 
 def state_with_links(links, *members, age=60.0):

@@ -76,7 +76,8 @@ class Passing(Dials):
 def test_link_is_dropped_after_two_timeouts_and_probed_again_later(monkeypatch):
     host = Passing("n1", {N2: TimeoutError()})
     monkeypatch.setattr(links, "clock", lambda: host.now)
-    probe, now = LinkProbe(Fleet({"n1": host})), state_with_links({"n1": frozenset((2,))}, Voter(), Voter())
+    probe = LinkProbe(Fleet({"n1": host}))
+    now = state_with_links({"n1": frozenset((2,))}, Voter(), Voter())
     for _ in range(2):
         assert linked(probe.corrected(OURS, now), "n1") == set()
         assert host.dialled == [N2, N2]

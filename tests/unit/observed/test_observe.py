@@ -28,7 +28,10 @@ from etcdctl_remote.observed.state import FRESH, Data, HostState
 from etcdctl_remote.remote.host import Command, Result
 from tests.unit.observed.recorded_answers import ANSWERS, recorded_host
 
-CLUSTER_ID, N1, N2, N3 = 0x99820583F50C650A, 0x6AD76D62DA6A0E7E, 0xC15F70BB9A62D935, 0xAE3E67EB6E3CBEC7
+CLUSTER_ID = 0x99820583F50C650A
+N1 = 0x6AD76D62DA6A0E7E
+N2 = 0xC15F70BB9A62D935
+N3 = 0xAE3E67EB6E3CBEC7
 DIGEST = "9a210587452da17ce324af6c8a6c59025fdfa56e9faadc889effb3b340714554"
 
 

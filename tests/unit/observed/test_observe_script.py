@@ -73,7 +73,8 @@ def test_files_in_another_users_directory_are_read_as_that_user(tmp_path: Path) 
     tmp_path.chmod(0o755)
     with in_memory(tmp_path) as place:
         place.chmod(0o755)
-        his, secret = place / "his", place / "secret"
+        his = place / "his"
+        secret = place / "secret"
         his.mkdir()
         (his / "text").write_text("hello\n")
         for path in (secret, his / "hidden", his / "large"):
@@ -96,7 +97,8 @@ def test_files_in_another_users_directory_are_read_as_that_user(tmp_path: Path) 
 def test_the_script_finds_guards_that_a_drop_in_clears(tmp_path: Path) -> None:
     """systemd empties a list at a key without a value; lines that are added take nothing away."""
     assert (script(tmp_path).dropins_hash, script(tmp_path).emptied) == ("", ())
-    mine, other = tmp_path / "10-mine.conf", tmp_path / "20-other.conf"
+    mine = tmp_path / "10-mine.conf"
+    other = tmp_path / "20-other.conf"
     mine.write_text("[Service]\nExecStartPost=/bin/true\n#ExecStartPost=\nEnvironment=\nLimitCORE=\n")
     found = script(tmp_path)
     assert (len(found.dropins_hash), found.emptied) == (64, ())
@@ -124,7 +126,8 @@ def test_the_script_sends_only_the_revocation_lists_in_use(tmp_path: Path) -> No
 
 def test_the_script_sends_no_secret_and_no_binary(tmp_path: Path) -> None:
     """Of keys and certificates only the sum; of a big file too: a foreign binary would be 25 MB."""
-    key, big = tmp_path / "server.key", tmp_path / "etcd"
+    key = tmp_path / "server.key"
+    big = tmp_path / "etcd"
     key.write_text("PRIVATE")
     big.write_bytes(b"\0" * 100_000)
     found = script(tmp_path, key, big).paths

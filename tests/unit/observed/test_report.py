@@ -455,10 +455,8 @@ def test_an_address_from_an_interface_is_no_obstacle() -> None:
 
 
 def test_health_needs_every_endpoint() -> None:
-    well, unhealthy = (
-        EndpointHealth("n1", "https://a:2379", True, 1.0),
-        EndpointHealth("n2", "https://b:2379", False),
-    )
+    well = EndpointHealth("n1", "https://a:2379", True, 1.0)
+    unhealthy = EndpointHealth("n2", "https://b:2379", False)
     assert HealthReport("demo", (well, well)).healthy
     assert not HealthReport("demo", (well, unhealthy)).healthy
     assert not HealthReport("demo", ()).healthy

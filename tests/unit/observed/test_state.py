@@ -75,7 +75,9 @@ def test_started_needs_a_name_and_urls_and_running_needs_a_process() -> None:
 
 # -- how far the log is committed ----------------------------------------------------------------
 
-COMMITTED, LATE, LIE = 9000, 100, 1 << 62
+COMMITTED = 9000
+LATE = 100
+LIE = 1 << 62
 
 
 def with_indexes(*indexes: int | None) -> ClusterState:

@@ -41,7 +41,9 @@ def records(text: bytes) -> Iterator[tuple[int, bytes, int]]:
     """List the records of a file: type, data, and where each ends."""
     at = 0
     while size := struct.unpack_from("<I", text, at)[0]:
-        kind, begins, end = text[at + 9], at + 11, at + 8 + size
+        kind = text[at + 9]
+        begins = at + 11
+        end = at + 8 + size
         while text[begins] & 0x80:  # the sum
             begins += 1
         begins += 2

@@ -105,7 +105,9 @@ def test_only_carry_out_calls_a_duty(duty):
 
 
 def test_a_task_cannot_execute_a_step_that_it_did_not_show(make_deployment):
-    cluster, other = make_deployment(), Plan("reload demo", (Stage("Reload", (LoadUnit("n2"),)),))
-    consent, now = Consent(lambda plan: None, NoTerminal(), yes=True), cluster.world.observe()
+    cluster = make_deployment()
+    other = Plan("reload demo", (Stage("Reload", (LoadUnit("n2"),)),))
+    consent = Consent(lambda plan: None, NoTerminal(), yes=True)
+    now = cluster.world.observe()
     with pytest.raises(Refused, match="not in the confirmed plan"):
         carry_out(cluster.session(), consent, PLAN, now, lambda ready: Session.execute(ready, other))

@@ -27,7 +27,8 @@ class Said(MemberConnections):
 
     def __init__(self, answers: Answers | None) -> None:
         super().__init__(lambda node: pytest.fail(f"{node} is dialled"))
-        self.answers, self.page = answers, ""
+        self.answers = answers
+        self.page = ""
 
     def ask(self, host: Host, address: str, port: int) -> Answers | None:
         return self.answers
@@ -119,10 +120,8 @@ def test_member_is_asked_only_once_its_unit_is_active(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     looked = Looked(tmp_path, monkeypatch)
-    running, looked.seen = (
-        looked.seen,
-        replace(looked.seen, unit=replace(looked.seen.unit, active="activating")),
-    )
+    running = looked.seen
+    looked.seen = replace(looked.seen, unit=replace(looked.seen.unit, active="activating"))
     assert looked.look().endpoint is None
     looked.seen = running
     assert looked.look().health.serves_reads
@@ -171,7 +170,8 @@ def test_links_are_asked_again_and_kept_without_metrics(tmp_path, monkeypatch, p
 def test_activity_is_checked_on_a_host_that_was_read_earlier_or_has_no_healthy_member(
     tmp_path, monkeypatch, age, active, checked
 ):
-    looked, now = Looked(tmp_path, monkeypatch, says=active == "active"), clock()
+    looked = Looked(tmp_path, monkeypatch, says=active == "active")
+    now = clock()
     monkeypatch.setattr(observer, "clock", lambda: now)
     looked.seen = replace(looked.seen, read_at=now - age, unit=replace(looked.seen.unit, active=active))
     looked.unchanged = False
@@ -179,7 +179,8 @@ def test_activity_is_checked_on_a_host_that_was_read_earlier_or_has_no_healthy_m
 
 
 def test_activity_is_checked_on_a_host_whose_reading_was_slow_and_has_just_ended(tmp_path, monkeypatch):
-    looked, now = Looked(tmp_path, monkeypatch, says=True), clock()
+    looked = Looked(tmp_path, monkeypatch, says=True)
+    now = clock()
     monkeypatch.setattr(observer, "clock", lambda: now)
     looked.seen = replace(looked.seen, read_at=now)
     looked.unchanged = False

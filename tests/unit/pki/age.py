@@ -23,7 +23,9 @@ CHUNK = 1 << 16
 
 def encrypt(content: bytes, passphrase: str) -> bytes:
     """Seal, with the interface of `pyrage.passphrase.encrypt`."""
-    key, salt, nonce = os.urandom(16), os.urandom(16), os.urandom(16)
+    key = os.urandom(16)
+    salt = os.urandom(16)
+    nonce = os.urandom(16)
     label = b"age-encryption.org/v1/scrypt"
     wrap = Scrypt(salt=label + salt, length=32, n=1 << COST, r=8, p=1).derive(passphrase.encode())
     wrapped = ChaCha20Poly1305(wrap).encrypt(bytes(12), key, None)

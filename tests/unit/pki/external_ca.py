@@ -31,7 +31,8 @@ def planned_generation(cluster: ClusterSpec, due: Due | None = None) -> Generati
 
 def deploy(cluster: ClusterSpec, due: Due | None = None) -> Generation:
     """What a task does with certificates: plan, have signed, save, tidy."""
-    store, now = Store.beside(cluster), datetime.now(UTC)
+    store = Store.beside(cluster)
+    now = datetime.now(UTC)
     made = store.signed(store.prepare(cluster, now, due or Due()), cluster, now)
     store.save(made)
     store.tidy(cluster, tuple(made.credentials.values()))
@@ -48,11 +49,13 @@ def refusal(cluster: ClusterSpec, kind: type[Problem], due: Due | None = None) -
 
 def assert_mutual_trust(found: Generation, cluster: ClusterSpec, tmp_path: Path) -> None:
     """Both ends accept each other on both ports, only roots are trusted, and nothing is left to do."""
-    server, client = found.credential("n1", Kind.SERVER), found.client("n2")
+    server = found.credential("n1", Kind.SERVER)
+    client = found.client("n2")
     assert server.certificate_pem.count(b"BEGIN CERT") == 2
     met = handshakes.handshake(tmp_path, server, found.ca_bundle, "10.0.0.1", client, found.ca_bundle)
     assert met == ("etcd-server-n1", "etcdctl-n2")
-    one, two = found.credential("n1", Kind.PEER), found.credential("n2", Kind.PEER)
+    one = found.credential("n1", Kind.PEER)
+    two = found.credential("n2", Kind.PEER)
     met = handshakes.handshake(tmp_path, one, found.peer_ca_bundle, "10.0.0.1", two, found.peer_ca_bundle)
     assert met == ("etcd-peer-n1", "etcd-peer-n2")
     assert found.ca_bundle.count(b"BEGIN CERT") == found.peer_ca_bundle.count(b"BEGIN CERT") == 1

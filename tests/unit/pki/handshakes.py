@@ -33,7 +33,8 @@ def _context(protocol: int, place: Path, own: Credential | None, trust: bytes) -
 
 def _pump(listener: ssl.SSLContext, dialler: ssl.SSLContext, name: str) -> tuple[str, str]:
     """Carry bytes between both ends until each has finished; raise what either raises."""
-    up, down = ssl.MemoryBIO(), ssl.MemoryBIO()
+    up = ssl.MemoryBIO()
+    down = ssl.MemoryBIO()
     server = listener.wrap_bio(up, down, server_side=True)
     client = dialler.wrap_bio(down, up, server_hostname=name)
     waiting = {server, client}

@@ -73,7 +73,8 @@ def below(
     """Make an intermediate, and the file of its chain: itself first."""
     own = key(folder / f"{name}.key", kind)
     csr = openssl("req", "-new", "-key", own, "-subj", f"/O=Example/CN={name}")
-    certificate, chain = folder / f"{name}.crt", folder / f"{name}-chain.crt"
+    certificate = folder / f"{name}.crt"
+    chain = folder / f"{name}-chain.crt"
     certificate.write_bytes(sign(above, csr, folder, extensions, days=days))
     chain.write_bytes(certificate.read_bytes() + above.chain.read_bytes())
     return Made(certificate, own, chain)
@@ -122,7 +123,8 @@ authorityKeyIdentifier = keyid
 
 def revoke(ca: Made, certificate: Path, folder: Path) -> Path:
     """Revoke where the CA's key is: the list, PEM."""
-    config, made = folder / "crl.cnf", folder / "their.crl"
+    config = folder / "crl.cnf"
+    made = folder / "their.crl"
     config.write_text(_LIST.format(folder=folder, ca=ca))
     (folder / "index.txt").write_text("")
     (folder / "crlnumber").write_text("01\n")

@@ -30,7 +30,8 @@ def tar(entries: Iterable[tuple[str, bytes | str]]) -> Secret:
         for name, content in entries:
             entry = tarfile.TarInfo(name)
             if isinstance(content, str):
-                entry.type, entry.linkname = tarfile.SYMTYPE, content
+                entry.type = tarfile.SYMTYPE
+                entry.linkname = content
                 file.addfile(entry)
             else:
                 entry.size = len(content)
@@ -70,7 +71,8 @@ def sparse(size: int) -> Secret:
     head = bytearray(tarfile.TarInfo("demo/ca/0001/ca.crt").tobuf(tarfile.GNU_FORMAT))
     head[156:157] = tarfile.GNUTYPE_SPARSE
     head[257:265] = b"ustar  \0"
-    head[386:398], head[398:410] = b"00000000000\0", b"00000000000\0"
+    head[386:398] = b"00000000000\0"
+    head[398:410] = b"00000000000\0"
     head[483:495] = b"\x80" + size.to_bytes(11)
     head[148:156] = b" " * 8
     head[148:156] = b"%06o\0 " % sum(head)

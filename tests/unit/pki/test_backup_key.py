@@ -54,7 +54,8 @@ def test_killed_key_creation_leaves_a_whole_key_or_none(store: Store) -> None:
 
 
 def test_key_file_with_several_keys_signs_with_the_first(store: Store) -> None:
-    place, theirs = store.root / backup_key.FILE, backup_key.new()
+    place = store.root / backup_key.FILE
+    theirs = backup_key.new()
     ours = store.signer()
     place.write_bytes(theirs)
     other = store.signer()

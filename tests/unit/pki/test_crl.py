@@ -152,7 +152,8 @@ def test_the_documented_crl_cnf_makes_a_list_that_is_taken(store: Store, tmp_pat
     assert program
     text = (Path(__file__).parents[3] / "docs" / "certificates.md").read_text("utf-8")
     sample = text.partition("```ini\n# crl.cnf\n")[2].partition("```")[0]
-    ca, leaf = held(store).authorities.client, held(store).credential("n1", Kind.SERVER)
+    ca = held(store).authorities.client
+    leaf = held(store).credential("n1", Kind.SERVER)
     assert isinstance(ca.key, Secret)
     (tmp_path / "issuing.crt").write_bytes(ca.certificate)
     (tmp_path / "issuing.key").write_bytes(ca.key.reveal)
@@ -183,7 +184,8 @@ def test_foreign_version_1_and_garbage_crls_are_refused(store: Store, cluster: C
 
 def test_crl_flag_is_set_only_when_a_crl_exists(store: Store, cluster: ClusterSpec) -> None:
     """The first list restarts, for the flag is in the digest; a longer one does not."""
-    node, member = cluster.nodes[0], partial(Membership, "token", "existing")
+    node = cluster.nodes[0]
+    member = partial(Membership, "token", "existing")
     before = held(store).node_files("n1")
     assert not [name for name in flags(cluster, node, member(before)) if "crl" in name]
     first = revoked(store, APP).node_files("n1")

@@ -54,7 +54,8 @@ def test_leaves_are_renewed_once_their_intermediate_has_expired(
     signer = openssl.below(openssl.root(tmp_path, "root"), tmp_path, "signer", days=2)
     commands = (openssl.command(signer, tmp_path), openssl.command(peer_ca, tmp_path))
     spec = signed_by(cluster, signer, peer_ca, *commands)
-    store, now = Store.beside(spec), datetime.now(UTC)
+    store = Store.beside(spec)
+    now = datetime.now(UTC)
     deploy(spec)
     assert store.prepare(spec, now + timedelta(days=1)).issued == ()
     (held,) = {leaf.not_after.date() for leaf in planned_generation(spec).leaves.values()}
@@ -186,7 +187,8 @@ def test_an_outside_ca_is_replaced_in_three_states(
 ) -> None:
     before = deploy(commanded)
     other = openssl.root(tmp_path, "other")
-    store, now = Store.beside(commanded), datetime.now(UTC)
+    store = Store.beside(commanded)
+    now = datetime.now(UTC)
     spec = commanded.pki.external
     assert spec
     coming = replace(spec, trust=other.certificate, command=tuple(openssl.command(other, tmp_path)))
@@ -213,7 +215,8 @@ def test_local_ca_is_replaced_by_an_external_ca(
     cluster: ClusterSpec, commanded: ClusterSpec, tmp_path: Path
 ) -> None:
     deploy(cluster)
-    store, now = Store.beside(cluster), datetime.now(UTC)
+    store = Store.beside(cluster)
+    now = datetime.now(UTC)
     store.save(rotation.trust_both(store.prepare(commanded, now, replacing=True), commanded, now))
     held = deploy(commanded)
     for _ in range(3):

@@ -134,7 +134,8 @@ def test_private_keys_are_only_in_the_pending_folder(folder: ClusterSpec, tmp_pa
 def test_application_certificate_is_signed_by_the_external_ca(
     folder: ClusterSpec, commanded: ClusterSpec, ca: openssl.Made, peer_ca: openssl.Made
 ) -> None:
-    wanted, now = IssueOptions("app", "", "client", "", 30), datetime.now(UTC)
+    wanted = IssueOptions("app", "", "client", "", 30)
+    now = datetime.now(UTC)
     deploy(commanded)
     handed = issue(commanded, wanted, now)
     assert handed.certificate.leaf.issuer == "signer"
@@ -151,7 +152,8 @@ def test_used_application_certificate_is_not_reused_after_a_killed_run(
     folder: ClusterSpec, commanded: ClusterSpec, ca: openssl.Made, peer_ca: openssl.Made
 ) -> None:
     """Killed after it was registered, before the request was removed: the next one asks anew."""
-    wanted, now = IssueOptions("app"), datetime.now(UTC)
+    wanted = IssueOptions("app")
+    now = datetime.now(UTC)
     deploy(commanded)
     with pytest.raises(Refused):
         issue(folder, wanted, now)

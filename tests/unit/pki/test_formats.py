@@ -76,7 +76,8 @@ def test_a_missing_intermediate_is_named(asked: KeyedCsr, tmp_path: Path) -> Non
     signer = openssl.below(middle, tmp_path, "signer")
     leaf = chain.load(openssl.sign(signer, asked.csr, tmp_path))
     above = {made: chain.load(made.certificate.read_bytes()) for made in (signer, middle)}
-    now, request = datetime.now(UTC), trusting(root)
+    now = datetime.now(UTC)
+    request = trusting(root)
     for sent, lacks in ((leaf, "signer"), (leaf + above[signer], "middle"), (leaf + above[middle], "signer")):
         with pytest.raises(
             ValueError, match=f"if 'root' signed that CA, append the certificate of '{lacks}'"
@@ -88,7 +89,8 @@ def test_a_missing_intermediate_is_named(asked: KeyedCsr, tmp_path: Path) -> Non
 
 def test_of_two_issuers_the_first_is_followed(asked: KeyedCsr, tmp_path: Path) -> None:
     """Where two roots have signed one intermediate, the certificate by the trusted one has to stand first."""
-    old, new = openssl.root(tmp_path, "old"), openssl.root(tmp_path, "new")
+    old = openssl.root(tmp_path, "old")
+    new = openssl.root(tmp_path, "new")
     signer = openssl.below(old, tmp_path, "signer")
     csr = openssl.openssl("req", "-new", "-key", signer.key, "-subj", "/O=Example/CN=signer")
     other = chain.load(openssl.sign(new, csr, tmp_path, openssl.CA))

@@ -70,13 +70,15 @@ def test_peers_talk_in_both_directions(separate: Generation, shake: Shake) -> No
 
 @pytest.mark.parametrize("kind", [Kind.CLIENT, Kind.SERVER])
 def test_the_peer_port_refuses_the_client_ca(separate: Generation, shake: Shake, kind: Kind) -> None:
-    peer, stranger = separate.credential("n1", Kind.PEER), separate.credential("n2", kind)
+    peer = separate.credential("n1", Kind.PEER)
+    stranger = separate.credential("n2", kind)
     with pytest.raises(ssl.SSLCertVerificationError):
         shake(peer, separate.peer_ca_bundle, "10.0.0.1", stranger, separate.peer_ca_bundle)
 
 
 def test_the_client_port_refuses_the_peer_ca(separate: Generation, shake: Shake) -> None:
-    server, peer = separate.credential("n1", Kind.SERVER), separate.credential("n2", Kind.PEER)
+    server = separate.credential("n1", Kind.SERVER)
+    peer = separate.credential("n2", Kind.PEER)
     with pytest.raises(ssl.SSLCertVerificationError):
         shake(server, separate.ca_bundle, "n1", peer, separate.ca_bundle)
 
@@ -102,7 +104,8 @@ def test_certificate_of_another_cluster_is_refused(separate: Generation, shake: 
 def test_shared_ca_gives_equal_client_and_peer_bundles(shake: Shake) -> None:
     shared = _generation(PkiSpec(peer_ca="same"))
     assert shared.ca_bundle == shared.peer_ca_bundle
-    peer, client = shared.credential("n1", Kind.PEER), shared.client("n2")
+    peer = shared.credential("n1", Kind.PEER)
+    client = shared.client("n2")
     shake(peer, shared.peer_ca_bundle, "10.0.0.1", client, shared.ca_bundle)
 
 

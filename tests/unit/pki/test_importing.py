@@ -57,7 +57,8 @@ def refused(cluster: ClusterSpec, given: str, peer: str = "", passphrase: str = 
 
 def meet(generation: Generation, folder: Path) -> tuple[str, str]:
     """n2's etcdctl dials n1's client port, both as strict as OpenSSL can be."""
-    server, client = generation.credential("n1", Kind.SERVER), generation.client("n2")
+    server = generation.credential("n1", Kind.SERVER)
+    client = generation.client("n2")
     return handshakes.handshake(
         folder, server, generation.ca_bundle, "10.0.0.1", client, generation.ca_bundle
     )
@@ -155,7 +156,8 @@ def test_kubeadm_and_cfssl_cas_are_imported(cluster: ClusterSpec, tmp_path: Path
 def test_reimporting_a_ca_changes_nothing_and_a_different_ca_is_refused(
     shared: ClusterSpec, tmp_path: Path
 ) -> None:
-    one, two = openssl.root(tmp_path, "one"), openssl.root(tmp_path, "two")
+    one = openssl.root(tmp_path, "one")
+    two = openssl.root(tmp_path, "two")
     assert init(shared, f"{one.certificate},{one.key}", dry_run=True).done
     assert not Store.beside(shared).root.exists()
     init(shared, f"{one.certificate},{one.key}")

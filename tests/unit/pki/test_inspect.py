@@ -71,7 +71,8 @@ def test_changed_issuer_is_a_reason_to_renew() -> None:
 
 
 def test_leaf_is_due_when_expired_or_within_the_renewal_window() -> None:
-    leaf, later = _leaf(), NOW + timedelta(days=80)
+    leaf = _leaf()
+    later = NOW + timedelta(days=80)
     assert _reasons(leaf, PROFILE, CA, later) == []
     assert _reasons(leaf, PROFILE, CA, later, timedelta(days=30)) == ["expires in 10 days, on 2030-08-15"]
     assert _reasons(leaf, PROFILE, CA, NOW + timedelta(days=90)) == ["expired on 2030-08-15"]

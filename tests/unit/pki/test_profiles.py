@@ -104,7 +104,8 @@ def test_node_name_that_is_not_a_host_name_is_left_out() -> None:
 
 @given(st.text(min_size=1, max_size=300))
 def test_any_member_name_gives_distinct_common_names_that_fit(name: str) -> None:
-    first, second = common_name("etcd-server", name), common_name("etcd-server", name + "x")
+    first = common_name("etcd-server", name)
+    second = common_name("etcd-server", name + "x")
     assert len(first) <= 64
     assert len(second) <= 64
     assert first != second

@@ -131,9 +131,11 @@ def test_advancing_without_a_rotation_is_an_error(store: Store) -> None:
     "pki", [PkiSpec(ca_days=100, leaf_days=90), replace(SAME, ca_days=100, leaf_days=90)]
 )
 def test_expired_cas_are_replaced_at_once(cluster: ClusterSpec, store: Store, pki: PkiSpec) -> None:
-    cluster, store = replace(cluster, pki=pki), Store(store.root.parent / "short")
+    cluster = replace(cluster, pki=pki)
+    store = Store(store.root.parent / "short")
     store.save(store.prepare(cluster, NOW))
-    before, late = held(store), NOW + timedelta(days=101)
+    before = held(store)
+    late = NOW + timedelta(days=101)
     assert rotation.expired(before.authorities, late - timedelta(days=2)) == frozenset()
     assert rotation.expired(before.authorities, late) == rotation.BOTH
     store.save(renewed(rotation.at_once(before, cluster, late), cluster, late))
@@ -278,7 +280,8 @@ def _save_dying(store: Store, generation: Generation, change: int) -> int:
 def test_killed_save_leaves_the_old_or_the_new_rotation_state(
     cluster: ClusterSpec, store: Store, begun: int
 ) -> None:
-    cluster, outcomes = replace(cluster, nodes=NODES[:1]), set()
+    cluster = replace(cluster, nodes=NODES[:1])
+    outcomes = set()
     for change in itertools.count():
         store = Store(store.root.parent / f"killed-{begun}-{change}")
         store.save(store.prepare(cluster, NOW))

@@ -49,7 +49,8 @@ ALL = Due(timedelta(days=10000), force=True)
 @pytest.fixture
 def identity(tmp_path: Path) -> Path:
     """A file as age-keygen writes it."""
-    path, made = tmp_path / "identity.txt", pyrage.x25519.Identity.generate()
+    path = tmp_path / "identity.txt"
+    made = pyrage.x25519.Identity.generate()
     path.write_text(f"# created: 2030-05-17\n# public key: {made.to_public()}\n{made}\n")
     return path
 

@@ -53,7 +53,8 @@ def test_saved_generation_loads_unchanged(cluster: ClusterSpec) -> None:
 
 
 def test_second_prepare_issues_and_writes_nothing(store: Store, cluster: ClusterSpec) -> None:
-    before, again = contents(store.root), store.prepare(cluster, NOW + timedelta(days=200))
+    before = contents(store.root)
+    again = store.prepare(cluster, NOW + timedelta(days=200))
     assert again.issued == ()
     store.save(again)
     assert contents(store.root) == before
@@ -100,7 +101,8 @@ def test_no_ca_key_ever_goes_to_a_node(store: Store, cluster: ClusterSpec) -> No
 def test_changed_names_renew_exactly_the_leaves_concerned(store: Store, cluster: ClusterSpec) -> None:
     changed = replace(NODES[1], names=("n2.example",))
     later = replace(cluster, nodes=(NODES[0], changed, NODES[2]))
-    before, after = store.prepare(cluster, NOW), store.prepare(later, NOW)
+    before = store.prepare(cluster, NOW)
+    after = store.prepare(later, NOW)
     assert after.news == (
         "server certificate for n2 (names changed: +n2.example)",
         "peer certificate for n2 (names changed: +n2.example)",
@@ -175,7 +177,8 @@ def test_the_peer_ca_of_a_cluster_cannot_be_switched(cluster: ClusterSpec, first
 def test_a_new_token_is_a_change_and_keeps_the_cas(store: Store, cluster: ClusterSpec) -> None:
     before = store.prepare(cluster, NOW)
     store.save(before.with_new_token())
-    held, after = store.load(), store.prepare(cluster, NOW)
+    held = store.load()
+    after = store.prepare(cluster, NOW)
     assert held is not None
     assert (held.credentials, held.leaves) == ({}, {})
     assert held.token == after.token != before.token
@@ -194,7 +197,8 @@ def test_only_the_last_four_generations_are_kept(store: Store, cluster: ClusterS
 
 def test_a_state_that_another_run_changed_is_refused(store: Store, cluster: ClusterSpec) -> None:
     wish = replace(cluster, pki=PkiSpec(names=("x.example",)))
-    one, two = store.prepare(wish, NOW), store.prepare(wish, NOW)
+    one = store.prepare(wish, NOW)
+    two = store.prepare(wish, NOW)
     store.save(one)
     with pytest.raises(Refused, match="changed by another run"):
         store.save(two)
@@ -203,7 +207,8 @@ def test_a_state_that_another_run_changed_is_refused(store: Store, cluster: Clus
 
 @pytest.mark.parametrize("umask", [0o000, 0o022, 0o077, 0o277])
 def test_files_are_private_whatever_the_umask(cluster: ClusterSpec, umask: int) -> None:
-    store, before = Store.beside(cluster), os.umask(umask)
+    store = Store.beside(cluster)
+    before = os.umask(umask)
     try:
         store.save(store.prepare(cluster, NOW))
     finally:
@@ -225,7 +230,8 @@ def test_no_key_is_ever_open_even_for_an_instant(cluster: ClusterSpec) -> None:
             if path.is_file() and mode & 0o077:
                 seen.append(path)
 
-    store, before = Store.beside(cluster), os.umask(0)
+    store = Store.beside(cluster)
+    before = os.umask(0)
     try:
         with before_each_change(look):
             store.save(store.prepare(cluster, NOW))
@@ -277,7 +283,8 @@ def test_preparing_three_nodes_stays_within_the_call_budget(
     store: Store, cluster: ClusterSpec, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Two CAs and nine leaves cost 7400 calls and as many quick keys, an unchanged store 3600 and none: 8 and 4 ms."""
-    made, new_key = list[str](), authority.new_key
+    made = list[str]()
+    new_key = authority.new_key
     monkeypatch.setattr(authority, "new_key", lambda kind: (made.append(kind), new_key(kind))[1])
     fresh = Store(store.root.with_name("fresh"))
     assert calls(lambda: fresh.prepare(cluster, NOW)) < 15_000

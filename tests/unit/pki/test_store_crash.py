@@ -64,7 +64,8 @@ def test_a_later_save_killed_anywhere_leaves_the_old_state_or_the_new(cluster: C
         wish = replace(cluster, pki=PkiSpec(names=(f"x{change}.example",)))
         before = store.load()
         status = _save_dying(store, wish, change)
-        after, again = store.load(), store.prepare(wish, NOW)
+        after = store.load()
+        again = store.prepare(wish, NOW)
         assert before is not None
         assert after is not None
         assert (after.token, after.ca_bundle) == (before.token, before.ca_bundle)
@@ -149,7 +150,8 @@ def _enrol_dying(store: Store, files: Mapping[str, bytes], change: int) -> int:
 def test_killed_write_of_a_register_entry_is_all_or_nothing(cluster: ClusterSpec) -> None:
     store = Store.beside(cluster)
     store.save(store.prepare(cluster, NOW))
-    held, made = store.load(), issue(cluster, IssueOptions("app"), NOW).certificate
+    held = store.load()
+    made = issue(cluster, IssueOptions("app"), NOW).certificate
     for change in itertools.count():
         before = len(issued(store.root))
         status = _enrol_dying(store, entry_files(made), change)

@@ -163,7 +163,8 @@ def judges_health(gate: Gate) -> None:
     meanings = ("serves_reads", "learning", "ok", "may_vote", "uncertain", "stalled")
     ready, starting, stopping = (UnitState(each, pid=7) for each in ("active", "activating", "deactivating"))
     follows = observed([Voter()]).hosts["n1"].endpoint
-    alone, learner = replace(follows, leader=0), replace(follows, learner=True)
+    alone = replace(follows, leader=0)
+    learner = replace(follows, learner=True)
     for answers, holds in (
         ((ready, follows, True, {}), "serves_reads ok may_vote"),
         ((ready, None, True, {"endpoint status": "denied"}), "serves_reads ok may_vote"),
@@ -183,7 +184,8 @@ def judges_health(gate: Gate) -> None:
 
 def sees_members(gate: Gate) -> None:
     """Voters, learners, the dead, the unstarted, those of no inventory, and those out of reach."""
-    dead, learner = Voter(alive=False), Voter(learner=True)
+    dead = Voter(alive=False)
+    learner = Voter(learner=True)
     strange = [Voter(started=False, alive=False, host=False), Voter(alive=False, host=False)]
     now = observed([*[Voter()] * 4, dead, *strange, learner])
     seen = _members_by_name(gate, lost(now, "n3"))
@@ -225,7 +227,8 @@ def believes_nobody_alone(gate: Gate) -> None:
         even = observed([Voter(applied=9000)] * size)
         late = observed([Voter(applied=9000)] * (size - 1) + [Voter(applied=100)])
         for honest, act, name in itertools.product((even, late), gate.Act, ("n1", "n2", f"n{size}")):
-            end, ask = honest.hosts["n1"].endpoint, [gate.Intent(act, name)]
+            end = honest.hosts["n1"].endpoint
+            ask = [gate.Intent(act, name)]
             assert end is not None
             odd = _with(honest, "n1", endpoint=replace(end, raft_applied=1 << 62, raft_index=1 << 62))
             assert gate.may(ask, odd) == gate.may(ask, honest), (size, act, name)

@@ -109,7 +109,8 @@ def majority(voters: int) -> int:
 
 def expected_verdict(case: Case) -> str:
     """`yes`, `spare`, `thin`, `outage` or `no`, by the rules as they are written in the docs."""
-    live, voters = case.live(), case.voters()
+    live = case.live()
+    voters = case.voters()
     if case.act in ("stop", "restart") and targets_all_hosts(case):
         return "outage" if live else "yes"
     if not live:
@@ -142,7 +143,8 @@ def targets_all_hosts(case: Case) -> bool:
 
 def forbidden(case: Case, target: int) -> bool:
     """What no count allows."""
-    kind, others = case.kinds[target], case.kinds[:target] + case.kinds[target + 1 :]
+    kind = case.kinds[target]
+    others = case.kinds[:target] + case.kinds[target + 1 :]
     if "corrupt" in others or (case.act != "remove" and kind == "leaving"):
         return True
     if kind == "corrupt" and case.act not in ("remove", "move-leader"):
@@ -219,7 +221,8 @@ def keeps_the_quorum(case: Case, found: Any) -> None:
     Exactly a quorum where there were more is left only by what has a risk to be taken, and less
     than one only by what says that the cluster stops answering, or takes nobody who answers.
     """
-    live, answer = case.live(), actual_verdict(found)
+    live = case.live()
+    answer = actual_verdict(found)
     if answer == "no":
         return
     left, listed = case.after()

@@ -142,7 +142,8 @@ def _change(node: ast.AST) -> str:
             node.test = ast.UnaryOp(ast.Not(), node.test)
             return f"if {ast.unparse(node.test)}"
         case ast.UnaryOp():
-            node.op, node.operand = ast.Not(), ast.UnaryOp(ast.Not(), node.operand)
+            node.op = ast.Not()
+            node.operand = ast.UnaryOp(ast.Not(), node.operand)
         case ast.BinOp(op=operator):
             node.op = COUNTED[type(operator)]()
         case ast.Expr():

@@ -190,7 +190,9 @@ def leaf(name: str) -> tuple[bytes, str]:
     return pem, hashlib.sha256(name.encode()).hexdigest()
 
 
-SERVER, PEER, OTHER = leaf("server"), leaf("peer"), leaf("other")
+SERVER = leaf("server")
+PEER = leaf("peer")
+OTHER = leaf("other")
 GOOD = Wire(Served(SERVER[0], True), Served(PEER[0], True), frozenset((2, 3)))
 """What n1 of three shows when all is well."""
 
@@ -271,7 +273,8 @@ def test_linked_holds_if_the_links_are_unknown(wire: Wire | None) -> None:
 
 
 def test_every_stops_at_the_first_closed_gate() -> None:
-    now, asked = observed([Voter()] * 3), []
+    now = observed([Voter()] * 3)
+    asked = []
 
     def gate(reason: str | None) -> Gate:
         def ask(_: ClusterState) -> str | None:

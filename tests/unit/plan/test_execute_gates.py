@@ -105,7 +105,8 @@ class Asked(Permit):
 def test_fresh_observation_from_the_previous_stage_is_reused_by_the_gate(
     takes: float, no: frozenset[float], seen: list[float], observations: int
 ) -> None:
-    harness, gate = ExecutorHarness(takes=takes), Asked((), no=no)
+    harness = ExecutorHarness(takes=takes)
+    gate = Asked((), no=no)
     harness.run(
         Stage("first", (FunctionStep("n1", "a"),), until=OPEN),
         Stage("second", (FunctionStep("n2", "b"),), gate=gate),
@@ -135,7 +136,8 @@ def test_any_gate_reuses_only_a_recent_observation_from_after_the_last_step(take
 
 @pytest.mark.parametrize(("disturbing", "looks"), [(False, 1), (True, 2)])
 def test_gate_observation_is_reused_unless_a_step_was_disruptive(disturbing: bool, looks: int) -> None:
-    harness, gate = ExecutorHarness(takes=0.4), Asked(())
+    harness = ExecutorHarness(takes=0.4)
+    gate = Asked(())
     stages = (
         Stage("first", (FunctionStep("n1", "a"),), gate=gate),
         Stage("second", (FunctionStep("n1", "b"),), gate=gate),
@@ -173,10 +175,8 @@ class Moves(MoveLeader):
 def test_move_leader_is_skipped_for_a_known_follower_about_to_stop(
     leader: int, stops: bool, asked: int
 ) -> None:
-    harness, step = (
-        ExecutorHarness(state=lambda number: observed([Voter()] * 3, leader)),
-        Moves("n2", "n3", 3, (), stops),
-    )
+    harness = ExecutorHarness(state=lambda number: observed([Voter()] * 3, leader))
+    step = Moves("n2", "n3", 3, (), stops)
     gate = Asked((Intent(Act.MOVE_LEADER, "n2"),))
     harness.run(Stage("restart", (step, FunctionStep("n2", "restart")), gate=gate))
     assert len(step.asked) == asked
@@ -206,7 +206,8 @@ class Slow(list[Event]):
 def test_a_gate_that_grew_old_is_asked_again_before_the_step() -> None:
     """The journal may wait for its disk or for another run; meanwhile a member may have died."""
     for later, steps in ((OPEN, ["restart"]), (CLOSED, [])):
-        harness, ran = ExecutorHarness(), list[str]()
+        harness = ExecutorHarness()
+        ran = list[str]()
         gate: Gate = lambda now, later=later: later(now) if now.taken_at > 1000 else None  # type: ignore[misc]  # noqa: E731
         slow_to_write(harness)
         step = FunctionStep("n1", "restart", lambda host, progress, ran=ran: ran.append("restart"))  # type: ignore[misc]
@@ -222,7 +223,8 @@ def test_a_gate_that_grew_old_is_asked_again_before_the_step() -> None:
 
 def test_gate_is_checked_again_before_a_late_disruptive_step() -> None:
     """A hand-over may take seconds; whoever restarts after it is judged by what is true then."""
-    harness, ran = ExecutorHarness(), list[str]()
+    harness = ExecutorHarness()
+    ran = list[str]()
     gate: Gate = lambda now: None if now.taken_at < 1010 else "n2 has gone"  # noqa: E731
 
     def hand_over(host: str, progress: object) -> None:
@@ -240,7 +242,8 @@ def test_gate_is_checked_again_before_a_late_disruptive_step() -> None:
 @pytest.mark.parametrize(("late", "looks"), [(1, 2), (ATTEMPTS, ATTEMPTS)])
 def test_gate_is_checked_again_after_a_step_arrived_too_late(late: int, looks: int) -> None:
     """The link stalled, and the host did nothing: what is true now decides. A link that always stalls ends the run."""
-    harness, came = ExecutorHarness(), itertools.count(1)
+    harness = ExecutorHarness()
+    came = itertools.count(1)
 
     def restart(host: str, progress: Progress) -> None:
         if next(came) <= late:

@@ -43,7 +43,8 @@ def entries(path: Path) -> list[dict[str, Any]]:
 
 def test_run_is_recorded_with_start_plan_steps_and_end(tmp_path: Path) -> None:
     path = tmp_path / "j.jsonl"
-    journal, now = Journal(path, clock=lambda: AT), clock()
+    journal = Journal(path, clock=lambda: AT)
+    now = clock()
     journal.start("deploy", "demo", {"yes": True})
     assert now - 0.001 <= entries(path)[0]["clock"] <= clock() + 0.001, "a clock that nobody sets"
     journal.plan(
@@ -154,7 +155,8 @@ Executor(Fleet({"n1": NamedHost("n1")}), None, journal).execute(plan)
 
 
 def test_a_plan_is_recorded_once_although_its_notes_and_gates_change(tmp_path):
-    path, steps = tmp_path / "j.jsonl", (FunctionStep("n1", "write /a"),)
+    path = tmp_path / "j.jsonl"
+    steps = (FunctionStep("n1", "write /a"),)
     journal = Journal(path)
     journal.start("deploy", "demo", {})
     journal.plan(Plan("deploy", (Stage("Write", steps),), notes=("shown",)))
@@ -242,7 +244,8 @@ def test_locked_journal_fails_a_new_run_and_warns_a_running_one_once(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(module, "PATIENCE", 0.1)
-    path, messages = tmp_path / "j.jsonl", list[str]()
+    path = tmp_path / "j.jsonl"
+    messages = list[str]()
     journal = Journal(path, warn=messages.append)
     journal.start("deploy", "demo", {})
     with path.open("a") as other:

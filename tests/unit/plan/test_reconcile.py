@@ -52,7 +52,8 @@ def without(path: str) -> HostState:
 
 def test_kept_directory_is_created_but_its_rights_are_left_alone() -> None:
     log = DirSpec("/var/log/etcd", 0o750, "etcd", "etcd", kept=True)
-    want, now = replace(WANT, dirs=(*WANT.dirs, log)), as_it_should_be()
+    want = replace(WANT, dirs=(*WANT.dirs, log))
+    now = as_it_should_be()
     (step,) = files(want, now)
     assert isinstance(step, WriteFiles)
     assert step.dirs == (log,)

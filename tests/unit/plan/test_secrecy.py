@@ -125,7 +125,8 @@ def place(tmp_path_factory: pytest.TempPathFactory) -> Path:
 @settings(deadline=None, max_examples=30)
 def test_failed_run_leaks_no_key_to_events_journal_or_errors(place: Path, drawn: bytes) -> None:
     secret = random_looking(drawn)
-    host, events = Refusing(), list[Event]()
+    host = Refusing()
+    events = list[Event]()
     journal = Journal(place / "journal.jsonl")
     plan = Plan("deploy", (Stage("write", tuple(files(spec(secret), HostState("n1")))),))
 

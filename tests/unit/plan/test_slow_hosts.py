@@ -77,6 +77,7 @@ def test_restarting_one_of_two_members_needs_quick_answers_although_it_is_an_out
 
 
 def test_a_wait_does_not_time_out_by_an_observation_that_began_before_its_deadline():
-    harness, reasons = slow(), iter(["n1 still leads", None])
+    harness = slow()
+    reasons = iter(["n1 still leads", None])
     harness.run(Stage("Transfer", (), until=lambda now: next(reasons), deadline=15))
     assert harness.observations == 2

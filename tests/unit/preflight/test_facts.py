@@ -104,7 +104,9 @@ def test_systemd_version_is_parsed_from_a_distribution_string() -> None:
 
 
 def test_foreign_unit_and_program_files_are_detected(tmp_path: Path) -> None:
-    unit, program, link = tmp_path / "etcd.service", tmp_path / "etcd", tmp_path / "etcdctl"
+    unit = tmp_path / "etcd.service"
+    program = tmp_path / "etcd"
+    link = tmp_path / "etcdctl"
     link.symlink_to("/nowhere/etcdctl")
     unit.write_text("Environment=ETCDCTL_REMOTE_DIGEST=0\n")
     assert foreign(tmp_path) == ()
@@ -117,7 +119,8 @@ def test_foreign_unit_and_program_files_are_detected(tmp_path: Path) -> None:
 
 
 def test_data_dir_override_in_a_unit_or_drop_in_is_detected(tmp_path: Path) -> None:
-    unit, dropin = tmp_path / "etcd.service", tmp_path / "etcd.service.d/mine.conf"
+    unit = tmp_path / "etcd.service"
+    dropin = tmp_path / "etcd.service.d/mine.conf"
     (tmp_path / "there/member").mkdir(parents=True)
     dropin.parent.mkdir()
     unit.write_text("ExecStart=/usr/local/bin/etcd \\\n  --data-dir=/nowhere/a \\\n  --name=n1\n")

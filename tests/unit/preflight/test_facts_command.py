@@ -19,7 +19,8 @@ from tests.simulation.fake_hosts import LocalHost, cluster_spec
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="changes owners, so it runs as root only")
 def test_only_member_files_with_the_wrong_owner_are_reported(tmp_path: Path) -> None:
-    user, data = pwd.getpwuid(65534), tmp_path / "data"
+    user = pwd.getpwuid(65534)
+    data = tmp_path / "data"
     log = data / "member/wal"
     for folder in (
         log,

@@ -4,7 +4,8 @@ import pytest
 
 from etcdctl_remote.preflight.firewall import HostRules, opening, read
 
-N2, N3 = "10.0.0.2", "10.0.0.3"
+N2 = "10.0.0.2"
+N3 = "10.0.0.3"
 IN = f"sudo iptables -I INPUT -s {N2} -d {N3} -p tcp --dport 2380 -j ACCEPT"
 OUT = f"sudo iptables -I OUTPUT -s {N2} -d {N3} -p tcp --dport 2380 -j ACCEPT"
 BACK_OUT = f"sudo iptables -I OUTPUT -s {N3} -d {N2} -p tcp --sport 2380 -j ACCEPT"
@@ -42,7 +43,8 @@ def test_blocking_chain_is_found_with_the_rule_that_opens_the_port(there, here, 
 
 
 def test_iptables_rule_is_suggested_only_for_drops_outside_ufw_chains():
-    source, chains = HostRules("n2", N2), (":INPUT DROP [0:0]", "-A INPUT -j ufw-before-input")
+    source = HostRules("n2", N2)
+    chains = (":INPUT DROP [0:0]", "-A INPUT -j ufw-before-input")
     behind = HostRules("n3", N3, frozenset({"ufw"}), said(*chains))
     before = HostRules("n3", N3, frozenset({"ufw"}), said("-A INPUT -p tcp --dport 2380 -j DROP", *chains))
     assert list(opening(source, behind, 2380)) == []

@@ -92,7 +92,9 @@ def addresses(one: Connection) -> list[Address]:
 
 def tables(seen_as: str) -> dict[str, tuple[Socket, ...]]:
     """n1 and n3 have dialled n2's peer port; n2 sees n1 under the address given."""
-    target, here, there = end("10.226.82.12", 2380), end("10.226.82.11", 5001), end("10.226.82.13", 5002)
+    target = end("10.226.82.12", 2380)
+    here = end("10.226.82.11", 5001)
+    there = end("10.226.82.13", 5002)
     return {
         "n1": (Socket(here, target, "01", 1),),
         "n3": (Socket(there, target, "01", 1),),

@@ -65,14 +65,17 @@ def test_endpoint_in_both_tables_is_the_certain_source() -> None:
 
 
 def test_unmatched_endpoint_is_taken_as_the_nat_source() -> None:
-    mine, other, seen = end("10.0.0.1", 5000), end("10.0.0.3", 6000), end("192.0.2.1", 44444)
+    mine = end("10.0.0.1", 5000)
+    other = end("10.0.0.3", 6000)
+    seen = end("192.0.2.1", 44444)
     assert source_of([mine], [seen, other], [mine, other]) == Source(frozenset({seen.address}))
 
 
 def test_preserved_port_picks_between_two_nat_sources() -> None:
     """NAT keeps the port where it can; where it cannot, both stay possible and none is certain."""
     mine = end("10.0.0.1", 5000)
-    one, two = end("192.0.2.1", 5000), end("192.0.2.2", 7000)
+    one = end("192.0.2.1", 5000)
+    two = end("192.0.2.2", 7000)
     assert source_of([mine], [one, two], [mine]) == Source(frozenset({one.address}))
     both = source_of([end("10.0.0.1", 1)], [one, two], [])
     assert both == Source(frozenset({one.address, two.address}), certain=False)

@@ -131,7 +131,8 @@ def test_lint_is_skipped_without_systemd() -> None:
 def test_lint_ignores_that_etcd_is_not_installed_yet(
     tmp_path: Path, said: str, status: int, refused: str
 ) -> None:
-    run, tool = tmp_path / "run", tmp_path / "systemd-analyze"
+    run = tmp_path / "run"
+    tool = tmp_path / "systemd-analyze"
     run.mkdir()
     text = said.format(unit="$unit", program=PROGRAM)
     tool.write_text(f'#!/bin/sh\nfor unit do :; done\necho "{text}" >&2\nexit {status}\n', encoding="ascii")

@@ -179,7 +179,8 @@ def test_checksum_mismatch_reports_both_sums_and_the_size(mirror: Mirror, get: G
 def test_a_cut_transfer_is_resumed(mirror: Mirror, secure: Mirror, get: Get, resumes, starts) -> None:
     """Also behind a redirect, as on GitHub. A server without ranges sends everything again."""
     mirror.redirect = {f"/v3.6.14/{NAME}": f"{secure.url}/v3.6.14/{NAME}"}
-    secure.cut_at, secure.resumes = [200, 300], resumes
+    secure.cut_at = [200, 300]
+    secure.resumes = resumes
     assert get(pinned(mirror)).path.read_bytes() == CONTENT
     assert secure.starts == starts
 
@@ -201,9 +202,11 @@ def test_a_busy_server_is_asked_again(secure: Mirror, tmp_path: Path, pauses) ->
 def test_retry_after_is_honoured_unless_it_is_too_long(
     mirror: Mirror, get: Get, tmp_path: Path, pauses
 ) -> None:
-    mirror.busy, mirror.retry_after = [429], "30"
+    mirror.busy = [429]
+    mirror.retry_after = "30"
     assert look(pinned(mirror), tmp_path).endswith("can be downloaded")
-    mirror.busy, mirror.retry_after = [429], "3600"
+    mirror.busy = [429]
+    mirror.retry_after = "3600"
     with pytest.raises(Failed, match="asks to wait 3600 s"):
         get(pinned(mirror))
     assert pauses == [30]
@@ -224,7 +227,8 @@ def test_truncated_checksums_are_not_reported_as_an_unknown_version(
     secure: Mirror, get: Get, text, measures
 ) -> None:
     """Cut on the mirror, cut without a length, or the page of a proxy: exit 1, not 2."""
-    secure.files["/v3.6.14/SHA256SUMS"], secure.measures = text.encode(), measures
+    secure.files["/v3.6.14/SHA256SUMS"] = text.encode()
+    secure.measures = measures
     with pytest.raises(Failed, match="cut off") as caught:
         get(ReleaseSpec(secure.url))
     assert "version exists" not in caught.value.hint
@@ -254,7 +258,8 @@ def test_a_failure_after_a_redirect_names_that_host(
 def test_download_that_always_ends_early_fails_and_caches_nothing(
     mirror: Mirror, get: Get, tmp_path: Path
 ) -> None:
-    mirror.cut_at, mirror.resumes = [200] * 5, False
+    mirror.cut_at = [200] * 5
+    mirror.resumes = False
     with pytest.raises(Failed, match=f"ended {len(CONTENT) - 200} bytes early") as caught:
         get(pinned(mirror))
     assert caught.value.hint.startswith("run the task again")

@@ -74,8 +74,10 @@ def test_login_in_the_url_is_used_and_never_printed(
 def test_netrc_login_is_sent_only_to_its_host_and_on_demand(
     denial: int, served: Served, tmp_path: Path
 ) -> None:
-    open_, closed = served(), served()
-    closed.login, closed.denial = "me:secret", denial
+    open_ = served()
+    closed = served()
+    closed.login = "me:secret"
+    closed.denial = denial
     netrc(tmp_path, "machine 127.0.0.1 login me password secret")
     assert got(closed.url, tmp_path) == CONTENT
     assert got(open_.url, tmp_path) == CONTENT
@@ -86,7 +88,8 @@ def test_netrc_login_is_sent_only_to_its_host_and_on_demand(
 
 
 def test_login_is_not_forwarded_on_a_redirect_to_another_host(served: Served, tmp_path: Path) -> None:
-    mirror, store = served(), served()
+    mirror = served()
+    store = served()
     mirror.login = "me:secret"
     path = f"/v3.6.14/{NAME}"
     mirror.files["/moved"] = CONTENT
@@ -102,7 +105,8 @@ def test_proxy_login_is_used_and_never_printed(
     known: bool, served: Served, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     proxy = served()
-    proxy.proxy, proxy.login = True, "me:secret" if known else "me:another"
+    proxy.proxy = True
+    proxy.login = "me:secret" if known else "me:another"
     proxy.files = {f"http://mirror.test/v3.6.14/{NAME}": CONTENT}
     monkeypatch.setenv("http_proxy", with_login(proxy, "me:secret@"))
     if known:

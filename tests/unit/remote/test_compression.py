@@ -25,7 +25,8 @@ DATA = {
     "text": b"\0" + b"".join(b"key %09d: value\n" % n for n in range(SIZE // 20))[: SIZE - 1],
     "random": b"\0" + os.urandom(SIZE - 1),
 }
-SLOW, FAST = 1e3, 1e9
+SLOW = 1e3
+FAST = 1e9
 """Bytes a second. No machine is so busy that gzip is slower than the first."""
 
 
@@ -66,7 +67,8 @@ CASES = [("text", SLOW, True), ("text", FAST, False), ("random", SLOW, False)]
 @pytest.mark.parametrize(("kind", "speed", "compressed"), CASES)
 def test_upload_is_compressed_only_if_that_is_faster(tmp_path, kind, speed, compressed) -> None:
     (tmp_path / "db").write_bytes(DATA[kind])
-    host, sent = OnLine("n1", speed=speed), []
+    host = OnLine("n1", speed=speed)
+    sent = []
     assert compression.upload(host, Command("gzip -cdf"), tmp_path / "db", sent.append).stdout == DATA[kind]
     assert len(host.moved[0]) < SIZE / 3 if compressed else host.moved[0] == DATA[kind]
     assert sum(sent) == SIZE
@@ -102,7 +104,8 @@ def test_output_that_is_shorter_than_the_sample_arrives(tmp_path, monkeypatch, c
 
 @runs("transfer/probe_up", "transfer/probe_down")
 def test_the_line_is_timed_with_a_small_part_and_only_for_a_large_snapshot(tmp_path) -> None:
-    host, path = LocalHost("n1"), tmp_path / "db"
+    host = LocalHost("n1")
+    path = tmp_path / "db"
     for size, probes in ((compression.SMALL - 1, 0), (SIZE, 2)):
         host.asked.clear()
         path.write_bytes(DATA["text"][:size])
@@ -146,7 +149,8 @@ def test_a_compressed_snapshot_has_the_plain_checksum_and_damage_is_refused(
 ) -> None:
     pages = DATA["text"][: 1 << 20]
     whole = pages + hashlib.sha256(pages).digest()
-    packed, save = gzip.compress(whole), Command("", about="save")
+    packed = gzip.compress(whole)
+    save = Command("", about="save")
     sums = snapshot.received(sending(packed, monkeypatch), save, tmp_path / "sound", lambda size: None)
     assert (tmp_path / "sound").read_bytes() == whole
     assert sums == snapshot.Sums(len(whole), hashlib.sha256(whole).hexdigest())
@@ -156,7 +160,8 @@ def test_a_compressed_snapshot_has_the_plain_checksum_and_damage_is_refused(
 
 @runs("transfer/slow_line")
 def test_the_speed_of_the_line_is_passed_on_without_its_argument() -> None:
-    host, first = LocalHost("n1"), scripts.load("transfer/slow_line")
+    host = LocalHost("n1")
+    first = scripts.load("transfer/slow_line")
     assert host.run(Command(first, ("7",))).exit == 0
     assert (
         host.run(Command("""sh -c 'echo "$LINE_SPEED $1"' sh "$1" """, ("own",)).after(first, "7")).text

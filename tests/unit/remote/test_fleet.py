@@ -136,7 +136,8 @@ def test_an_interrupt_at_a_password_leaves_the_terminal_as_it_was() -> None:
 
 
 def test_caller_works_while_the_items_are_under_way() -> None:
-    begun, worked = threading.Event(), threading.Event()
+    begun = threading.Event()
+    worked = threading.Event()
 
     def item(_: int) -> bool:
         begun.set()

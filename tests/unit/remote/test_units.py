@@ -16,7 +16,8 @@ pytestmark = runs()
 
 
 def test_journal_only_reads() -> None:
-    read, followed = units.journal(50), units.journal(50, follow=True)
+    read = units.journal(50)
+    followed = units.journal(50, follow=True)
     fields = "MESSAGE,PRIORITY,_PID,_SYSTEMD_INVOCATION_ID,INVOCATION_ID"
     assert read.args == (
         "-q", "--no-pager", "-u", "etcd.service", "-n", "50", "-o", "json", f"--output-fields={fields}",
@@ -69,7 +70,8 @@ ReadOnlyPaths=a/b
 def test_unit_lines_that_systemd_would_ignore_are_refused(
     tmp_path: Path, said: str, status: int, refused: str
 ) -> None:
-    unit, tool = tmp_path / "new" / "etcd.service", tmp_path / "systemd-analyze"
+    unit = tmp_path / "new" / "etcd.service"
+    tool = tmp_path / "systemd-analyze"
     unit.parent.mkdir()
     unit.write_text(UNIT, encoding="ascii")
     tool.write_text(f'#!/bin/sh\nfor unit do :; done\necho "{said}" >&2\nexit {status}\n', encoding="ascii")

@@ -37,11 +37,13 @@ class Programs:
         self, name: str, *args: object, swapped: Mapping[str, object] | None = None, given: bytes = b""
     ) -> tuple[int, str, str]:
         """Run a script to its end: exit code, standard output and standard error."""
-        words, env = sh(scripts.load(name), *args, swapped=swapped), {"PATH": self.path, "LC_ALL": "C"}
+        words = sh(scripts.load(name), *args, swapped=swapped)
+        env = {"PATH": self.path, "LC_ALL": "C"}
         done = subprocess.run(words, input=given, env=env, capture_output=True, timeout=PATIENCE, check=False)
         return done.returncode, done.stdout.decode(), done.stderr.decode()
 
     def start(self, name: str, *args: object) -> subprocess.Popen[str]:
         """Start a script that stays until its input is closed."""
-        pipe, env = subprocess.PIPE, {"PATH": self.path, "LC_ALL": "C"}
+        pipe = subprocess.PIPE
+        env = {"PATH": self.path, "LC_ALL": "C"}
         return subprocess.Popen(sh(scripts.load(name), *args), stdin=pipe, stdout=pipe, env=env, text=True)

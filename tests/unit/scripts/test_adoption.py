@@ -40,8 +40,10 @@ def tree(folder):
 @pytest.mark.parametrize("old", ["etcd.service", "etcd3.service"])
 def test_taking_over_and_giving_back_restores_every_file_however_often_each_runs(host, tmp_path, old):
     host.add("systemctl", '[ "$1" != is-enabled ] || echo enabled')
-    root, record = tmp_path / "host", tmp_path / "adoption"
-    unit, programs = root / "units/etcd.service", [root / "bin/etcd", root / "bin/etcdutl"]
+    root = tmp_path / "host"
+    record = tmp_path / "adoption"
+    unit = root / "units/etcd.service"
+    programs = [root / "bin/etcd", root / "bin/etcdutl"]
     for path in (root / "units" / old, root / "units/etcd.service.d/mine.conf", programs[0]):
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_text(f"old {path.name}")
@@ -109,8 +111,10 @@ def test_files_are_read_and_etcdctl_runs_as_the_user_of_the_process(host, tmp_pa
 @runs("adoption/copy_release")
 @pytest.mark.usefixtures("same_user")
 def test_only_an_etcd_of_the_expected_version_is_copied(host, tmp_path):
-    etcd, tool = Path(host.add("etcd", "echo 'etcd Version: 3.5.16'")), host.add("etcdctl")
-    words, swapped = ("", os.getpid(), tool, ""), {"/proc/$3/exe": etcd}
+    etcd = Path(host.add("etcd", "echo 'etcd Version: 3.5.16'"))
+    tool = host.add("etcdctl")
+    words = ("", os.getpid(), tool, "")
+    swapped = {"/proc/$3/exe": etcd}
     assert host.run("adoption/copy_release", tmp_path / "opt/v3.5.17", *words, swapped=swapped)[0] == 65
     assert host.run("adoption/copy_release", tmp_path / "opt/v3.5.16", *words, swapped=swapped)[0] == 0
     assert sorted(tree(tmp_path / "opt")) == [

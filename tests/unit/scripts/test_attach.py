@@ -118,7 +118,8 @@ def test_a_change_through_the_api_is_held_back_once_the_time_of_its_gate_is_up()
 @runs("attach/stop_pod")
 @runs("attach/start_pod")
 def test_a_manifest_comes_back_as_the_same_file_and_the_log_is_kept(tmp_path):
-    manifest, stopped = tmp_path / "etcd.yaml", tmp_path / "etcd.yaml.stopped"
+    manifest = tmp_path / "etcd.yaml"
+    stopped = tmp_path / "etcd.yaml.stopped"
     manifest.write_text("pod")
     (tmp_path / "kube-system_etcd-n1_1").write_text("log")
     inode = manifest.stat().st_ino

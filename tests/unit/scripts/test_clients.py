@@ -80,7 +80,8 @@ def deliver(host, folder, number, *more):
         FileSpec(f"{folder}/{name}/{file}", b"%d" % number, 0o640, "root", "daemon")
         for file in ("client.key", *more)
     ]
-    dirs, links = [DirSpec(f"{folder}/{name}", 0o755)], [LinkSpec(f"{folder}/current", name)]
+    dirs = [DirSpec(f"{folder}/{name}", 0o755)]
+    links = [LinkSpec(f"{folder}/current", name)]
     command, payload = files.written(specs, dirs, links, "0123456789ab")
     assert host.run("clients/write", folder, *command.args, given=payload) == (0, "", "")
 
@@ -145,7 +146,8 @@ command:
 
 @runs("clients/static_pod")
 def test_each_reload_changes_the_manifest_and_fails_while_the_old_process_runs(host, tmp_path):
-    manifest, stamps = tmp_path / "pod.yaml", set()
+    manifest = tmp_path / "pod.yaml"
+    stamps = set()
     manifest.write_text(MANIFEST.format(tmp_path))
     manifest.chmod(0o600)
     (tmp_path / "endpoints").write_text("https://a:1,https://[::1]:2\n")

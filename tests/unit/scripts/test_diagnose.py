@@ -73,7 +73,8 @@ def test_counters_of_this_process_are_read_twice(host):
 
 @runs("diagnose/wal_size")
 def test_log_is_measured_with_its_prepared_file_and_a_missing_one_is_not_empty(host):
-    paths, there = Layout(wal=str(host.folder)), LocalHost("n1", host.path)
+    paths = Layout(wal=str(host.folder))
+    there = LocalHost("n1", host.path)
     with pytest.raises(Failed, match="no log was found"):
         wal_size.measure(paths.log, there)
     (log := host.folder / "wal").mkdir()

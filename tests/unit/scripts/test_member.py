@@ -35,7 +35,8 @@ def test_member_is_hashed_after_a_read_even_if_that_fails(host, tmp_path):
 
 @runs("data/send_database", "data/send_database.owner")
 def test_database_file_arrives_with_its_checksum(tmp_path):
-    file, into = tmp_path / "member/snap/db", tmp_path / "copy"
+    file = tmp_path / "member/snap/db"
+    into = tmp_path / "copy"
     with pytest.raises(Incomplete, match="is missing"):
         fetch_file(LocalHost("n1"), str(tmp_path), into, lambda size: None)
     file.parent.mkdir(parents=True)
@@ -95,7 +96,8 @@ def test_a_snapshot_is_printed_and_never_stored(host: Programs, tmp_path: Path) 
 
 @runs("data/set_aside", "data/set_aside.owner")
 def test_data_is_set_aside_only_while_no_etcd_has_it(host: Programs, tmp_path: Path) -> None:
-    data, wal = tmp_path / "data", tmp_path / "log"
+    data = tmp_path / "data"
+    wal = tmp_path / "log"
     for folder in (data / "member/snap", wal / "wal"):
         folder.mkdir(parents=True)
     host.add("systemctl", "echo activating")

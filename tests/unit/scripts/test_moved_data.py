@@ -79,7 +79,8 @@ def home(host, tmp_path):
 
 @runs("data/move_aside", "data/move_back")
 def test_only_etcds_files_move_aside_and_back(host, home):
-    wal, aside = home / "wal", f"moved-aside.{DATE}"
+    wal = home / "wal"
+    aside = f"moved-aside.{DATE}"
     for place, holds in ((home, "member"), (wal, "wal")):
         assert host.run("data/move_aside", place, f"{place}.{DATE}", place / aside, "", holds)[0] == 0
     assert (names(home), names(wal)) == ([".bashrc", "default", aside, "wal"], [aside, "notes"])

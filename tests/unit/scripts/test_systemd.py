@@ -71,7 +71,8 @@ def test_await_start_exits_0_when_the_start_fails(host: Programs) -> None:
 def test_a_timer_starts_once_both_units_are_accepted(host: Programs, tmp_path: Path) -> None:
     host.add("systemd-analyze", STRICT)
     host.add("systemctl")
-    service, timer = tmp_path / "units/b.service", tmp_path / "units/b.timer"
+    service = tmp_path / "units/b.service"
+    timer = tmp_path / "units/b.timer"
     with pytest.raises(CommandFailed, match="systemd would ignore bad=1"):
         write(host, units.replace_timer("b.timer"), {service: "A=1\n", timer: "bad=1\n"})
     assert list(timer.parent.iterdir()) == []
@@ -101,7 +102,8 @@ UNIT = f"[Unit]\nAfter=x\n[Service]\nUser={getpass.getuser()}\nSyslogIdentifier=
 
 @runs("install/trial")
 def test_a_trial_has_the_service_sections_only(host: Programs, tmp_path: Path) -> None:
-    swapped, place = trial(host, tmp_path, "@@0\\n"), tmp_path / "trial"
+    swapped = trial(host, tmp_path, "@@0\\n")
+    place = tmp_path / "trial"
     place.mkdir()
     (place / "unit").write_text(UNIT)
     (place / "last").write_text("Type=oneshot\n")
@@ -122,7 +124,8 @@ def test_a_trial_has_the_service_sections_only(host: Programs, tmp_path: Path) -
 
 @runs("install/rehearse")
 def test_rehearsal_returns_the_exit_code_of_the_trial_start(host: Programs, tmp_path: Path) -> None:
-    swapped, place = trial(host, tmp_path, "no client\\n@@81\\n"), tmp_path / "trial"
+    swapped = trial(host, tmp_path, "no client\\n@@81\\n")
+    place = tmp_path / "trial"
     sent = [FileSpec(f"{place}/unit", UNIT.encode()), FileSpec(f"{place}/last", b"")]
     by = Command(
         scripts.load("install/rehearse"), (str(place), "t.service", f"{tmp_path}/system/etcd.service")

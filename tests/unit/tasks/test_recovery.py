@@ -54,7 +54,8 @@ def deployed(folder: Path) -> tuple[ClusterSpec, Store]:
 @pytest.mark.parametrize("file", [False, True])
 def test_no_new_ca_where_another_backup_has_the_certificates(tmp_path: Path, file: bool) -> None:
     cluster, _ = deployed(tmp_path)
-    place, old = Folder(tmp_path / "backups"), manifest(NOW - timedelta(days=9))
+    place = Folder(tmp_path / "backups")
+    old = manifest(NOW - timedelta(days=9))
     put_backup(place, replace(old, pki=pki_of(old.name)))
     (place.path / pki_of(old.name)).write_bytes(sealed_pki(cluster))
     shutil.rmtree(tmp_path / "certs")
@@ -71,7 +72,9 @@ def test_no_new_ca_where_another_backup_has_the_certificates(tmp_path: Path, fil
 
 def test_unverified_certificate_backup_needs_the_cluster_name(tmp_path: Path) -> None:
     cluster, store = deployed(tmp_path)
-    place, signer, pki = Folder(tmp_path / "backups"), store.signer(), sealed_pki(cluster)
+    place = Folder(tmp_path / "backups")
+    signer = store.signer()
+    pki = sealed_pki(cluster)
     found = replace(manifest(), pki=pki_of(manifest().name), pki_sha256=hashlib.sha256(pki).hexdigest())
     found = put_backup(place, signed(with_checksums(found), signer))
     (place.path / found.pki).write_bytes(pki)

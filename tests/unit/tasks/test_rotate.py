@@ -38,11 +38,13 @@ class Call:
         self.opened = 0
 
     def leaves(self, session: object, consent: Consent, due: Due) -> Plan:
-        self.due, self.confirm = due, consent.confirm
+        self.due = due
+        self.confirm = consent.confirm
         return self.plan
 
     def back(self, session: object, consent: Consent) -> Plan:
-        self.went_back, self.confirm = True, consent.confirm
+        self.went_back = True
+        self.confirm = consent.confirm
         return self.plan
 
     def cas(self, session: object, consent: object, task: CaRequest) -> Plan:

@@ -43,7 +43,8 @@ def test_an_address_without_a_login_stays(text: str) -> None:
     ],
 )
 def test_a_login_is_shown_nowhere(text: str, left: str, tmp_path: Path) -> None:
-    out, err = io.StringIO(), io.StringIO()
+    out = io.StringIO()
+    err = io.StringIO()
     for form in ("text", "json"):
         output = Output(form, stdout=out, stderr=err)  # type: ignore[arg-type]
         output.note(text)

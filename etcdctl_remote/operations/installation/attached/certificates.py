@@ -83,7 +83,8 @@ def borrow(host: Host, member: Located, named: AttachSpec) -> Access:
     """Take the client certificate that the inventory names, or else the first that the member would accept."""
     if member.endpoint.scheme == "http":
         return Access()
-    flags, user = member.etcd.flags, "0" if named.cert else member.etcd.user
+    flags = member.etcd.flags
+    user = "0" if named.cert else member.etcd.user
     own = flags.get("cert-file", f"{member.data}/fixtures/client/cert.pem")  # that of `auto-tls`
     ca = flags.get("trusted-ca-file", "")
     pairs = {named.cert: named.key} if named.cert and named.key else _pairs(flags)

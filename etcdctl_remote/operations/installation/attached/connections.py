@@ -36,7 +36,8 @@ class AttachedConnections(MemberConnections):
 
     def __init__(self, members: Mapping[str, AttachedMember], root: Login | None) -> None:
         super().__init__(self.context)
-        self.members, self._token = members, Token(root) if root else None
+        self.members = members
+        self._token = Token(root) if root else None
 
     @property
     def logs_in(self) -> bool:

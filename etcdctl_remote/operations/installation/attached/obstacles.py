@@ -96,7 +96,8 @@ def stoppable(node: str, member: Located) -> Stoppable:
 
 def obstacles(member: Located, host: HostState, facts: Mapping[str, str]) -> Iterator[str]:
     """Say what would keep a member from stopping, or from starting with the restored data."""
-    etcd, data = member.etcd, shlex.quote(member.data)
+    etcd = member.etcd
+    data = shlex.quote(member.data)
     yield from obstacles_to_restart(member, host, facts)
     if "wal-dir" in etcd.flags:
         yield "it has a wal-dir, which cannot be swapped safely. Keep that setting, and restore by hand: see `help attached`"

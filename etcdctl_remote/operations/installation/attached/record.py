@@ -116,7 +116,8 @@ def read_restores(session: Session, *, strict: bool = False) -> Restores:
         ours = (run for run in runs if run and cluster.cluster_id in run.ids)
         return max(ours, key=lambda run: len(run.ids), default=None)
 
-    unfinished, last = newest("unfinished"), newest("last")
+    unfinished = newest("unfinished")
+    last = newest("last")
     superseded = unfinished and last and len(unfinished.ids) < len(last.ids)
     return Restores(None if superseded else unfinished, last)
 

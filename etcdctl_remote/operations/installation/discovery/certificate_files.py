@@ -58,7 +58,9 @@ def key_names(cas: Iterable[str]) -> tuple[str, ...]:
 
 def certificate_files(flags: Flags, read: Callable[[Sequence[str]], list[bytes]]) -> CertificateFiles:
     """Read the certificates of each port that listens on https."""
-    leaves, trusted, ca_paths = {}, {}, {}
+    leaves = {}
+    trusted = {}
+    ca_paths = {}
     for port, prefix in PREFIXES.items():
         if "https://" not in flags.get(f"listen-{port}-urls", ""):
             continue
@@ -73,7 +75,8 @@ def certificate_files(flags: Flags, read: Callable[[Sequence[str]], list[bytes]]
         leaves[PORTS[port]] = LeafFile(
             shown[0], chain.pem(each.certificate for each in shown), paths[0], paths[2]
         )
-        trusted[port], ca_paths[port] = chain.pem(ca.certificate for ca in cas), paths[1]
+        trusted[port] = chain.pem(ca.certificate for ca in cas)
+        ca_paths[port] = paths[1]
     if "client" in trusted:
         leaves[Kind.CLIENT] = _for_etcdctl(list(leaves.values()), trusted["client"])
     return CertificateFiles(leaves, trusted, ca_paths)

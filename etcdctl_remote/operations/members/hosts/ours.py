@@ -119,7 +119,8 @@ def _clear_host(change: Replacement, now: ClusterState) -> Iterator[Stage]:
     """Stop the old member on the host that stays, and move its data aside; the binaries stay."""
     if not _has_remains(change, now):
         return
-    host, cluster = now.hosts[change.new.name], change.old.cluster
+    host = now.hosts[change.new.name]
+    cluster = change.old.cluster
     marks = (cluster.paths.marker, cluster.paths.identity, cluster.paths.restore_note)
     # The marker goes last: after an interruption the next run must still know that the host is ours.
     steps: list[Step] = [
@@ -138,7 +139,8 @@ def _data_to_move(cluster: ClusterSpec, host: HostState) -> tuple[str, ...]:
 
 def _has_remains(change: Replacement, now: ClusterState) -> bool:
     """Whether the host stays, is ours, and has remains of the old member."""
-    host, cluster = now.hosts.get(change.new.name), change.old.cluster
+    host = now.hosts.get(change.new.name)
+    cluster = change.old.cluster
     if not change.same_host or host is None or not change.old.owns(host):
         return False
     if change.going:
@@ -154,7 +156,8 @@ def _once_cleared(change: Replacement, now: ClusterState) -> ClusterState:
     after = once_removed(change, now) if change.same_host else now
     if not _has_remains(change, now):
         return after
-    host, cluster = now.hosts[change.new.name], change.old.cluster
+    host = now.hosts[change.new.name]
+    cluster = change.old.cluster
     moved = (path for path in _data_to_move(cluster, host) if not has_other_files(host, path))
     gone = {Layout.UNIT, cluster.paths.marker, cluster.paths.identity, *moved}
     blank = replace(

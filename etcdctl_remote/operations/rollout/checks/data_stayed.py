@@ -30,7 +30,8 @@ def _changed(want: DesiredState | None, name: str, now: ClusterState, later: Clu
     """Describe how a host's data directories changed, unless its own etcd changed them."""
     if name not in later.hosts:
         return f"{name}: {later.why_unseen(name)}"
-    before, after = now.hosts[name], later.hosts[name]
+    before = now.hosts[name]
+    after = later.hosts[name]
     if after.health.serves_reads and not before.health.serves_reads and (place := other_data_dir(after)):
         return f"{name}: its unit pointed etcd to {place}, and etcd is now running with the data there"
     ours = want is not None and after.token == want.generation.token

@@ -158,7 +158,9 @@ def log_directory_faults(user: str, settings: Mapping[str, str], host: HostState
 
 def shared_directory_unfit(want: DesiredState, now: ClusterState) -> dict[str, str]:
     """We do not change a directory that already holds other files, so it must suit our files as it is."""
-    config, user, token = want.cluster.paths.config, want.cluster.user, want.generation.token
+    config = want.cluster.paths.config
+    user = want.cluster.user
+    token = want.generation.token
     found = [
         (name, path, seen)
         for name, host in now.hosts.items()

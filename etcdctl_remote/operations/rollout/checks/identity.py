@@ -66,13 +66,15 @@ def undeployed(want: DesiredState, now: ClusterState) -> dict[str, str]:
 
 @reports("not-ours")
 def foreign_process(want: DesiredState, now: ClusterState) -> dict[str, str]:
-    cluster, token = want.cluster, want.generation.token
+    cluster = want.cluster
+    token = want.generation.token
     return {name: ownership.foreign_process_reason(cluster, host, token) for name, host in now.hosts.items()}
 
 
 @reports("not-ours")
 def other_cluster(want: DesiredState, now: ClusterState) -> dict[str, str]:
-    cluster, held = want.cluster, want.generation
+    cluster = want.cluster
+    held = want.generation
     return {name: ownership.wrong_identity_reason(cluster, held, now, name) for name in now.hosts}
 
 
@@ -87,7 +89,9 @@ def foreign_to_restore(want: DesiredState, now: ClusterState) -> dict[str, str]:
 
     An interrupted restore onto a blank host leaves data and its note, but perhaps no unit yet.
     """
-    token, cluster, found = want.generation.token, want.cluster, {}
+    token = want.generation.token
+    cluster = want.cluster
+    found = {}
     for name, host in now.hosts.items():
         restoring = cluster.paths.restore_note in host.paths and Data.UNKNOWN not in (host.data, host.wal)
         data = "" if host.token == token or restoring else _foreign_data(want, now, name)
@@ -97,7 +101,8 @@ def foreign_to_restore(want: DesiredState, now: ClusterState) -> dict[str, str]:
 
 def _foreign_data(want: DesiredState, now: ClusterState, name: str) -> str:
     """Describe data that is not, or may not be, ours. The reinstalled host of a member gets advice of its own."""
-    host, peer = now.hosts[name], want.cluster.peer_url(want.cluster.node(name))
+    host = now.hosts[name]
+    peer = want.cluster.peer_url(want.cluster.node(name))
     listed = at(now.members, peer)
     if not listed or host.data is not Data.MEMBER or host.installed or host.marker or host.foreign:
         return ownership.foreign_data_reason(want.cluster, host, want.generation.token)
@@ -146,7 +151,8 @@ def former_member(names: Collection[str], want: DesiredState, now: ClusterState)
 @reports("data-lost")
 def wiped(want: DesiredState, now: ClusterState) -> dict[str, str]:
     """Find members that lost their data or log. A reinstalled host has no marker, so the member list counts too."""
-    paths, seen = want.cluster.paths, {}
+    paths = want.cluster.paths
+    seen = {}
     for name, host in now.hosts.items():
         lost = [(paths.data, host.data)] if host.data is not Data.MEMBER else []
         lost += [(paths.wal, host.wal)] if paths.wal and host.wal is not Data.MEMBER else []

@@ -84,11 +84,13 @@ def differences(want: DesiredState, now: ClusterState) -> dict[str, str]:
     """Give advice for nodes that are not members, members that are not nodes, and members at other URLs."""
     if not now.members:
         return {}
-    cluster, displaced = want.cluster, _displaced(want, now)
+    cluster = want.cluster
+    displaced = _displaced(want, now)
     others = [member for member in now.members if member not in displaced.values()]
     seen: dict[str, str] = {}
     for node in cluster.nodes:
-        name, peer = node.name, cluster.peer_url(node)
+        name = node.name
+        peer = cluster.peer_url(node)
         if (member := at(others, peer)) and (what := _unfit(want, now, node, member)):
             seen[name] = what
         elif own := displaced.get(name):

@@ -97,7 +97,8 @@ def _some_in_place(cluster: ClusterSpec, now: ClusterState) -> bool:
 
 def in_place(cluster: ClusterSpec, host: HostState) -> bool:
     """Whether the installed etcd has its data and its log where the inventory says."""
-    paths, used = cluster.paths, host.installed
+    paths = cluster.paths
+    used = host.installed
     return used is None or (used.data, used.wal) == (paths.data, paths.wal or "")
 
 
@@ -110,7 +111,9 @@ def moved(cluster: ClusterSpec, host: HostState, *, links: bool = False) -> str 
 def _differences(cluster: ClusterSpec, host: HostState, *, links: bool) -> Iterator[str]:
     if host.installed is None:
         return
-    paths, used, unit = cluster.paths, host.installed, host.paths.get(Layout.UNIT)
+    paths = cluster.paths
+    used = host.installed
+    unit = host.paths.get(Layout.UNIT)
     user = re.search(r"^User=(\S+)$", unit.text or "", re.M) if unit else None
     place = directory(host, used.data)
     if (place and place.owner == cluster.user) or (user and user[1] == "root"):

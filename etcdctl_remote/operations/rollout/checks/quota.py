@@ -15,7 +15,8 @@ def quota_too_small(want: DesiredState, now: ClusterState) -> dict[str, str]:
     """Find members whose quota would be lowered to less than their database needs."""
     seen = {}
     for node in want.cluster.nodes:
-        host, wanted = now.hosts.get(node.name), quota(node.settings.get(FLAG, "0"))
+        host = now.hosts.get(node.name)
+        wanted = quota(node.settings.get(FLAG, "0"))
         if host is None or host.endpoint is None or wanted is None:
             continue
         runs = quota_of(node, host)

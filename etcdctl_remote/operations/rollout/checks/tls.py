@@ -55,7 +55,9 @@ def new_without_tls(want: DesiredState, now: ClusterState) -> dict[str, str]:
 @reports("tls-differs")
 def loses_tls(want: DesiredState, now: ClusterState) -> dict[str, str]:
     """For a rebuild, which writes all units anew. An inventory from before TLS would bring plain http back."""
-    wanted, order, found = want.cluster.tls, get_args(ClientTls), {}
+    wanted = want.cluster.tls
+    order = get_args(ClientTls)
+    found = {}
     for name, config in now.installed.items():
         has = now.hosts[name].unit.tls or TlsSpec(
             "both" if config.endpoint.startswith("https:") else "off",
@@ -73,7 +75,8 @@ def loses_tls(want: DesiredState, now: ClusterState) -> dict[str, str]:
 
 @reports("known-bugs")
 def two_schemes(want: DesiredState, now: ClusterState) -> dict[str, str]:
-    version, clients = want.cluster.version, want.cluster.tls.clients
+    version = want.cluster.version
+    clients = want.cluster.tls.clients
     broken = clients in ("both", "preferred") and version < TWO_SCHEMES.get(version.line, version)
     said = (
         f"etcd {version} can fail to start with http and https on one port: set `tls.clients: off` again, run "

@@ -76,7 +76,8 @@ def _unfit(want: DesiredState, name: str, host: HostState) -> Iterator[str]:
     profiles = node_profiles(want.cluster, want.cluster.node(name))
     clock = _clock(host)
     for kind in Kind:
-        leaf, credential = want.generation.leaf(name, kind), want.generation.credential(name, kind)
+        leaf = want.generation.leaf(name, kind)
+        credential = want.generation.credential(name, kind)
         yield from (f"{kind.value}: {what}" for what in _wrong(leaf, credential, clock))
         if lacking := lacking_names(leaf, profiles[kind]):
             yield f"{kind.value}: the certificate is not valid for {', '.join(lacking)}"
@@ -120,7 +121,8 @@ def _tried(want: DesiredState, held: Generation | None, now: ClusterState, host:
         for address, port, kind, who in _connections(want, now, host.name)
     }
     for (address, port, kind, who), tried in tries.items():
-        new, (served, _) = want.generation.credential(host.name, kind), tried.result()
+        new = want.generation.credential(host.name, kind)
+        served, _ = tried.result()
         if served.accepted:
             continue
         if not served.refused:
@@ -154,7 +156,8 @@ def _connections(want: DesiredState, now: ClusterState, name: str) -> Iterator[t
         if (host := now.serving.get(other)) is None:
             continue
         there = as_running(want.cluster, host)
-        node, ports = there.node(other), there.ports
+        node = there.node(other)
+        ports = there.ports
         if other == name and not there.tls.plain_clients:
             address = node.bind
             if lost_address(host):  # it still listens on the loopback

@@ -85,10 +85,13 @@ def refuse_unstartable(
 
 def _start(want: DesiredState, now: ClusterState, spec: HostSpec, place: TrialHost) -> TrialStart:
     """Plan one trial. It always uses TLS: every host has certificates, even if its member does not use them yet."""
-    cluster, there = replace(want.cluster, tls=TlsSpec()), place.node
+    cluster = replace(want.cluster, tls=TlsSpec())
+    there = place.node
     node = cluster.node(spec.node)
-    flags, current = hostspec.flags(cluster, node, want.membership(node)), cluster.paths.certificates
-    pki, own = PKI if place.certificates else current, spec.node == there.name
+    flags = hostspec.flags(cluster, node, want.membership(node))
+    current = cluster.paths.certificates
+    pki = PKI if place.certificates else current
+    own = spec.node == there.name
     dirs = cluster.paths.directories
     made = (cluster.paths.config, *dirs, *logs.directories(flags))
     given = given_first(spec, now.hosts[there.name])

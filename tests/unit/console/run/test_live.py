@@ -36,7 +36,8 @@ from etcdctl_remote.plan.events import (
 from tests.unit.console.streams import Terminal, files, terminals
 from tests.waiting import PATIENCE, until
 
-HIDDEN, SHOWN = "\x1b[?25l", "\x1b[?25h"
+HIDDEN = "\x1b[?25l"
+SHOWN = "\x1b[?25h"
 
 
 class Clock:

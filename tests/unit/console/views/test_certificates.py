@@ -41,10 +41,8 @@ def row(node: str, role: str, place: str, what: Leaf | None, *faults: Flaw, sign
     return Row(node, role, place, what, what.not_after - BORN if what else None, faults, signs)
 
 
-CLIENT_CA, PEER_CA = (
-    leaf("demo etcd CA 1f2e3d4c", "aa11bb22", 3650),
-    leaf("demo etcd peer CA 5a6b7c8d", "cc33dd44", 3650),
-)
+CLIENT_CA = leaf("demo etcd CA 1f2e3d4c", "aa11bb22", 3650)
+PEER_CA = leaf("demo etcd peer CA 5a6b7c8d", "cc33dd44", 3650)
 PEER = leaf("etcd-peer-n2", "33334444", 100)
 OTHER = leaf("etcd-peer-n2", "55556666", 20)
 AUTHORITIES = tuple(

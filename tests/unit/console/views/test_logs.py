@@ -53,7 +53,8 @@ class Link:
 
 
 def test_following_sorts_what_arrives_within_one_window() -> None:
-    slow, quick = Link(), Link()
+    slow = Link()
+    quick = Link()
 
     def meanwhile(seconds: float) -> None:
         quick.send(LogLine(3, "n2", "later"))
@@ -78,7 +79,8 @@ def test_following_does_not_wait_for_more() -> None:
 
 
 def test_a_flood_does_not_hold_entries_back() -> None:
-    over, ended = threading.Event(), threading.Event()
+    over = threading.Event()
+    ended = threading.Event()
 
     def flood() -> Iterator[LogLine]:
         end = time.monotonic() + PATIENCE
@@ -170,7 +172,9 @@ def test_a_distinct_error_is_no_repeat(name, values, repeat):
 
 def test_following_reports_a_repeat_although_no_line_comes_after_it():
     output, out, _ = terminals(environ={"NO_COLOR": "1"})
-    log, link, screens = ReadableLog(output, ("n1", "n2")), Link(), []
+    log = ReadableLog(output, ("n1", "n2"))
+    link = Link()
+    screens = []
 
     def meanwhile(seconds):
         screens.append(out.getvalue())

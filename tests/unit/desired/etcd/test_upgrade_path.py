@@ -133,7 +133,8 @@ def test_downgrade_goes_one_line_at_a_time_and_never_to_3_4(
 
 
 def test_downgrade_to_an_old_patch_takes_two_steps_unless_a_member_still_runs_it():
-    old, new = Version.parse("3.5.16"), Version.parse("3.6.18")
+    old = Version.parse("3.5.16")
+    new = Version.parse("3.6.18")
     with pytest.raises(Refused, match=r"`downgrade --to 3\.5`, then `downgrade --to 3\.5\.16`"):
         upgrade_path.downward({"n1": new}, old)
     assert upgrade_path.downward({"n1": new, "n2": old}, old)

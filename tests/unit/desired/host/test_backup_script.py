@@ -237,7 +237,8 @@ def test_prune_keeps_the_newest_and_limits_by_count_size_and_age(
     script = functions(keep=keep, days=days, max_size=most)
     sh(SHELLS[0], f"{script}folder={folder}\nroom() {{ echo {free}; }}\nprune {saved} 120")
 
-    total, kept = 100, {saved}
+    total = 100
+    kept = {saved}
     room = min(most, free + 100 + sum(size for _, size in ours.values()) - 120)
     for path, (hours, size) in sorted(ours.items(), key=lambda each: each[1]):
         total += size
@@ -300,7 +301,8 @@ esac
 def test_every_timer_run_prunes_old_and_oversized_backups(
     shell: Sequence[str], tmp_path: Path, leader: int, said: str
 ) -> None:
-    folder, bin = tmp_path / "backups", tmp_path / "bin"
+    folder = tmp_path / "backups"
+    bin = tmp_path / "bin"
     folder.mkdir()
     bin.mkdir()
     newest, *_ = (backup(folder, hours, 20000) for hours in (1, 2, 2000))

@@ -91,7 +91,8 @@ def test_no_bin_directory_changes_its_mode() -> None:
 
 
 def test_identity_file_is_written_first_and_linked_once_the_member_exists() -> None:
-    born, lived = spec(member="{}"), spec(member="{}", state="existing")
+    born = spec(member="{}")
+    lived = spec(member="{}", state="existing")
     assert file(born, "/etc/etcd/identity").data == b"{}"
     assert "/etc/etcd/member" not in {link.path for link in born.links}
     assert {link.path: link.target for link in lived.links}["/etc/etcd/member"] == "identity"

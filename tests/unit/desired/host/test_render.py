@@ -125,7 +125,8 @@ def test_systemd_guard_fails_only_with_a_marker_and_no_data(present: tuple[str, 
     program = shutil.which("systemd-analyze")
     if program is None:
         pytest.skip("systemd-analyze is not installed here; the lab wipes a member and starts it by hand")
-    config, data = tmp_path / "config", tmp_path / "data"
+    config = tmp_path / "config"
+    data = tmp_path / "data"
     config.mkdir()
     data.mkdir()
     if "marker" in present:
@@ -187,7 +188,8 @@ def _as_systemd_reads(text: str) -> str:
     if text.startswith('"'):
         assert text.endswith('"')
         text = text[1:-1]
-        out, rest = "", iter(text)
+        out = ""
+        rest = iter(text)
         for char in rest:
             assert char != '"'
             out += next(rest) if char == "\\" else char

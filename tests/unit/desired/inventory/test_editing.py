@@ -206,7 +206,8 @@ def test_editing_the_example_inventory_changes_only_the_target_lines(tmp_path: P
     text = EXAMPLE.read_text()
     path.write_text(text)
     assert editing.drop_node(path, "kube-node2")
-    start, end = text.index("  kube-node2:"), text.index("\n  kube-node3:")
+    start = text.index("  kube-node2:")
+    end = text.index("\n  kube-node3:")
     assert path.read_text() == text[:start] + text[end:]
     assert editing.set_version(path, Version(3, 6, 13))
     assert path.read_text() == (text[:start] + text[end:]).replace('version: "3.6.18"', 'version: "3.6.13"')

@@ -102,7 +102,8 @@ def with_leaf(sight: Survey, kind: Kind, credential: Credential, node: str = "n1
 
 def with_stored_leaf(kind: Kind, credential: Credential, node: str = "n1") -> Generation:
     """The laptop's certificates with another one."""
-    held, slot = generation(), (node, kind)
+    held = generation()
+    slot = (node, kind)
     leaf = read_leaf(credential.certificate_pem, credential.key_pem)
     return replace(
         held, credentials={**held.credentials, slot: credential}, leaves={**held.leaves, slot: leaf}

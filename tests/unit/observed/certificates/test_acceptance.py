@@ -38,7 +38,8 @@ class Port:
     name = "n1"
 
     def __init__(self, behave: Behave | None, kind: str = "client") -> None:
-        self.behave, self.kind = behave, kind
+        self.behave = behave
+        self.kind = kind
         self.done = threading.Event()
 
     def dial(self, address: str, port: int, timeout: float) -> Any:

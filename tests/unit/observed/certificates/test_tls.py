@@ -71,7 +71,8 @@ def test_another_clusters_client_is_rejected() -> None:
 
 def with_subject_of_ca(held, slot, signer):
     """Sign a leaf again as Go does when both have one subject: without the identifier of the CA's key."""
-    old, name = held.leaves[slot].certificate, held.authorities.client.parsed.subject
+    old = held.leaves[slot].certificate
+    name = held.authorities.client.parsed.subject
     names = old.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
     dates = old.not_valid_before_utc, old.not_valid_after_utc
     builder = x509.CertificateBuilder(name, name, old.public_key(), 1, *dates).add_extension(names, False)

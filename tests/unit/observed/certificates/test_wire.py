@@ -93,7 +93,8 @@ def test_a_damaged_compressed_answer_is_an_error() -> None:
 
 @VERSIONS
 def test_served_chain_after_the_leaf_is_returned(version: ssl.TLSVersion) -> None:
-    own, behind = OURS.credential("n1", Kind.SERVER), OTHERS.authorities.client.certificate
+    own = OURS.credential("n1", Kind.SERVER)
+    behind = OTHERS.authorities.client.certificate
     slot = ("n1", Kind.SERVER)
     longer = Credential(own.certificate_pem + behind, own.key_pem)
     serves = replace(OURS, credentials={**OURS.credentials, slot: longer})

@@ -63,7 +63,8 @@ def fingerprint(served: Served) -> str:
 
 def mismatched() -> Generation:
     """A laptop whose client key belongs to another node's certificate."""
-    held, slot = generation(), ("n1", Kind.CLIENT)
+    held = generation()
+    slot = ("n1", Kind.CLIENT)
     pair = Credential(held.client("n1").certificate_pem, held.client("n2").key_pem)
     leaf = read_leaf(pair.certificate_pem, pair.key_pem)
     return replace(held, credentials={**held.credentials, slot: pair}, leaves={**held.leaves, slot: leaf})

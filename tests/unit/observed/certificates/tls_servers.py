@@ -43,7 +43,8 @@ def issued(days_ago: int = 0) -> Generation:
     return Store(Path("/nowhere")).prepare(wish, datetime.now(UTC) - timedelta(days=days_ago))
 
 
-OURS, OTHERS = issued(), issued()
+OURS = issued()
+OTHERS = issued()
 
 
 def http_response(body: str, *, chunked: bool = False) -> bytes:

@@ -10,7 +10,8 @@ from etcdctl_remote.observed.data.keys import Selection, text
 
 class Member:
     def __init__(self, values):
-        self.values, self.limits = values, []
+        self.values = values
+        self.limits = []
 
     def ask(self, path, body):
         self.limits.append(limit := body["limit"])

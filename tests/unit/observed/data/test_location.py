@@ -22,7 +22,8 @@ from tests.unit.observed.script_host import NODE, SYSTEMCTL
 
 pytestmark = runs()
 
-MINE, OTHERS = (0xC1, 0xA1), (0xC2, 0xA1)
+MINE = (0xC1, 0xA1)
+OTHERS = (0xC2, 0xA1)
 
 
 def member(place: Path, ids: tuple[int, int], log: Path | None = None) -> None:

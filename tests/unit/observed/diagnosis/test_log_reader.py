@@ -92,7 +92,8 @@ def test_every_cause_has_a_case() -> None:
 
 def test_errors_of_older_starts_are_ignored() -> None:
     old = entry("flag provided but not defined: -old", "a")
-    between, last = entry("hello", "b"), entry("hello again", "c")
+    between = entry("hello", "b")
+    last = entry("hello again", "c")
     assert explain_node("n1", [old, between, last]) == ("", "")
 
 

@@ -24,7 +24,9 @@ WORDS = tuple(f"--{name}={value}" for name, value in FLAGS.items())
 DIGEST = "d" * 64
 HOST = replace(serving_host("n1"), installed=UNIT_CONFIG, unit=replace(RUNNING, flags=WORDS, digest=DIGEST))
 TEXT = render.unit(CLUSTER, FLAGS, DIGEST, Platform("amd64"))
-UNIT, MINE, VENDOR = "etc/etcd.service", "etc/etcd.service.d/m.conf", "lib/etcd.service.d/m.conf"
+UNIT = "etc/etcd.service"
+MINE = "etc/etcd.service.d/m.conf"
+VENDOR = "lib/etcd.service.d/m.conf"
 ETCD = f"/usr/local/bin/etcd {' '.join(WORDS)}"
 START = "ExecStart=\nExecStart="
 FORCE = "ETCD_FORCE_NEW_CLUSTER=true"

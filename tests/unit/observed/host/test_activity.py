@@ -81,7 +81,8 @@ def test_pending_shutdown_is_detected(lines: list[str], halting: str) -> None:
 
 
 def test_holders_of_package_manager_locks_are_named() -> None:
-    front, back = "/var/lib/dpkg/lock-frontend", "/var/lib/dpkg/lock"
+    front = "/var/lib/dpkg/lock-frontend"
+    back = "/var/lib/dpkg/lock"
     lines = [
         f"lock={front}|77|apt-get",
         f"lock={back}|78|dpkg",
@@ -122,7 +123,8 @@ def locked(path: Path) -> list[str]:
 
 def test_only_a_lock_that_is_held_counts(tmp_path: Path) -> None:
     """By fcntl as dpkg and rpm do, alone: not by flock, not shared, not on another file, not by its mere presence."""
-    path, other = tmp_path / "lock", tmp_path / "other"
+    path = tmp_path / "lock"
+    other = tmp_path / "other"
     path.touch()
     other.touch()
     with path.open("r+") as file:

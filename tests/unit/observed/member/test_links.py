@@ -63,7 +63,8 @@ def test_link_counts_if_the_right_peer_accepts_a_new_connection():
 def test_failed_probe_is_repeated_only_after_a_pause(monkeypatch):
     """Each try may take most of the two seconds that a gate's look has."""
     host = Door("n1")
-    probe, now = LinkProbe(Fleet({"n1": host})), state_with_links({"n1": frozenset()}, Voter(), Voter())
+    probe = LinkProbe(Fleet({"n1": host}))
+    now = state_with_links({"n1": frozenset()}, Voter(), Voter())
     for later, tries in ((0, 1), (AGAIN / 2, 1), (AGAIN, 2)):
         monkeypatch.setattr("etcdctl_remote.observed.member.links.clock", lambda later=later: 1000 + later)
         assert probe.corrected(OURS, now) == now
@@ -71,7 +72,8 @@ def test_failed_probe_is_repeated_only_after_a_pause(monkeypatch):
 
 
 def test_no_probe_without_a_peer_certificate():
-    host, now = Door("n1"), state_with_links({"n1": frozenset()})
+    host = Door("n1")
+    now = state_with_links({"n1": frozenset()})
     assert LinkProbe(Fleet({"n1": host})).corrected(replace(OURS, leaves={}), now) == now
     assert not host.dialled
 

@@ -47,7 +47,8 @@ def read(text):
 
 def installation(number=1, version="3.5.37", advertised="", **flags):
     """Member nN at 10.0.0.N, without TLS. Underscores in `flags` stand for dashes."""
-    address, name = f"10.0.0.{number}", f"n{number}"
+    address = f"10.0.0.{number}"
+    name = f"n{number}"
     member = Member(number, name, *((f"http://{advertised or address}:{port}",) for port in (2380, 2379)))
     given = {
         "name": name,

@@ -68,7 +68,8 @@ def test_a_defragmentation_must_end_before_kubelet_gives_up():
 
 
 def test_the_key_of_a_member_whose_certificate_is_a_ca_is_not_read():
-    ca, parts = Authority.create("ca", "ecdsa-p256", 1, datetime.now(UTC)), []
+    ca = Authority.create("ca", "ecdsa-p256", 1, datetime.now(UTC))
+    parts = []
 
     class Host:
         def run(self, command):

@@ -190,7 +190,8 @@ def test_damaged_certificate_archive_is_skipped_for_another_stores_copy(
     (tmp_path / "identity").write_text(str(identity))
     to = [str(identity.to_public())]
     known = put_backup(stores[0], manifest())
-    plain, sealed = stores[0].path / known.name, tmp_path / "sealed"
+    plain = stores[0].path / known.name
+    sealed = tmp_path / "sealed"
     sum_ = seal(plain, sealed, to, lambda size: None)
     size = sealed.stat().st_size
     known = replace(
@@ -219,7 +220,8 @@ def test_newest_certificate_archive_is_found_in_any_store(
 ) -> None:
     one, two = stores
     (tmp_path / "file").touch()
-    known, older = put_backup(one, manifest()), (manifest(NOW - hours * HOUR).name for hours in (9, 5, 7))
+    known = put_backup(one, manifest())
+    older = (manifest(NOW - hours * HOUR).name for hours in (9, 5, 7))
     two.path.mkdir()
     for folder, name in zip((one, two, one), older, strict=True):
         (folder.path / pki_of(name)).touch()

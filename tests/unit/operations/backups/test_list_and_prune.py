@@ -75,7 +75,8 @@ def test_only_drilled_backups_count_for_the_age_check(tmp_path: Path, hours: int
 
 def test_future_dated_backup_does_not_count_for_the_age_check(tmp_path: Path) -> None:
     """It says nothing about how old the newest is; it is shown, with what was seen, and stays."""
-    folder, ahead = Folder(tmp_path / "backups"), manifest(NOW + 30000 * HOUR)
+    folder = Folder(tmp_path / "backups")
+    ahead = manifest(NOW + 30000 * HOUR)
     store(folder, ahead)
     store(folder, manifest(NOW - 25 * HOUR))
     report = look_at(folder)
@@ -90,7 +91,9 @@ def test_future_dated_backup_does_not_count_for_the_age_check(tmp_path: Path) ->
 
 
 def test_prune_keeps_the_newest_by_date_and_the_newest_by_revision(tmp_path: Path) -> None:
-    folder, dated, higher = Folder(tmp_path / "backups"), manifest(NOW), manifest(NOW - HOUR)
+    folder = Folder(tmp_path / "backups")
+    dated = manifest(NOW)
+    higher = manifest(NOW - HOUR)
     assert higher.content
     store(folder, dated)
     store(folder, replace(higher, content=replace(higher.content, revision=5000)))
@@ -231,7 +234,8 @@ def test_prune_never_deletes_unrelated_files(
 
 
 def test_unsigned_backups_stop_counting_once_a_signing_key_exists(tmp_path: Path) -> None:
-    folder, spec = Folder(tmp_path / "backups"), replace(retention_spec(), source=tmp_path / "inventory.yaml")
+    folder = Folder(tmp_path / "backups")
+    spec = replace(retention_spec(), source=tmp_path / "inventory.yaml")
     for hours in range(5):
         store(folder, manifest(NOW - hours * HOUR))
     report = listed(spec, [folder], NOW)

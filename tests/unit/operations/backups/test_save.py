@@ -187,7 +187,8 @@ def test_clock_skew_is_reported_and_no_backup_is_dated_in_the_future(
 
 
 def test_failing_store_does_not_prevent_saving_to_other_stores(save: Back, tmp_path: Path) -> None:
-    broken, folder = Broken(tmp_path / "broken"), Folder(tmp_path / "folder")
+    broken = Broken(tmp_path / "broken")
+    folder = Folder(tmp_path / "folder")
     found = save(broken, folder)
     assert found.stored == (folder.url,)
     assert found.problems == (
@@ -200,7 +201,9 @@ def test_failing_store_does_not_prevent_saving_to_other_stores(save: Back, tmp_p
 def test_newly_created_backup_folder_is_reported(
     save: Back, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    old, new, own = Folder(tmp_path / "old"), Folder(tmp_path / "nas"), Folder(tmp_path / "old/backups")
+    old = Folder(tmp_path / "old")
+    new = Folder(tmp_path / "nas")
+    own = Folder(tmp_path / "old/backups")
     old.path.mkdir()
     monkeypatch.chdir(old.path)
     found = save(old, new, own)
@@ -210,7 +213,8 @@ def test_newly_created_backup_folder_is_reported(
 
 
 def test_backup_origin_is_verified_by_signature_or_by_journal(save: Back, tmp_path: Path) -> None:
-    folder, store = Folder(tmp_path / "folder"), PkiStore.beside(cluster_spec())
+    folder = Folder(tmp_path / "folder")
+    store = PkiStore.beside(cluster_spec())
     store.save(store.prepare(cluster_spec(), datetime.now(UTC)))
     found = save(folder, pki=b"keys").manifest
     assert found.pki_sha256 == hashlib.sha256(b"keys").hexdigest()
@@ -226,7 +230,8 @@ def test_backup_origin_is_verified_by_signature_or_by_journal(save: Back, tmp_pa
 
 
 def test_backup_is_stored_unsigned_when_there_are_no_certificates(save: Back, tmp_path: Path) -> None:
-    folder, messages = Folder(tmp_path / "folder"), list[str]()
+    folder = Folder(tmp_path / "folder")
+    messages = list[str]()
     found = save(folder, messages=messages)
     assert found.problems == ()
     assert (
@@ -278,7 +283,8 @@ def test_with_pki_without_recipients_is_a_usage_error() -> None:
 
 def test_identity_that_cannot_decrypt_the_backups_is_refused(tmp_path: Path) -> None:
     """Else every backup would be green, and none of any use."""
-    mine, other = pyrage.x25519.Identity.generate(), pyrage.x25519.Identity.generate()
+    mine = pyrage.x25519.Identity.generate()
+    other = pyrage.x25519.Identity.generate()
     key = tmp_path / "identity.txt"
     key.write_text(f"{mine}\n", "utf-8")
 

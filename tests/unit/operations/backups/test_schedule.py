@@ -164,7 +164,8 @@ def test_a_failed_run_is_repeated_although_a_backup_is_recent(tmp_path):
 
 def test_no_schedule_is_written_for_a_user_or_programs_that_are_not_deployed(tmp_path):
     want = desired_cluster(tmp_path)
-    state, moved = seen(want, scheduled(want)), replace(want.cluster.paths, bin="/opt/bin")
+    state = seen(want, scheduled(want))
+    moved = replace(want.cluster.paths, bin="/opt/bin")
     for edited in (replace(want.cluster, user="other"), replace(want.cluster, paths=moved)):
         with pytest.raises(Refused, match="run `deploy` first"):
             plan(edited, state, NOTHING)

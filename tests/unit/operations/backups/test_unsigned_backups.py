@@ -80,7 +80,8 @@ def test_former_release_shares_certificates_but_rejects_signed_backups(laptop: P
     assert his("certs.init").returncode == 0
     cluster = reader.load(laptop / "inventory.yaml")
     store = Store.beside(cluster)
-    signer, held = store.signer(), store.load()
+    signer = store.signer()
+    held = store.load()
     place = Folder(laptop / "backups")
     (plain, *_) = look(place, "demo").manifests[1:]
     note(place, signed(plain, signer))

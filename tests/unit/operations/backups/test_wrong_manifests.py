@@ -38,7 +38,8 @@ DAMAGED = {
 @pytest.fixture(params=[*DAMAGED, "missing", "a list", "half"])
 def damaged(request: pytest.FixtureRequest, tmp_path: Path) -> tuple[Folder, Manifest]:
     """A store with three backups, the newest with a manifest that cannot be; and that one."""
-    folder, newest = Folder(tmp_path / "backups"), manifest(NOW)
+    folder = Folder(tmp_path / "backups")
+    newest = manifest(NOW)
     for found in (newest, manifest(NOW - timedelta(hours=1)), manifest(NOW - timedelta(hours=2))):
         store(folder, found)
     paper = folder.path / f"{newest.name}.json"
@@ -81,7 +82,8 @@ def test_damaged_manifest_is_reported_and_skipped_by_all_backup_tasks(
 def test_latest_follows_the_journal_when_dates_and_revisions_disagree(tmp_path: Path) -> None:
     """The laptop's clock was two hours ahead when the older one was taken. Without the journal it asks."""
     folder = Folder(tmp_path / "backups")
-    older, newer = manifest(NOW), manifest(NOW - timedelta(hours=1))
+    older = manifest(NOW)
+    newer = manifest(NOW - timedelta(hours=1))
     assert newer.content
     store(folder, older)
     store(folder, replace(newer, content=replace(newer.content, revision=5000)))
@@ -95,7 +97,8 @@ def test_latest_follows_the_journal_when_dates_and_revisions_disagree(tmp_path: 
 
 
 def test_refusal_of_a_damaged_manifest_shows_how_to_restore_the_file(tmp_path: Path) -> None:
-    folder, own = Folder(tmp_path / "backups"), tmp_path / "own"
+    folder = Folder(tmp_path / "backups")
+    own = tmp_path / "own"
     own.mkdir()
     found = put_backup(folder, manifest(NOW))
     (folder.path / f"{found.name}.json").write_text("[]")

@@ -13,10 +13,8 @@ def mutual_trust(deployment: Deployment, folder: Path, name: str) -> tuple[bool,
     leaf = deployment.held.leaf(
         "n1", next(kind for _, kind in deployment.held.leaves if kind.value == "server")
     )
-    trusts, own = (
-        chain.load((folder / "ca.crt").read_bytes()),
-        chain.load((folder / f"{name}.crt").read_bytes()),
-    )
+    trusts = chain.load((folder / "ca.crt").read_bytes())
+    own = chain.load((folder / f"{name}.crt").read_bytes())
     accepted = chain.load(deployment.held.ca_bundle)
     return chain.upwards(leaf.certificate, trusts)[-1] in trusts, chain.upwards(own[0], accepted)[
         -1

@@ -53,7 +53,8 @@ def test_reissued_key_keeps_the_owner_and_mode_of_the_old_key(
     out = tmp_path / "out"
     issue(spec, IssueOptions(kind="patroni", out=str(out)), NOW)
     given_to(out, owner, POSTGRES, mode)
-    before, first = whose(out), (out / "patroni.key").read_bytes()
+    before = whose(out)
+    first = (out / "patroni.key").read_bytes()
     seen = []
     sync = os.fsync
 
@@ -111,7 +112,8 @@ def test_non_root_user_cannot_overwrite_another_users_files(
 
 @as_root
 def test_root_refuses_to_follow_another_users_symlink(spec: ClusterSpec, tmp_path: Path) -> None:
-    theirs, elsewhere = tmp_path / "theirs", tmp_path / "elsewhere"
+    theirs = tmp_path / "theirs"
+    elsewhere = tmp_path / "elsewhere"
     theirs.mkdir()
     elsewhere.mkdir()
     (theirs / "out").symlink_to(elsewhere)

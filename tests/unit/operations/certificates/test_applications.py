@@ -41,7 +41,8 @@ def obey(deployment: Deployment, *commands: str) -> None:
     for command in commands:
         task, *words = shlex.split(command)
         flags = dict(zip([word.removeprefix("--") for word in words[::2]], words[1::2], strict=True))
-        out, now = flags.pop("out"), datetime.now(UTC)
+        out = flags.pop("out")
+        now = datetime.now(UTC)
         if task == "certs.export":
             export(deployment.cluster, IssueOptions(out=out, **flags), now)
         else:
@@ -52,7 +53,8 @@ def obey(deployment: Deployment, *commands: str) -> None:
 def test_ca_replacement_waits_twice_for_applications_to_be_updated(
     make_deployment: DeploymentFactory, tmp_path: Path
 ) -> None:
-    deployment, out = make_deployment(), tmp_path / "sql"
+    deployment = make_deployment()
+    out = tmp_path / "sql"
     issuing(deployment, out, kind="patroni", days=30)
     before = deployment.held.credentials
     for reached, command in (
@@ -76,7 +78,8 @@ def test_ca_replacement_waits_twice_for_applications_to_be_updated(
 def test_pause_message_names_the_next_command_for_applications(
     make_deployment: DeploymentFactory, tmp_path: Path
 ) -> None:
-    deployment, out = make_deployment(), tmp_path / "sql"
+    deployment = make_deployment()
+    out = tmp_path / "sql"
     issuing(deployment, out, kind="patroni", days=30)
     deployment.replace_ca(pause="before-leaves")
     assert f"`certs.export --name patroni --out {out}`" in deployment.messages[-1]
@@ -119,7 +122,8 @@ def test_confirm_continues_without_waiting_for_applications(
 def test_no_wait_for_a_peer_ca_or_expired_or_revoked_certificates(
     make_deployment: DeploymentFactory, tmp_path: Path
 ) -> None:
-    deployment, now = make_deployment(), datetime.now(UTC)
+    deployment = make_deployment()
+    now = datetime.now(UTC)
     issuing(deployment, tmp_path / "sql", kind="patroni", days=1)
     deployment.replace_ca(which=frozenset(("peer",)))
     assert ca_state(deployment) is None
@@ -150,7 +154,8 @@ def test_each_output_folder_counts_as_a_separate_application(
 def test_new_output_folder_replaces_a_folder_owned_by_another_user(
     make_deployment: DeploymentFactory, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    deployment, out = make_deployment(), tmp_path / "new"
+    deployment = make_deployment()
+    out = tmp_path / "new"
     monkeypatch.setattr(
         ExistingFile, "can_be_kept", property(lambda was: was.owner == os.geteuid())
     )  # as who is not root
@@ -170,7 +175,8 @@ def test_refusal_lists_every_output_folder_owned_by_another_user(
     make_deployment: DeploymentFactory, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Two applications under one name: the later folder does not hide the earlier one."""
-    deployment, folders = make_deployment(), (tmp_path / "first", tmp_path / "second")
+    deployment = make_deployment()
+    folders = (tmp_path / "first", tmp_path / "second")
     monkeypatch.setattr(ExistingFile, "can_be_kept", property(lambda was: was.owner == os.geteuid()))
     for folder in folders:
         issuing(deployment, folder, kind="patroni")
@@ -184,7 +190,8 @@ def test_refusal_lists_every_output_folder_owned_by_another_user(
 def test_old_register_without_folders_learns_them_from_an_export(
     make_deployment: DeploymentFactory, tmp_path: Path
 ) -> None:
-    deployment, out = make_deployment(), tmp_path / "billing"
+    deployment = make_deployment()
+    out = tmp_path / "billing"
     issuing(deployment, name="billing")
     assert waits(deployment) == ["certs.export --name billing --out FOLDER"]
     obey(deployment, f"certs.export --name billing --out {out}")
@@ -207,7 +214,8 @@ def test_server_only_certificate_gets_the_new_cas_through_issue(
 def test_certificate_issued_from_a_csr_needs_a_csr_again(
     make_deployment: DeploymentFactory, tmp_path: Path
 ) -> None:
-    deployment, out = make_deployment(), tmp_path / "app"
+    deployment = make_deployment()
+    out = tmp_path / "app"
     request = tmp_path / "app.csr"
     words = (
         "-newkey",
@@ -227,7 +235,8 @@ def test_certificate_issued_from_a_csr_needs_a_csr_again(
 def test_confirming_a_single_members_restart_does_not_skip_applications(
     make_deployment: DeploymentFactory, tmp_path: Path
 ) -> None:
-    deployment, out = make_deployment(1), tmp_path / "sql"
+    deployment = make_deployment(1)
+    out = tmp_path / "sql"
     issuing(deployment, out, kind="patroni")
     with pytest.raises(UsageError, match="nobody to ask") as caught:
         deployment.replace_ca()

@@ -216,7 +216,8 @@ def test_non_age_file_is_refused_before_asking_for_a_passphrase(
 def test_a_backup_that_cannot_be_written_leaves_nothing(
     cluster: ClusterSpec, store: Store, identity: Path, tmp_path: Path
 ) -> None:
-    to, phrase = [str(pyrage.x25519.Identity.from_str(identity.read_text()).to_public())], Passphrase("ask")
+    to = [str(pyrage.x25519.Identity.from_str(identity.read_text()).to_public())]
+    phrase = Passphrase("ask")
     with pytest.raises(UsageError, match="none is not a folder; nothing was written"):
         backup(cluster, store, tmp_path / "none" / "x.age", to, phrase)
 

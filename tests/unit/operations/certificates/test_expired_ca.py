@@ -30,7 +30,8 @@ def test_expired_ca_is_replaced_and_all_members_restart_together(
     make_deployment: DeploymentFactory, task: str, pki: str
 ) -> None:
     deployment = expired(make_deployment, pki)
-    before, old = deployment.starts(), deployment.held
+    before = deployment.starts()
+    old = deployment.held
     todo = getattr(deployment, task)(confirm="demo")
     assert kinds(todo)[-3:] == [RestartEtcd.__name__] * 3
     assert todo.stages[-1].hosts == ("n1", "n2", "n3")
@@ -79,7 +80,8 @@ def test_replacement_killed_at_any_step_can_be_finished(make_deployment: Deploym
         deployment.world.budget = cut
         with pytest.raises(Crash):
             deployment.rotate(confirm="demo")
-        made, deployment.world.budget = deployment.held.authorities, None
+        made = deployment.held.authorities
+        deployment.world.budget = None
         if cut < total - 1:
             assert deployment.rotate(confirm="demo")
         else:

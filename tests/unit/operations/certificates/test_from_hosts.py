@@ -31,7 +31,8 @@ from tests.unit.operations.certificates.application_trust import mutual_trust
 
 def lost(deployment: Deployment, *nodes: str) -> None:
     """Lose the folder, and take back what these nodes hold."""
-    held, all = deployment.held, holding(deployment)
+    held = deployment.held
+    all = holding(deployment)
     files = {node: all[node] for node in nodes or all}
     shutil.rmtree(deployment.store.root)
     deployment.store.save(from_nodes.generation_of(deployment.cluster, held.token, files))
@@ -95,7 +96,9 @@ def test_store_lost_during_a_ca_replacement_is_rebuilt_and_replaceable(
 def test_ca_replacement_refuses_to_lock_out_unknown_applications(
     make_deployment: DeploymentFactory, tmp_path: Path
 ) -> None:
-    deployment, out, now = make_deployment(), tmp_path / "sql", datetime.now(UTC)
+    deployment = make_deployment()
+    out = tmp_path / "sql"
+    now = datetime.now(UTC)
     issue(deployment.cluster, IssueOptions(kind="patroni", out=str(out)), now)
     lost(deployment)
     for reached, confirmed in (
@@ -144,7 +147,8 @@ def holding(deployment: Deployment) -> dict[str, dict[str, bytes]]:
 
 def test_ca_trusted_by_only_one_host_is_reported_and_not_imported(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
-    files, held = holding(deployment), deployment.held
+    files = holding(deployment)
+    held = deployment.held
     strange = Authority.create("strange", "ecdsa-p256", 30, datetime.now(UTC))
     profile = node_profiles(deployment.cluster, deployment.cluster.node("n1"))[Kind.SERVER]
     leaf = strange.issue(profile, datetime.now(UTC))
@@ -164,7 +168,8 @@ class Telling:
     """A host that answers as one with these files; none: it has no `pki/current`."""
 
     def __init__(self, name: str, files: Files | None) -> None:
-        self.name, self.files = name, files
+        self.name = name
+        self.files = files
 
     def run(self, command: Command) -> Result:
         if command is LOOK:
@@ -187,7 +192,8 @@ def test_host_without_certificates_is_skipped_and_reported(
         del files["n2"]["ca.crt"]
     else:
         files["n2"]["server.crt"] = b"-----BEGIN"
-    session, state = deployment.session(), deployment.world.observe()
+    session = deployment.session()
+    state = deployment.world.observe()
     session.fleet.hosts = {name: Telling(name, has) for name, has in files.items()}
     got, without = from_hosts._read(session, state.hosts)
     assert (list(got), list(without)) == (["n1", "n3"], ["n2"])
@@ -222,7 +228,8 @@ def test_added_names_must_wait_until_the_lost_ca_is_replaced(make_deployment: De
 def test_revocation_lists_are_recovered_from_hosts(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
     leaf = deployment.held.leaves[next(iter(deployment.held.leaves))]
-    store, now = Store.beside(deployment.cluster), datetime.now(UTC)
+    store = Store.beside(deployment.cluster)
+    now = datetime.now(UTC)
     held = deployment.held
     signers = {"client": held.authorities.client, "peer": held.authorities.peer}
     entry = Revoked(leaf.serial, "n1", now, now + timedelta(days=1), ("client", "peer"))

@@ -260,7 +260,8 @@ def test_issue_overwrites_only_files_that_it_issued_earlier(spec: ClusterSpec, t
     issue(spec, IssueOptions("app", out=str(out)), NOW)
     assert [path.name for path in sorted(out.iterdir())] == [".gitignore", "app.crt", "app.key", "ca.crt"]
     for name in ("app.key", "app.crt", "ca.crt"):
-        kept, before = (out / name).read_bytes(), len(issued(root(spec)))
+        kept = (out / name).read_bytes()
+        before = len(issued(root(spec)))
         (out / name).write_bytes(b"mine")
         with pytest.raises(Refused, match=name):
             issue(spec, IssueOptions("app", out=str(out)), NOW)
@@ -295,7 +296,8 @@ def test_issue_from_a_csr_writes_certificates_but_no_key(spec: ClusterSpec, tmp_
 def test_a_damaged_register_is_named(spec: ClusterSpec) -> None:
     issue(spec, IssueOptions("app"), NOW)
     issue(spec, IssueOptions("other"), NOW)
-    one, other = root(spec) / "issued" / "0001", root(spec) / "issued" / "0002"
+    one = root(spec) / "issued" / "0001"
+    other = root(spec) / "issued" / "0002"
     (one / "app.key").chmod(0o640)
     with pytest.raises(UsageError, match=r"app\.key is accessible to other users"):
         issued(root(spec))

@@ -103,7 +103,8 @@ def test_unencrypted_ca_key_is_reported_if_the_inventory_wants_encryption(folder
 
 def test_ca_replacement_in_progress_is_reported_with_its_state(folder: Path) -> None:
     stored(folder)
-    store, now = Store(folder / "certs" / "demo"), datetime.now(UTC)
+    store = Store(folder / "certs" / "demo")
+    now = datetime.now(UTC)
     store.save(trust_both(store.prepare(CLUSTER, now), CLUSTER, now))
     report = certs(opened(folder))
     assert report.notes == (
@@ -157,7 +158,8 @@ def test_application_certificates_are_listed(folder: Path) -> None:
         *(("gone", leaf.serial, Validity.REVOKED) for leaf in made["gone"]),
     ]
     assert not report.damaged
-    ca, text = held.authorities.client.common_name, CertificatesView(report).text(lambda text, style: text)
+    ca = held.authorities.client.common_name
+    text = CertificatesView(report).text(lambda text, style: text)
     app, *gone = [line for line in text.splitlines() if " application " in line]
     assert app.split()[3:5] == [f"{made['app'][1].not_after:%Y-%m-%d}", str(listed[0].days)]
     assert app.endswith(f"ok, issued by {ca}")

@@ -40,7 +40,8 @@ def test_replacement_takes_two_rolling_restarts_and_none_for_leaves(
     make_deployment: DeploymentFactory, size: int, pki: str
 ) -> None:
     deployment = make_deployment(size, pki=pki)
-    before, old = deployment.starts(), deployment.held
+    before = deployment.starts()
+    old = deployment.held
     if size == 1:
         with pytest.raises(UsageError, match="nobody to ask"):
             deployment.replace_ca()
@@ -113,7 +114,8 @@ def test_replacing_one_ca_keeps_the_other_ca_and_its_leaves(
     make_deployment: DeploymentFactory, which: str
 ) -> None:
     deployment = make_deployment()
-    old, before = deployment.held, deployment.starts()
+    old = deployment.held
+    before = deployment.starts()
     deployment.replace_ca(which=frozenset((which,)))
     new = deployment.held
     assert (new.ca_bundle == old.ca_bundle) is (which == "peer")
@@ -252,7 +254,8 @@ def test_outdated_store_is_refused_and_no_member_restarts(make_deployment: Deplo
     older = deployment.held
     deployment.replace_ca()
     deployment.store.save(replace(older, seen=deployment.held.seen, issued=("restored",)))
-    before, starts = deployment.held.seen, deployment.starts()
+    before = deployment.held.seen
+    starts = deployment.starts()
     with pytest.raises(
         Refused, match="n1, n2, n3: running with other CAs than those in certs/demo"
     ) as caught:

@@ -24,11 +24,13 @@ def test_killed_at_every_step_the_next_run_finishes(
     total = make_deployment(pki=pki).replace_ca(dry_run=True, which=tasks.which).changes
     for cut in range(0, total, every):
         deployment = make_deployment(pki=pki)
-        before, old = deployment.starts(), deployment.held
+        before = deployment.starts()
+        old = deployment.held
         deployment.world.budget = cut
         with pytest.raises(Crash):
             deployment.replace_ca(which=tasks.which)
-        begun, deployment.world.budget = deployment.held, None
+        begun = deployment.held
+        deployment.world.budget = None
         new = begun.authorities
         if begun.rotation and begun.rotation.state is State.TRUST_BOTH:
             new = begun.rotation.other
@@ -67,7 +69,8 @@ def test_deploy_after_a_kill_completes_the_current_state_only(
     try:
         deployment.replace_ca()
     except Crash:
-        stopped, held = ca_state(deployment), deployment.held
+        stopped = ca_state(deployment)
+        held = deployment.held
         deployment.world.budget = None
         deployment.deploy()
         assert ca_state(deployment) is stopped

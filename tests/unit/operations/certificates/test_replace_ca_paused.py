@@ -108,7 +108,8 @@ def test_leaves_that_a_running_member_would_not_take_are_not_installed(
     old = deployment.world.machines["n3"].trusts
     deployment.replace_ca(pause="before-leaves")
     deployment.world.machines["n3"].trusts = old
-    before, done = deployment.held.seen, len(deployment.world.done)
+    before = deployment.held.seen
+    done = len(deployment.world.done)
     with pytest.raises(Refused, match="new certificates would not work; nothing was installed") as caught:
         deployment.replace_ca()
     assert "n3 rejects the new peer certificate: tls alert" in caught.value.hosts["n1"]

@@ -57,7 +57,8 @@ def planner(before: Generation, chosen: Any) -> Any:
 
 def revoking(want: DesiredState, wanted: RevokeOptions) -> tuple[DesiredState, Any]:
     """What is wanted then, saved, and what is revoked."""
-    before, chosen = stored_generation(want), revocation_targets(want, wanted)
+    before = stored_generation(want)
+    chosen = revocation_targets(want, wanted)
     later = replace(before, revocations=listed(before, chosen, wanted, NOW), issued=("revoked",))
     Store.beside(want.cluster).save(later)
     return replace(want, generation=stored_generation(want)), planner(before, chosen)
@@ -186,7 +187,8 @@ def test_a_certificate_that_a_node_uses_is_refused(tmp_path: Path) -> None:
 
 def test_a_former_leaf_that_is_damaged_is_an_unknown_serial(tmp_path: Path) -> None:
     want = desired_with_store(tmp_path)
-    serial, store = stored_generation(want).leaf("n2", Kind.PEER).serial, Store.beside(want.cluster)
+    serial = stored_generation(want).leaf("n2", Kind.PEER).serial
+    store = Store.beside(want.cluster)
     store.save(store.prepare(want.cluster, NOW, Due(force=True)))
     (store.root / "generations" / "0001" / "n2" / "peer.key").write_text("damaged")
     (target,) = revocation_targets(want, RevokeOptions(serial=serial))

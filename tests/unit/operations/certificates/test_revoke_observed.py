@@ -52,7 +52,8 @@ def test_unknown_serial_is_refused_while_nodes_differ_from_the_store(tmp_path: P
 
 def ship(deployment: Deployment, *serials: str, port: crl.Port = "client") -> None:
     """Revoke on one port what only the serial is known of, everywhere."""
-    held, now = deployment.held, datetime.now(UTC)
+    held = deployment.held
+    now = datetime.now(UTC)
     new = [Revoked(serial, "", now, None, (port,)) for serial in serials]
     signers: dict[crl.Port, Authority] = {"client": held.authorities.client, "peer": held.authorities.peer}
     lists = crl.revoke(held.revocations, new, signers, now)
@@ -63,7 +64,8 @@ def ship(deployment: Deployment, *serials: str, port: crl.Port = "client") -> No
 def behind(deployment: Deployment) -> Path:
     """A cluster where `abc` and `def` were revoked, and a store that knows of the first; the newer list."""
     ship(deployment, "abc")
-    root, kept = deployment.store.root, deployment.store.root.with_name("kept")
+    root = deployment.store.root
+    kept = deployment.store.root.with_name("kept")
     shutil.copytree(root, kept, symlinks=True)
     ship(deployment, "def")
     newer = root.with_name("newer.crl")
@@ -133,7 +135,8 @@ def test_revocation_that_nodes_already_enforce_is_saved_in_the_store(
     found = new_deployment(tmp_path)
     serial = issue(found.cluster, IssueOptions("app"), datetime.now(UTC)).certificate.leaf.serial
     ship(found, "abc")
-    root, kept = found.store.root, found.store.root.with_name("kept")
+    root = found.store.root
+    kept = found.store.root.with_name("kept")
     shutil.copytree(root, kept, symlinks=True)
     ship(found, serial)
     shutil.rmtree(root)

@@ -28,7 +28,8 @@ from tests.simulation.deployment import (
 def test_every_leaf_is_renewed_without_a_restart(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
     deployment.world.leader = "n2"
-    before, shown = deployment.starts(), deployment.shows()
+    before = deployment.starts()
+    shown = deployment.shows()
     todo = deployment.rotate(FORCED)
     assert [stage.hosts for stage in todo.stages] == [("n1",), ("n3",), ("n2",)]
     assert all(isinstance(step, WriteFiles) for stage in todo.stages for step in stage.steps)
@@ -91,7 +92,8 @@ def test_an_unknown_node_is_wrong_usage(make_deployment: DeploymentFactory) -> N
 
 def test_a_dry_run_changes_nothing(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
-    before, shown = deployment.held.seen, deployment.shows()
+    before = deployment.held.seen
+    shown = deployment.shows()
     assert deployment.rotate(FORCED, dry_run=True).changes == 3
     assert (deployment.held.seen, deployment.shows(), deployment.shown) == (before, shown, [])
 
@@ -105,7 +107,8 @@ def test_killed_after_any_step_the_next_run_finishes(make_deployment: Deployment
         deployment.world.budget = cut
         with pytest.raises(Crash):
             deployment.rotate(FORCED)
-        issued, deployment.world.budget = deployment.held.leaves, None
+        issued = deployment.held.leaves
+        deployment.world.budget = None
         deployment.world.write("between")
         todo = deployment.rotate()
         assert len(step_hosts(todo)) == size - cut
@@ -245,7 +248,8 @@ def test_rotate_is_refused_without_a_local_certificate_store(make_deployment: De
 
 def test_members_of_another_store_are_not_touched(make_deployment: DeploymentFactory) -> None:
     """Same names and addresses, another token: a cluster that somebody else deployed."""
-    deployment, other = make_deployment(), make_deployment()
+    deployment = make_deployment()
+    other = make_deployment()
     deployment.world = other.world
     with pytest.raises(Refused):
         deployment.rotate(FORCED)
@@ -256,7 +260,8 @@ def test_rotation_stops_when_a_member_goes_down_after_planning(make_deployment: 
     deployment = make_deployment()
     session = deployment.session()
     todo = deployment.rotate(FORCED, dry_run=True)
-    first, rest = replace(todo, stages=todo.stages[:1]), replace(todo, stages=todo.stages[1:])
+    first = replace(todo, stages=todo.stages[:1])
+    rest = replace(todo, stages=todo.stages[1:])
     deployment.world.stop("n3")
     with pytest.raises(Refused, match="n3: etcd is inactive"):
         session.execute(first)
@@ -278,7 +283,8 @@ def test_members_that_trust_other_cas_than_the_store_are_left_alone(
 
 def test_rotate_is_refused_while_another_member_is_unhealthy(make_deployment: DeploymentFactory) -> None:
     """n3 takes nobody any more, and its certificates are not why: one more such member would cost the quorum."""
-    other, deployment = make_deployment(), make_deployment()
+    other = make_deployment()
+    deployment = make_deployment()
     deployment.world.machines["n3"].trusts = other.world.machines["n3"].trusts
     shown = deployment.shows()
     with pytest.raises(

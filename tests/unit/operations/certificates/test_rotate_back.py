@@ -16,7 +16,8 @@ from tests.simulation.deployment import FORCED, DeploymentFactory, days_ago
 
 def test_rollback_restores_the_previous_leaves_without_a_restart(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
-    first, starts = deployment.shows(), deployment.starts()
+    first = deployment.shows()
+    starts = deployment.starts()
     deployment.rotate(FORCED)
     second = deployment.shows()
     todo = deployment.rotate(back=True)
@@ -106,7 +107,8 @@ def test_store_older_than_a_revocation_is_refused(make_deployment: DeploymentFac
     deployment.store.save(replace(older, revocations=lists, issued=("revoked",)))
     deployment.deploy()
     deployment.store.save(replace(older, seen=deployment.held.seen, issued=("restored",)))
-    before, shown = deployment.held.seen, deployment.shows()
+    before = deployment.held.seen
+    shown = deployment.shows()
     with pytest.raises(Refused, match="they would reject every connection") as caught:
         deployment.rotate(FORCED)
     assert caught.value.hosts == dict.fromkeys(("n1", "n2", "n3"), "runs with ca.crl")

@@ -66,13 +66,15 @@ def ca(tmp_path: Path) -> openssl.Made:
 
 def elsewhere(spec: ClusterSpec, ca: openssl.Made, *, command: list[str] | None = None) -> ClusterSpec:
     """The same nodes, with a CA of somebody else's: by a command, or through a folder."""
-    root, folder = ca.certificate.with_name("root.crt"), spec.source.parent / "requests"
+    root = ca.certificate.with_name("root.crt")
+    folder = spec.source.parent / "requests"
     external = ExternalSpec(root, None, None if command else folder, tuple(command or ()), ())
     return replace(spec, pki=PkiSpec(peer_ca="same", external=external))
 
 
 def stored(spec: ClusterSpec, keys: Keyring | None = None) -> ClusterSpec:
-    store, now = Store.beside(spec, keys), datetime.now(UTC)
+    store = Store.beside(spec, keys)
+    now = datetime.now(UTC)
     store.save(store.signed(store.prepare(spec, now), spec, now))
     return spec
 
@@ -174,7 +176,8 @@ def test_conflicting_files_are_refused_before_asking_for_the_passphrase(
 
 
 def revoking(spec: ClusterSpec, keys: Keyring | None, *, planned: bool = False) -> crl.Revocations:
-    kept, now = Store.beside(spec, keys).load(), datetime.now(UTC)
+    kept = Store.beside(spec, keys).load()
+    now = datetime.now(UTC)
     assert kept is not None
     targets = found(root(spec), kept, RevokeOptions("app"), now)
     return listed(kept, targets, RevokeOptions("app"), now, planned=planned)
@@ -350,7 +353,8 @@ def test_only_the_issuing_cas_revocation_list_is_accepted(
 ) -> None:
     spec = stored(elsewhere(plain, ca, command=openssl.command(ca, tmp_path)))
     one = issuing(spec, out=str(tmp_path / "app")).certificate
-    now, kept = datetime.now(UTC), held(spec)
+    now = datetime.now(UTC)
+    kept = held(spec)
     wanted = RevokeOptions("app", crl=str(openssl.revoke(ca, tmp_path / "app/app.crt", tmp_path)))
     done = listed(kept, found(root(spec), kept, wanted, now), wanted, now)
     assert done.serials == {one.leaf.serial}
@@ -366,7 +370,8 @@ def test_only_the_issuing_cas_revocation_list_is_accepted(
 
 
 def test_applications_of_old_cas_are_named(plain: ClusterSpec) -> None:
-    now, spec = datetime.now(UTC), stored(plain)
+    now = datetime.now(UTC)
+    spec = stored(plain)
     assert holders(root(spec), held(spec), now) == ()
     issue(spec, IssueOptions("old", days=50), now)
     issue(spec, IssueOptions("old", days=1), now)

@@ -57,7 +57,8 @@ def sealed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Deployment:
 
 
 def test_a_declined_plan_opens_no_key(sealed: Deployment) -> None:
-    before, seen = sealed.shows(), list[Plan]()
+    before = sealed.shows()
+    seen = list[Plan]()
     with pytest.raises(Declined):
         rotate(sealed.session(), Consent(seen.append, Asked(answer=False)), FORCED)
     (todo,) = seen

@@ -57,7 +57,8 @@ def destroyed(opened: Any, consent: Consent) -> Plan:
 def test_store_of_a_cluster_on_other_nodes_is_refused_and_unchanged(
     spec: ClusterSpec, task: Callable[..., Plan]
 ) -> None:
-    other, before = elsewhere(spec), held(spec).token
+    other = elsewhere(spec)
+    before = held(spec).token
     hosts = [CannedHost(node.name, BLANK) for node in other.nodes]
     with pytest.raises(Refused, match="belongs to a cluster on n1"):
         task(fake_session(*hosts, spec=other), unattended_consent([]))
@@ -79,7 +80,8 @@ def test_hosts_with_our_token_are_accepted_at_new_addresses(spec: ClusterSpec) -
 def test_destroy_on_blank_hosts_removes_the_clusters_record(spec: ClusterSpec) -> None:
     """The hosts were reinstalled, or a destroy was cut off at its end: a new deploy then begins anew."""
     blank = fake_session(*(CannedHost(node.name, BLANK) for node in spec.nodes), spec=spec)
-    before, shown = held(spec).token, list[Plan]()
+    before = held(spec).token
+    shown = list[Plan]()
     assert not destroyed(blank, unattended_consent(shown, dry_run=True))
     with pytest.raises(UsageError):
         destroy(blank, unattended_consent(shown), delete_data=False)
@@ -99,7 +101,8 @@ def test_only_a_cluster_that_serves_is_remembered(tmp_path: Path) -> None:
     spec = replace(want.cluster, source=tmp_path / "inventory.yaml")
     store = Store.beside(spec)
     store.save(store.prepare(spec, NOW))
-    opened, generation = fake_session(spec=spec), held(spec)
+    opened = fake_session(spec=spec)
+    generation = held(spec)
     opened.certs.remember(generation, blank_world(want).observe())
     world = deployed_world(want)
     now = world.observe()

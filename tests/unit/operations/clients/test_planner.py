@@ -20,7 +20,8 @@ CLUSTER = parse_inventory(
 )
 LOGIN = Login("pg", Secret(b"old"))
 WANT = DesiredClients(CLUSTER, None, True, {"pg": LOGIN}, nodes=("n1",))
-PG, APP = Place("pg", "db1"), Place("app", "laptop")
+PG = Place("pg", "db1")
+APP = Place("app", "laptop")
 
 
 def accounts(want=WANT, *, enabled=True, **more):
@@ -86,7 +87,8 @@ def test_without_the_key_only_the_users_of_former_nodes_go():
 
 def test_any_task_finishes_a_change_of_passwords_once_no_host_is_behind():
     want = with_logins(WANT, accounts(), renew=True)
-    both, later = accounts(want, pg=frozenset({MARK})), replace(want, auth=None)
+    both = accounts(want, pg=frozenset({MARK}))
+    later = replace(want, auth=None)
     assert (last(later, both, PG), last(later, both)) == ([], ["delete the user pg"])
     assert last(replace(later, logins=WANT.logins), replace(both, logins=frozenset({LOGIN}))) == [], (
         "an old store"

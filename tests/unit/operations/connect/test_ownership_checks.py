@@ -59,7 +59,8 @@ def test_hosts_of_another_installation_are_refused(
 
 @pytest.mark.parametrize("other", [member("demo"), BLANK])
 def test_foreign_host_is_skipped_by_partial_tasks_and_refused_by_others(other: Answer) -> None:
-    mine, theirs = CannedHost("n1", {"observe": other}), CannedHost("n2", {"observe": FOREIGN})
+    mine = CannedHost("n1", {"observe": other})
+    theirs = CannedHost("n2", {"observe": FOREIGN})
     opened = refuse_others(fake_session(mine, theirs), looking("status"))
     assert set(opened.fleet.hosts) == {"n1"}
     assert "etcd 3.5.30 from another installation" in opened.unreachable["n2"].message

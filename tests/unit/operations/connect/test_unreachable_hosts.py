@@ -29,7 +29,8 @@ def hint_for(spec: ClusterSpec, hosts: dict[str, HostState], problem: Problem = 
 
 
 def test_hint_for_a_lost_host_names_replace_node_or_remove_node(monkeypatch: pytest.MonkeyPatch) -> None:
-    four, three = inventory_of("n1", "n2", "n3", "n4"), inventory_of("n1", "n2", "n3")
+    four = inventory_of("n1", "n2", "n3", "n4")
+    three = inventory_of("n1", "n2", "n3")
     instead = "see that the host is up; if n3 is lost permanently, run `replace-node --name n3 --with n4`"
     off = "see that the host is up; if n3 is lost permanently, run `remove-node --name n3`"
     assert hint_for(four, hosts_without("n3", n4=BLANK_HOST)) == instead

@@ -114,7 +114,8 @@ def test_interrupted_after_every_step_the_rest_is_planned(
     total = planned(want, deployed_world(want), delete_data=delete_data).changes
     for cut in range(total):
         world = deployed_world(want)
-        world.budget, world.torn = cut, torn
+        world.budget = cut
+        world.torn = torn
         with pytest.raises(Crash):
             run(planned(want, world, delete_data=delete_data), world)
         world.budget = None
@@ -186,7 +187,8 @@ def test_host_that_was_never_deployed_to_is_left_alone(tmp_path: Path) -> None:
 
 def test_another_cluster_of_the_same_name_is_refused(tmp_path: Path) -> None:
     """Staging and production both called `etcd`: the token tells them apart, the name does not."""
-    want, other = desired_cluster(tmp_path), desired_cluster(tmp_path / "other")
+    want = desired_cluster(tmp_path)
+    other = desired_cluster(tmp_path / "other")
     world = deployed_world(want)
     now = world.observe(installed(want.cluster))
     with pytest.raises(Refused) as caught:

@@ -195,7 +195,8 @@ def test_a_foreign_data_directory_is_not_started(tmp_path: Path) -> None:
     want = desired_cluster(tmp_path)
     world = deployed_world(want)
     run(stopping(want, world), world)
-    world.machines["n3"].foreign, world.machines["n3"].log = True, None
+    world.machines["n3"].foreign = True
+    world.machines["n3"].log = None
     assert hosts(starting(want, world)) == ["n1", "n2"]
 
 
@@ -210,7 +211,8 @@ def test_fresh_hosts_are_refused(tmp_path: Path) -> None:
 @pytest.mark.parametrize("planner", [starting, stopping])
 def test_another_clusters_members_are_not_touched(tmp_path: Path, planner: object) -> None:
     """The same hosts in two inventories: only the owner's may start and stop them."""
-    want, world = desired_cluster(tmp_path), foreign_world(tmp_path)
+    want = desired_cluster(tmp_path)
+    world = foreign_world(tmp_path)
     if planner is starting:
         world.stop_all()
     with pytest.raises(Refused) as caught:

@@ -75,7 +75,9 @@ def test_add_finishes_on_a_host_rebooted_before_it_became_a_member(tmp_path: Pat
     todo = plan(want, world.observe(), ["n4"])
     run(replace(todo, stages=todo.stages[:1]), world)
     machine = world.machines["n4"]
-    machine.stuck, machine.looping, machine.running = True, True, running
+    machine.stuck = True
+    machine.looping = True
+    machine.running = running
     add(want, world)
     settled(want, world)
 
@@ -170,7 +172,8 @@ def test_a_learner_without_identity_gets_it_only_from_its_own_log(tmp_path: Path
     todo = plan(want, world.observe(), ["n4"])
     run(replace(todo, stages=todo.stages[:3]), world)
     now = world.observe()
-    fourth, path = now.hosts["n4"], want.cluster.paths.identity
+    fourth = now.hosts["n4"]
+    path = want.cluster.paths.identity
     ids = fourth.cluster_id, fourth.member_id if own_log else 7
     others = {name: state for name, state in fourth.paths.items() if name != path}
     now = replace(

@@ -137,7 +137,8 @@ def test_removed_nodes_certificates_are_dropped_from_the_store(
     """So that they can be revoked, and are not given to whoever joins under that name later."""
     deployment = make_deployment()
     deployment.cluster.source.write_text(THREE_NODES)
-    before, now = deployment.session().certs.held(), deployment.session().observe()
+    before = deployment.session().certs.held()
+    now = deployment.session().observe()
     stay = {name: host for name, host in now.hosts.items() if name != "n2"}
     left = {
         name: replace(host, members=tuple(m for m in host.members or () if m.name != "n2"))

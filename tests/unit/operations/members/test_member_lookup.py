@@ -55,7 +55,8 @@ def test_replacing_a_host_rebuilt_at_a_new_address_drops_the_old_member(tmp_path
 
 def test_removing_a_host_rebuilt_at_a_new_address_drops_the_old_member(tmp_path: Path) -> None:
     want, world = rebuilt(tmp_path)
-    now, node = world.observe(), want.cluster.node("n5")
+    now = world.observe()
+    node = want.cluster.node("n5")
     reason = membership.confirmed(now, partial(listed_as, want.cluster, now, node), but="n5")
     assert "at https://10.0.0.5:2380 is still in the member list" in (reason or "")
     run(plan_removal(want, now, "n5"), world)
@@ -88,7 +89,8 @@ def test_unreachable_renamed_node_is_refused_as_ambiguous(tmp_path: Path) -> Non
 
 def test_node_with_a_copy_of_another_members_disk_is_refused(tmp_path: Path) -> None:
     """n6 is a copy of n1: neither it nor n1 goes in the name of the other."""
-    want, wide = desired_cluster(tmp_path, 5), desired_cluster(tmp_path, 6)
+    want = desired_cluster(tmp_path, 5)
+    wide = desired_cluster(tmp_path, 6)
     now = membership_world(want).observe()
     first = now.hosts["n1"]
     idle = replace(first.unit, active="inactive", sub="dead", pid=0)

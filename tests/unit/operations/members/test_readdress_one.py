@@ -19,7 +19,8 @@ NEW = "10.0.0.77"
 def test_readdress_refuses_learners_non_members_and_taken_addresses(tmp_path: Path) -> None:
     """etcd once made a voter of a learner that was moved; a URL that another member has is refused."""
     want = desired_cluster(tmp_path)
-    world, there = membership_world(want), moved(want.cluster, "n2", NEW)
+    world = membership_world(want)
+    there = moved(want.cluster, "n2", NEW)
     refuse_non_voter(there, world.observe(), "n2")
     refuse_taken(there, world.observe(), ["n2"])
     world.roster[0x77] = MemberEntry(0x77, "old", f"https://{NEW}:2380")

@@ -47,7 +47,8 @@ def test_readdress_killed_after_any_step_is_finished_by_a_rerun(
     if blank:
         found.world.stop("n3")
         found.world.machines["n3"] = Machine("n3", found.world.machines["n3"].peer)
-    before, certs = deepcopy(vars(found.world)), tmp_path / "before"
+    before = deepcopy(vars(found.world))
+    certs = tmp_path / "before"
     shutil.copytree(found.store.root, certs, symlinks=True)
     for cut in range(0, readdress(found, tmp_path, dry_run=True).changes, every):
         vars(found.world).update(deepcopy(before))
@@ -71,7 +72,8 @@ def test_readdress_is_refused_if_a_host_has_data_of_an_older_cluster(
     """The cluster was made anew without it since, and began at a low term: the old log goes further, and has less."""
     found = moved_deployment(tmp_path, monkeypatch)
     world = found.world
-    world.machines["n3"].token, world.machines["n3"].log = "before", ["old"]
+    world.machines["n3"].token = "before"
+    world.machines["n3"].log = ["old"]
     world.terms = {"before": 7}
     world.machines["n1"].log = world.machines["n2"].log = ["first", "second"]
     with pytest.raises(Refused, match="data of 2 different clusters named demo") as caught:
@@ -109,7 +111,8 @@ def test_rerun_after_a_kill_at_the_very_end_restarts_no_member(
 ) -> None:
     found = moved_deployment(tmp_path, monkeypatch)
     readdress(found, tmp_path)
-    began, path = datetime.now(UTC) - timedelta(hours=hours), found.cluster.paths.restore_note
+    began = datetime.now(UTC) - timedelta(hours=hours)
+    path = found.cluster.paths.restore_note
     for machine in found.world.machines.values():
         machine.paths[path] = PathState("file", text=f"{stamp_of(began)} readdress\n")
         machine.paths[f"{DATA}/moved-aside.{stamp_of(began)}/whole"] = PathState("other")

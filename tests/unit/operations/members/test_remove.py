@@ -65,7 +65,8 @@ def test_killed_after_each_step_a_second_run_finishes(tmp_path: Path, leader: st
     total = plan_removal(want, membership_world(want).observe(), "n1").changes
     for cut in range(total):
         world = membership_world(want)
-        world.leader, world.budget = leader, cut
+        world.leader = leader
+        world.budget = cut
         with pytest.raises(Crash):
             run(plan_removal(want, world.observe(), "n1"), world)
         world.budget = None

@@ -66,7 +66,8 @@ def test_member_is_replaced_by_a_new_member_with_a_new_id(
     tmp_path: Path, name: str, by: str, lost: str
 ) -> None:
     want, world = begun(tmp_path, by, lost)
-    former, starts = world.who[name], {n: m.starts for n, m in world.machines.items()}
+    former = world.who[name]
+    starts = {n: m.starts for n, m in world.machines.items()}
     run(plan_replacement(want, world.observe(), name, by), world)
     settled(want, world, name if by else "")
     assert former not in world.roster

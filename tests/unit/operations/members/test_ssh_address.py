@@ -13,7 +13,8 @@ from etcdctl_remote.operations.members import ssh_address
 from etcdctl_remote.remote.fleet import Fleet
 from tests.simulation.fake_hosts import CannedHost, command_result, fake_session
 
-OLD, NEW = "10.0.0.2", "10.0.0.77"
+OLD = "10.0.0.2"
+NEW = "10.0.0.77"
 
 
 def reached(tmp_path: Path, node: str) -> ClusterSpec:

@@ -32,7 +32,8 @@ def test_a_pair_that_fails_is_named(patroni, etcd, said):
 
 
 def test_debians_build_of_etcd_counts_as_a_later_version():
-    patroni, etcd = Version(4, 0, 7), Version(3, 5, 16)
+    patroni = Version(4, 0, 7)
+    etcd = Version(3, 5, 16)
     assert [len(list(failures(patroni, etcd, debians=debians))) for debians in (False, True)] == [0, 1]
 
 

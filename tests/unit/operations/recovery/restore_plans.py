@@ -90,7 +90,8 @@ def seen_as(want: DesiredState, now: ClusterState) -> OurInstallation:
 
 def plan_undo(want: DesiredState, world: SnapshotWorld, at: datetime) -> Plan:
     """Plan as `undo` does."""
-    cluster, now = want.cluster, observe_for_restore(want, world)
+    cluster = want.cluster
+    now = observe_for_restore(want, world)
     note = read_note(cluster, now)
     if note and is_back(note, now):
         return ended_by(ours(want, world), now, plan_start(cluster, now, want.generation))

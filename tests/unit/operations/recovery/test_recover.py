@@ -75,7 +75,9 @@ def struck(want: DesiredState, gone: int = 2) -> SnapshotWorld:
     world = SnapshotWorld(**vars(deployed_world(want)))
     for machine in list(world.machines.values())[len(world.machines) - gone :]:
         world.stop(machine.name)
-        machine.paths, machine.log, machine.releases = {}, None, set()
+        machine.paths = {}
+        machine.log = None
+        machine.releases = set()
     return world
 
 
@@ -119,7 +121,8 @@ def test_recover_rebuilds_the_cluster_from_one_surviving_member(tmp_path: Path) 
 def test_second_recovery_raises_revisions_by_time_not_cumulatively(tmp_path: Path) -> None:
     """They are raised from where the first had raised them to: not by as much again, nor beyond what JSON numbers hold."""
     want = desired_cluster(tmp_path)
-    world, began = struck(want), []
+    world = struck(want)
+    began = []
     for at in (AT, AT + timedelta(days=1)):
         for machine in list(world.machines.values())[1:]:
             world.stop(machine.name)
@@ -290,10 +293,8 @@ def test_damaged_survivor_data_is_reported_as_damaged(tmp_path: Path, why: str, 
 
 
 def test_hint_after_damaged_data_names_the_next_best_survivor(tmp_path: Path) -> None:
-    cluster, found = (
-        desired_cluster(tmp_path).cluster,
-        {one.node: one for one in (survivor("n1", 9), survivor("n2", 7))},
-    )
+    cluster = desired_cluster(tmp_path).cluster
+    found = {one.node: one for one in (survivor("n1", 9), survivor("n2", 7))}
     with (
         pytest.raises(Unreadable) as caught,
         hint_next_best(cluster, found, found["n1"]),
@@ -468,7 +469,8 @@ def test_data_of_an_interrupted_run_is_kept_once_a_leader_was_elected(
     monkeypatch.setattr(
         OurInstallation, "moved_aside", lambda *given: {"n1": MovedAside(member=True, cluster_id=1)}
     )
-    opened, log = fake_session(LocalHost("n1"), LocalHost("n2")), tmp_path / "member/wal/0.wal"
+    opened = fake_session(LocalHost("n1"), LocalHost("n2"))
+    log = tmp_path / "member/wal/0.wal"
     log.parent.mkdir(parents=True)
     log.write_bytes(Log().entry(1, 1).entry(1, 2).file)
     earlier, before = resume.data_to_recover(OurInstallation(opened), now)

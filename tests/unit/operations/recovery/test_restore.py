@@ -196,7 +196,8 @@ def test_rerun_of_an_almost_finished_undo_keeps_new_writes(tmp_path: Path) -> No
 
 
 def test_interrupted_undo_is_reported_with_advice_to_rerun_undo(tmp_path: Path) -> None:
-    want, count = desired_cluster(tmp_path), 0
+    want = desired_cluster(tmp_path)
+    count = 0
     for world in killed_runs(restored(want), lambda world: plan_undo(want, world, LATER)):
         now = observe_for_restore(want, world)
         past = unfinished(want.cluster, now)

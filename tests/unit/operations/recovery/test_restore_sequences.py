@@ -80,7 +80,8 @@ class Story:
         return True
 
     def restore(self, cut: int | None) -> None:
-        now, at = observe_for_restore(self.want, self.world), self.world.at
+        now = observe_for_restore(self.want, self.world)
+        at = self.world.at
         earlier = to_continue(ours(self.want, self.world), now, self.world.logs(), at)
         todo = plan(replace(rebuild_job(self.want, now, BACKUP.path, at), earlier=earlier), BACKUP, None)
         before = list(self.world.acknowledged) if now.has_quorum else None
@@ -102,7 +103,8 @@ class Story:
         self.promised = None
 
     def start(self, cut: int | None) -> None:
-        cluster, now = self.want.cluster, observe_for_restore(self.want, self.world)
+        cluster = self.want.cluster
+        now = observe_for_restore(self.want, self.world)
         refuse_half_swapped(ours(self.want, self.world), now)
         todo = ended_by(ours(self.want, self.world), now, plan_start(cluster, now, self.want.generation))
         before = {name for name, machine in self.world.machines.items() if machine.running}

@@ -34,7 +34,8 @@ def trial(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, events: list[Event]) 
     """Try a backup whose drill ends so."""
     want = desired_cluster(tmp_path)
     (tmp_path / "x.db").touch()
-    blank, live = blank_world(want).observe(), deployed_world(want).observe()
+    blank = blank_world(want).observe()
+    live = deployed_world(want).observe()
 
     def run(
         ends: Manifest | Problem,

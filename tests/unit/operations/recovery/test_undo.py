@@ -49,7 +49,8 @@ class Damaged(SnapshotWorld):
             raise self.fails[type(step)]
         super()._do(step)
         if isinstance(step, SwapData) and step.host == self.torn:
-            self.torn, self.machines[step.host].log = "", None
+            self.torn = ""
+            self.machines[step.host].log = None
             raise Crash
 
 
@@ -165,7 +166,8 @@ def test_undo_killed_before_the_swap_leaves_the_restored_data_in_place(
         module.undo(found.session(), unattended_consent([], confirm="demo"), tmp_path)
     world.budget = None
     assert world.holds() == [["since"]] * 3
-    session, path = found.session(), found.cluster.paths.restore_note
+    session = found.session()
+    path = found.cluster.paths.restore_note
 
     def now() -> ClusterState:
         return world.observe(dict.fromkeys(world.machines, (path,)))

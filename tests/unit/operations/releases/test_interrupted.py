@@ -295,7 +295,8 @@ def test_no_member_is_replaced_during_a_downgrade(deploy_release: DeploymentFact
 
 
 def test_downgrade_reverts_a_bad_patch_release(deploy_release: DeploymentFactory) -> None:
-    deployment, good = deploy_release("3.6.18"), Version(3, 6, 13)
+    deployment = deploy_release("3.6.18")
+    good = Version(3, 6, 13)
     source = deployment.cluster.source
     source.write_text(source.read_text().replace("3.6.18", "3.6.13"))
     reload_inventory(deployment)

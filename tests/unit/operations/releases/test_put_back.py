@@ -120,7 +120,8 @@ def raised(deployment: Deployment) -> None:
     def start(name: str) -> None:
         original(name)
         if there.runs[name] == NEW:
-            there.agreed, there.start = NEW.line, original  # type: ignore[method-assign]
+            there.agreed = NEW.line
+            there.start = original  # type: ignore[method-assign]
             there.broken = {(name, str(NEW))}
             there.stop(name)
             original(name)
@@ -158,7 +159,8 @@ def patch(deployment: Deployment, version: Version) -> None:
 def test_killed_patch_downgrade_is_rolled_back_to_the_inventory_version(
     deploy_release: DeploymentFactory, size: int, ahead: bool
 ) -> None:
-    deployment, older = deploy_release("3.6.18", size=size), Version(3, 6, 13)
+    deployment = deploy_release("3.6.18", size=size)
+    older = Version(3, 6, 13)
     there = release_world(deployment)
     there.broken = {("n1", "3.6.13")}
     kill_after_step(deployment, "n1", lambda: patch(deployment, older))
@@ -208,7 +210,8 @@ def test_rollback_does_not_restore_a_hand_edited_untried_unit(deploy_release: De
     there.machines["n2"].paths[Layout.UNIT] = replace(
         unit, text=edited, sha256=hashlib.sha256(edited.encode()).hexdigest()
     )
-    there.broken, there.poison = {("n2", str(NEW))}, "--max-concurrent-streams=7"
+    there.broken = {("n2", str(NEW))}
+    there.poison = "--max-concurrent-streams=7"
     with pytest.raises(Failed, match=r"n2 was rolled back to 3\.5\.37 and is healthy\. It did not come back"):
         upgrade(deployment, NEW)
     assert there.machines["n2"].ready
@@ -220,7 +223,9 @@ def test_host_going_down_during_its_restart_fails_and_a_rerun_finishes(
 ) -> None:
     deployment = deploy_release("3.5.37")
     there = release_world(deployment)
-    do, observe, looks = there._do, there.observe, []
+    do = there._do
+    observe = there.observe
+    looks = []
 
     def going_down(*asked):
         now = observe(*asked)
@@ -241,7 +246,8 @@ def test_host_going_down_during_its_restart_fails_and_a_rerun_finishes(
     with pytest.raises(Failed, match="the transaction is destructive"):
         upgrade(deployment, NEW)
     assert any("rolling it back" in line for line in deployment.messages) != bool(halting)
-    there._do, there.observe = do, observe
+    there._do = do
+    there.observe = observe
     there.start("n2")
     upgrade(deployment, NEW)
     assert_runs_release(deployment, NEW)

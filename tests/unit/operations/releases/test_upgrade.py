@@ -107,7 +107,8 @@ def test_rerun_waits_for_members_to_agree_on_the_cluster_version(
     monkeypatch.setattr(restarts, "AGREEMENT", 5.0)
     deployment = deploy_release(start)
     there = release_world(deployment)
-    there.agreed, there.slow = agreed, 4
+    there.agreed = agreed
+    there.slow = 4
     upgrade(deployment)
     assert there.ends == []
     assert_runs_release(deployment, NEWEST)
@@ -135,7 +136,8 @@ def test_member_that_fails_on_the_new_release_is_rolled_back(
     assert str(release_world(deployment).runs[node]) == "3.5.37"
     assert all(machine.ready for machine in deployment.world.machines.values())
     assert reload_inventory(deployment).cluster.version == Version(3, 5, 37)
-    release_world(deployment).broken, release_world(deployment).ends = set(), []
+    release_world(deployment).broken = set()
+    release_world(deployment).ends = []
     upgrade(deployment)
     assert_runs_release(deployment, NEWEST)
 

@@ -16,7 +16,8 @@ from tests.simulation.consent import unattended_consent
 from tests.simulation.deployment import Deployment
 from tests.simulation.releases import ReleaseWorld, reload_inventory
 
-OLD, NEW = Version(3, 5, 37), Version(3, 6, 18)
+OLD = Version(3, 5, 37)
+NEW = Version(3, 6, 18)
 NEWEST = Version(3, 7, 5)
 
 

@@ -311,7 +311,8 @@ def test_canary_reports_and_cleans_up_when_the_plan_fails(
 def test_an_interrupted_run_waits_for_nothing(store: Store, session: Callable[..., Session]) -> None:
     """Its connections are closed by then; the lease takes the keys away."""
     heard: list[Event] = []
-    opened, waited = session(heard), list[float]()
+    opened = session(heard)
+    waited = list[float]()
 
     def press() -> None:
         with with_canary(opened, RESTARTS) as canary:

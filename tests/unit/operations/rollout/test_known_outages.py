@@ -172,7 +172,8 @@ def lost_in_the_election(tmp_path: Path) -> Story:
     """Row 8: the leader was told to remove itself; the election lost that, and its host was cleared all the same."""
     want = desired_cluster(tmp_path)
     world = membership_world(want)
-    world.leader, world.forgets = "n1", True
+    world.leader = "n1"
+    world.forgets = True
     todo = without(want, world.observe(), "n1")
     (remove,) = (stage for stage in todo.stages if isinstance(stage.steps[0], RemoveMember))
     after = todo.stages[todo.stages.index(remove) :]
@@ -311,10 +312,8 @@ def test_promote_refuses_a_learner_that_never_started(
 ) -> None:
     """Row 7: etcd says "in sync with leader" of both; the operator is to know which it is, and what to do."""
     want = desired_cluster(tmp_path, 2)
-    world, url = (
-        membership_world(desired_cluster(tmp_path, 1), [want]),
-        want.cluster.peer_url(want.cluster.node("n2")),
-    )
+    world = membership_world(desired_cluster(tmp_path, 1), [want])
+    url = want.cluster.peer_url(want.cluster.node("n2"))
     world.enlist(url, learner=True)
     with pytest.raises(Refused, match="n2 was added and never started"):
         promote.plan(want.cluster, world.observe(), "n2")
@@ -330,7 +329,8 @@ def test_leader_hands_over_before_being_removed(tmp_path: Path) -> None:
     """Row 8: so the removal is lost in no election; without it, it is."""
     want = desired_cluster(tmp_path)
     world = membership_world(want)
-    world.leader, world.forgets = "n1", True
+    world.leader = "n1"
+    world.forgets = True
     todo = without(want, world.observe(), "n1")
     run(todo, world)
     assert (world.removed_leading, len(world.roster)) == ([], 2)

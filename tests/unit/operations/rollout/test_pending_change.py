@@ -167,7 +167,8 @@ def test_the_note_stays_while_the_node_is_in_the_inventory(
 def test_a_removal_that_was_given_up_is_not_advised_during_a_replacement(want: DesiredState) -> None:
     """It was killed before it removed the member. Followed, its note would take the node out for good."""
     world = membership_world(want)
-    world.leader, world.budget = "n3", 1
+    world.leader = "n3"
+    world.budget = 1
     with pytest.raises(Crash):
         remove(want, world, "n2")
     world.budget = None

@@ -327,7 +327,8 @@ def test_a_file_written_before_a_crash_still_leads_to_the_restart(tmp_path: Path
 def test_a_flag_that_was_edited_by_hand_is_undone(tmp_path: Path) -> None:
     """The edited unit still carries our digest: the process's own command line tells."""
     world = deployed_world(desired_cluster(tmp_path))
-    want, machine = desired_cluster(tmp_path), world.machines["n2"]
+    want = desired_cluster(tmp_path)
+    machine = world.machines["n2"]
     unit = machine.paths[Layout.UNIT]
     edited = machine.unit.replace("--pre-vote=true", "--pre-vote=false")
     assert edited != machine.unit

@@ -54,7 +54,8 @@ def seen(deployment: Deployment) -> ClusterState:
 
 
 def test_restore_notes_are_parsed_and_invalid_notes_ignored(deployment: Deployment) -> None:
-    path, machines = deployment.cluster.paths.restore_note, deployment.world.machines
+    path = deployment.cluster.paths.restore_note
+    machines = deployment.world.machines
     assert read_note(deployment.cluster, seen(deployment)) == PAST
     machines["n2"].paths[path] = PathState("file", text=f"{PAST.stamp} recover done\n")
     past = read_note(deployment.cluster, seen(deployment))

@@ -11,7 +11,8 @@ from etcdctl_remote.operations.rollout.verify import converged
 
 def test_member_that_was_stopped_during_the_run_is_reported_and_not_started(make_deployment):
     deployment = make_deployment()
-    session, before = deployment.session(), deployment.starts()
+    session = deployment.session()
+    before = deployment.starts()
     deployment.world.stop("n2")
     with pytest.raises(Failed) as failed:
         converged(DesiredState(deployment.cluster, session.certs.prepare()), session)

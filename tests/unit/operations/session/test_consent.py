@@ -36,7 +36,8 @@ def consent(somebody: Somebody, shown: list[Plan], **flags) -> Consent:
 
 
 def test_plan_is_shown_and_then_confirmed_with_one_question() -> None:
-    somebody, shown = Somebody(), list[Plan]()
+    somebody = Somebody()
+    shown = list[Plan]()
     assert consent(somebody, shown).given(PLAN)
     assert (somebody.asked, shown) == (["Run this plan?"], [PLAN])
 
@@ -48,7 +49,8 @@ def test_answering_no_exits_4() -> None:
 
 
 def test_yes_shows_the_plan_without_asking() -> None:
-    somebody, shown = Somebody(answer=False), list[Plan]()
+    somebody = Somebody(answer=False)
+    shown = list[Plan]()
     assert consent(somebody, shown, yes=True).given(PLAN)
     assert (somebody.asked, shown) == ([], [PLAN])
 
@@ -88,7 +90,8 @@ def test_another_name_is_wrong_usage(given: str) -> None:
 
 def test_the_name_also_confirms_a_plan_without_risk() -> None:
     """A script that gives --confirm need not know in advance whether its plan is risky."""
-    somebody, shown = Somebody(answer=False), list[Plan]()
+    somebody = Somebody(answer=False)
+    shown = list[Plan]()
     assert replace(consent(somebody, shown), cluster="demo", confirm="demo").given(PLAN)
     assert (somebody.asked, shown) == ([], [PLAN])
 

@@ -84,7 +84,8 @@ def test_certificates_issued_under_a_wrong_clock_are_not_saved(
 
 def test_other_nodes_expired_certificates_do_not_block_a_renewal(tmp_path: Path) -> None:
     opened = replace(fake_session(), cluster=replace(cluster_spec(), source=tmp_path / "inventory.yaml"))
-    store, names = opened.certs.store(), [node.name for node in opened.cluster.nodes]
+    store = opened.certs.store()
+    names = [node.name for node in opened.cluster.nodes]
     store.save(store.prepare(opened.cluster, days_ago(2000)))
     opened.contact.listening.update({name: HostState(name, clock=1e9, asked_at=1e9) for name in names})
     opened.certs.issued(opened.certs.prepare(Due(only=names[:1])))

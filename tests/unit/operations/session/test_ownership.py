@@ -61,7 +61,9 @@ def test_a_marker_without_its_identity_file_is_completed_only_by_the_own_log(
 ) -> None:
     want = desired_cluster(tmp_path)
     now = deployed_world(want).observe()
-    own, second, unknown = now.hosts["n3"].marker, now.hosts["n2"].marker, Marker("", 0, 0, "")
+    own = now.hosts["n3"].marker
+    second = now.hosts["n2"].marker
+    unknown = Marker("", 0, 0, "")
     log = {
         "its own": (own.cluster_id, own.member_id),
         "n2's": (own.cluster_id, second.member_id),

@@ -37,7 +37,8 @@ def test_failed_or_partial_observation_counts_as_unreachable(answer: object) -> 
 
 
 def test_each_host_is_asked_only_for_its_own_paths() -> None:
-    first, second = CannedHost("n1", {"observe": WHOLE}), CannedHost("n2", {"observe": WHOLE})
+    first = CannedHost("n1", {"observe": WHOLE})
+    second = CannedHost("n2", {"observe": WHOLE})
     fake_session(first, second).observe({"n1": ("/a", "/b")})
     assert first.asked[0].args[-2:] == ("/a", "/b")
     assert "/a" not in second.asked[0].args

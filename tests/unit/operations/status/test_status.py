@@ -252,7 +252,8 @@ OWN = ("--endpoints=https://10.0.0.1", "--cacert=/etc/etcd", "--cert=/etc/etcd",
 
 def etcdctl(opened: Session, arguments: str, node: str = "") -> Result:
     """Run it, and gather what is handed on."""
-    out, err = bytearray(), bytearray()
+    out = bytearray()
+    err = bytearray()
     code = run_etcdctl(opened, split(arguments), node, out=out.extend, err=err.extend)
     return Result(code, bytes(out), bytes(err))
 
@@ -397,7 +398,8 @@ def test_the_journal_gets_the_first_word_only(arguments: str, noted: str) -> Non
 )
 def test_refused_connection_suggests_another_node_without_retrying(arguments: str, hint: bytes) -> None:
     seen = b"dial tcp 10.0.0.1:2379: connect: connection refused\n"
-    down, other = CannedHost("n1", {"etcdctl": command_result("", seen.decode(), 1)}), CannedHost("n2")
+    down = CannedHost("n1", {"etcdctl": command_result("", seen.decode(), 1)})
+    other = CannedHost("n2")
     found = etcdctl(fake_session(down, other), arguments)
     assert (found.exit, found.stderr) == (1, seen + hint)
     assert not other.asked

@@ -101,7 +101,8 @@ def test_unknown_minor_version_is_reported_as_unknown(deploy_release: Deployment
 def test_release_candidate_is_shown_with_its_raw_version(
     deploy_release: DeploymentFactory, all_of_them: bool
 ) -> None:
-    deployment, odd = deploy_release("3.6.18"), "3.7.0-rc.1"
+    deployment = deploy_release("3.6.18")
+    odd = "3.7.0-rc.1"
     names = ("n1", "n2", "n3") if all_of_them else ("n2",)
     original = deployment.world._host
 
@@ -165,7 +166,8 @@ def test_a_version_newer_than_the_table_is_never_called_clean(
     assert isinstance(deployment.world, ReleaseWorld)
     deployment.world.runs["n2"] = Version.parse(runs)
     found = looked_up(deployment.session())
-    text, document = str(versions_table(found, SITE)), versions_document(found, SITE)
+    text = str(versions_table(found, SITE))
+    document = versions_document(found, SITE)
     assert ("no advisory" in text) is clean
     assert (f"etcd {runs} is newer than the built-in list" in text) is not clean
     assert document["newer_than_table"] == ([] if clean else [runs])

@@ -73,7 +73,8 @@ class OperatorFolder:
 
     def renew_without_record(self, only=None):
         """As a release before 0.4.0 does, some time later."""
-        session, later = self.connected(), datetime.now(UTC) + timedelta(minutes=1)
+        session = self.connected()
+        later = datetime.now(UTC) + timedelta(minutes=1)
         self.install(
             session, session.certs.store().prepare(session.cluster, later, Due(force=True, only=only))
         )

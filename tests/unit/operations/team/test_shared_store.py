@@ -54,7 +54,8 @@ def newest(folder):
 
 
 def test_folders_take_turns_and_no_file_is_overwritten_or_written_in_vain(first, second):
-    oldest, content = newest(first), newest(first).read_bytes()
+    oldest = newest(first)
+    content = newest(first).read_bytes()
     for folder in (second, first, second):
         folder.renew()
     first.deploy()
@@ -209,7 +210,8 @@ def test_requests_to_an_external_ca_stay_with_their_folder(first, second):
 
 
 def test_an_ssh_key_with_a_passphrase_is_an_identity(tmp_path):
-    key, path = Ed25519PrivateKey.generate(), tmp_path / "id_ed25519"
+    key = Ed25519PrivateKey.generate()
+    path = tmp_path / "id_ed25519"
     locked = keys.PrivateFormat.OpenSSH.encryption_builder().kdf_rounds(1).build(b"right")
     path.write_bytes(key.private_bytes(keys.Encoding.PEM, keys.PrivateFormat.OpenSSH, locked))
     public = key.public_key().public_bytes(keys.Encoding.OpenSSH, keys.PublicFormat.OpenSSH).decode()

@@ -101,7 +101,8 @@ def test_a_host_that_cannot_keep_the_record_holds_up_nothing(first):
 
 @pytest.mark.parametrize("past", ["n3 missed the change and survives", "destroyed and deployed again"])
 def test_the_manifest_objects_in_place_of_lost_hosts(first, old, past):
-    store, lost = old.connected().certs.store(), ["n1", "n2"] if "n3" in past else NODES
+    store = old.connected().certs.store()
+    lost = ["n1", "n2"] if "n3" in past else NODES
     store.remember(store.load().token, Formed(1, datetime.now(UTC)))
     if "destroyed" in past:
         first.connected().certs.save(first.connected().certs.held().with_new_token())

@@ -138,7 +138,8 @@ def test_cluster_wide_corrupt_alarm_is_assigned_to_the_differing_member(
 ) -> None:
     deployment = make_deployment(5)
     world = add_databases(deployment)
-    world.databases["n3"].holds, world.databases["n4"].holds = "something else", "or that"
+    world.databases["n3"].holds = "something else"
+    world.databases["n4"].holds = "or that"
     world.alarms = [(0, "CORRUPT")]
     with pytest.raises(Refused) as caught:
         run(deployment, dry_run=True)
@@ -163,7 +164,8 @@ def test_leader_with_different_data_is_advised_for_replacement_first(
     deployment = make_deployment(5)
     world = add_databases(deployment)
     world.leader = "n4"
-    world.databases["n3"].holds, world.databases["n4"].holds = "something else", "or that"
+    world.databases["n3"].holds = "something else"
+    world.databases["n4"].holds = "or that"
     world.alarms = [(0, "CORRUPT")]
     with pytest.raises(Refused) as caught:
         run(deployment)

@@ -16,10 +16,8 @@ from etcdctl_remote.operations.watch.watch import Watch
 
 WHEN = datetime(2026, 1, 1, tzinfo=UTC)
 MEMBERS = tuple(Member(number, f"n{number}", (), ("url",)) for number in (1, 2, 3))
-STOPPED, SILENT = (
-    MemberReading(0, error="etcd does not listen", down=True),
-    MemberReading(0, error="no answer"),
-)
+STOPPED = MemberReading(0, error="etcd does not listen", down=True)
+SILENT = MemberReading(0, error="no answer")
 
 
 def up(number, at=0, leader=1, writes=0, started=1, **more):

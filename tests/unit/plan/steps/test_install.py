@@ -31,11 +31,13 @@ BOTH = pytest.mark.parametrize("program", ["curl", "wget"])
 
 
 def packed() -> bytes:
-    buffer, script = io.BytesIO(), b"#!/bin/sh\n"
+    buffer = io.BytesIO()
+    script = b"#!/bin/sh\n"
     with tarfile.open(fileobj=buffer, mode="w:gz") as tar:
         for name in ("etcd", "etcdctl"):
             member = tarfile.TarInfo(f"etcd-v3.6.14-linux-amd64/{name}")
-            member.size, member.mode = len(script), 0o755
+            member.size = len(script)
+            member.mode = 0o755
             tar.addfile(member, io.BytesIO(script))
     return buffer.getvalue()
 
@@ -158,7 +160,9 @@ def test_a_dry_run_does_not_ask_a_mirror_that_only_hosts_may_reach(tmp_path, mir
 @pytest.mark.parametrize(("speed", "named_after"), [(0.8e6, [3]), (0.05e6, [3]), (1.3e6, []), (50e6, [])])
 def test_an_upload_of_more_than_20_seconds_names_the_key_once(monkeypatch, speed, named_after) -> None:
     """23 MB. SSH takes the first 2 MiB at once, however slow the line is."""
-    now, remarks, total = [0], [], 23_000_000
+    now = [0]
+    remarks = []
+    total = 23_000_000
     monkeypatch.setattr(install.time, "monotonic", lambda: now[0])
     report = install._naming_fetch(lambda done, total, remark="": remark and remarks.append((now[0], remark)))
     for now[0] in count():

@@ -77,7 +77,9 @@ def archive(
             if name == without:
                 continue
             member = tarfile.TarInfo(f"etcd-v3.6.14-linux-amd64/{name}")
-            member.size, member.mode, member.uid = len(text), 0o700, 1234
+            member.size = len(text)
+            member.mode = 0o700
+            member.uid = 1234
             tar.addfile(member, io.BytesIO(text.encode()))
     data = path.read_bytes()
     return InstallRelease("n1", "3.6.14", path, hashlib.sha256(data).hexdigest())

@@ -116,7 +116,8 @@ def test_remove_in_a_users_directory_deletes_only_our_certificates(data: Path) -
 
 
 def test_leftover_copies_are_removed_even_with_a_newline_in_the_name(data: Path) -> None:
-    snap, host = data / "member/snap", LocalHost("n1")
+    snap = data / "member/snap"
+    host = LocalHost("n1")
     for name in ("db.tmp.1\nsecret", "db.tmp.2"):
         (snap / name).write_text("x")
         os.utime(snap / name, (time.time() - 60,) * 2)

@@ -176,7 +176,8 @@ def test_unreadable_snapshot_is_not_downloaded(tmp_path: Path, tool: str) -> Non
 def test_interrupted_download_leaves_no_partial_file(
     tmp_path: Path, end: BaseException, expected: type[BaseException]
 ) -> None:
-    killed, mine = tmp_path / "a-etcd-3.5.33.db.part", tmp_path / "mine.part"
+    killed = tmp_path / "a-etcd-3.5.33.db.part"
+    mine = tmp_path / "mine.part"
     killed.write_bytes(BODY)
     mine.write_bytes(BODY)
     with pytest.raises(expected):
@@ -194,7 +195,8 @@ def test_only_the_newest_snapshots_of_each_release_are_kept(tmp_path: Path) -> N
 
 
 def test_a_snapshot_is_on_the_disk_before_an_older_one_is_deleted(tmp_path, monkeypatch):
-    old, new = tmp_path / "a-etcd-3.5.33.db", tmp_path / "b-etcd-3.5.33.db"
+    old = tmp_path / "a-etcd-3.5.33.db"
+    new = tmp_path / "b-etcd-3.5.33.db"
     save(Streaming([SOUND]), old)
     os.utime(old, (0, 0))
     synced = []

@@ -28,7 +28,8 @@ from tests.unit.plan.released_scripts import PREPARE, SWAP
 
 ETCD = "daemon" if os.geteuid() == 0 else pwd.getpwuid(os.geteuid()).pw_name
 """Whose the data is: a user who may do nothing else, where we can become one."""
-KEPT, AGAIN = "20261121T050000", "20261121T060000"
+KEPT = "20261121T050000"
+AGAIN = "20261121T060000"
 """Stamps of a restore, and of a later run."""
 
 RESTORING = r"""#!/bin/sh
@@ -161,7 +162,8 @@ class Disks:
 
     def killed(self, at: int, when: str, run: Callable[[], None], program: str = "mv") -> bool:
         """Do something, and die before or after a call of a program; whether it came to that one."""
-        calls, real = self.place / "calls", shutil.which(program)
+        calls = self.place / "calls"
+        real = shutil.which(program)
         calls.write_text("")
         calls.chmod(0o666)
         does = f'{real} "$@"' if when == "after" else ":"
@@ -208,7 +210,8 @@ def inodes(disks: Disks) -> dict[str, int]:
 def test_undo_after_a_restore_brings_back_the_original_files(make: Make) -> None:
     disks = make()
     disks.live("before")
-    before, places = disks.seen(), inodes(disks)
+    before = disks.seen()
+    places = inodes(disks)
     disks.restore()
     assert disks.seen().items() >= RESTORED.items()
     assert "log of the backup" in disks.seen().values()
@@ -449,7 +452,8 @@ def test_restore_made_by_the_first_release_can_be_undone(make: Make) -> None:
     """It kept what was there in directories of root's, with files of root's in them."""
     disks = make()
     disks.live("before")
-    before, log = disks.seen(), str(disks.log) if disks.apart else ""
+    before = disks.seen()
+    log = str(disks.log) if disks.apart else ""
     words = (str(disks.place / "bin/etcdutl"), "snapshot", "restore")
     released(disks, PREPARE, ETCD, str(disks.data), log, "10", "10", *words, backup=b"the backup")
     released(disks, SWAP, *released_swap_arguments(disks))
@@ -465,7 +469,8 @@ def test_restore_made_by_the_first_release_can_be_undone(make: Make) -> None:
 def test_interrupted_restore_of_the_first_release_is_finished(make: Make, at: int) -> None:
     disks = make()
     disks.live("before")
-    before, log = disks.seen(), str(disks.log) if disks.apart else ""
+    before = disks.seen()
+    log = str(disks.log) if disks.apart else ""
     words = (str(disks.place / "bin/etcdutl"), "snapshot", "restore")
     released(disks, PREPARE, ETCD, str(disks.data), log, "10", "10", *words, backup=b"the backup")
     swap = (SWAP, *released_swap_arguments(disks))

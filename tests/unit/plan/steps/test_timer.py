@@ -65,7 +65,8 @@ def test_removal_keeps_backups_and_deletes_leftovers_as_their_owner(tmp_path: Pa
     for place in (tmp_path, *tmp_path.parents):
         if not place.stat().st_mode & 0o001:
             place.chmod(0o755)
-    folder, log = tmp_path / "backups", tmp_path / "log"
+    folder = tmp_path / "backups"
+    log = tmp_path / "log"
     folder.mkdir()
     os.chown(folder, 65534, 65534)
     log.touch()

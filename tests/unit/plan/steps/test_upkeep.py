@@ -83,8 +83,10 @@ def copy(place: Path, name: str, size: int, age: float = 60) -> Path:
 @runs("data/remove_copies", "data/remove_copies.owner")
 def test_only_old_and_unopened_database_copies_are_removed(tmp_path: Path) -> None:
     place = data(tmp_path)
-    old, older = copy(place, "1", 300), copy(place, "22", 40)
-    fresh, open_ = copy(place, "333", 5000, age=-3600), copy(place, "4444", 5000)
+    old = copy(place, "1", 300)
+    older = copy(place, "22", 40)
+    fresh = copy(place, "333", 5000, age=-3600)
+    open_ = copy(place, "4444", 5000)
     with open_.open("rb"):
         found = database_copies.look(HERE, str(place))
         assert found.left == 340

@@ -134,7 +134,8 @@ def exit_code(words):
 
 @pytest.mark.usefixtures("offline")
 def test_every_printed_command_passes_the_parser_and_its_tasks_checks(capsys):
-    found, wrong = printed_commands(), []
+    found = printed_commands()
+    wrong = []
     assert {"deploy", f"replace-node --name {VALUE}", "restore --from latest"} <= found.keys()
     for command, places in found.items():
         try:

@@ -62,7 +62,8 @@ def test_first_start_is_refused_once_the_member_list_has_changed(tmp_path: Path,
     hosts = {
         name: replace(host, members=waiting if host.members else None) for name, host in now.hosts.items()
     }
-    now, found = replace(now, hosts=hosts), replace(want, cluster=desired_cluster(tmp_path, size).cluster)
+    now = replace(now, hosts=hosts)
+    found = replace(want, cluster=desired_cluster(tmp_path, size).cluster)
     if size == 3:
         assert ("n3", "start etcd") in [
             (s.host, str(s)) for stage in plan(found, now).stages for s in stage.steps

@@ -121,8 +121,10 @@ def test_log_directory_that_etcd_cannot_write_to_is_refused(
 def test_shared_directory_with_unsuitable_permissions_is_refused(
     tmp_path: Path, path: str, rights: tuple[int, str, str], fits: bool
 ) -> None:
-    want, there = desired_cluster(tmp_path), PathState("directory", *rights, others=("theirs",))
-    ours, blank = deployed_world(want), blank_world(want)
+    want = desired_cluster(tmp_path)
+    there = PathState("directory", *rights, others=("theirs",))
+    ours = deployed_world(want)
+    blank = blank_world(want)
     for world in (ours, blank):
         world.machines["n2"].paths[path] = there
     refuse_unsafe(want, ours.observe())
@@ -404,10 +406,8 @@ def test_refuses_foreign_data(tmp_path: Path) -> None:
 
 def test_refuses_leftover_files_of_another_etcd(tmp_path: Path) -> None:
     """A database without a log is an unfinished first start only under a unit of ours."""
-    data, expected = (
-        Data.NO_LOG,
-        "no write-ahead log with records, and no etcd installed by etcdctl-remote wrote these files",
-    )
+    data = Data.NO_LOG
+    expected = "no write-ahead log with records, and no etcd installed by etcdctl-remote wrote these files"
     want = desired_cluster(tmp_path)
     now = blank_world(want).observe()
     left = {**now.hosts, "n2": replace(now.hosts["n2"], data=data)}

@@ -102,7 +102,8 @@ def test_validity_is_checked_against_the_nodes_clock(
 
 
 def test_leaf_of_a_ca_outside_the_bundle_is_detected(make_deployment: DeploymentFactory) -> None:
-    other, deployment = make_deployment(), make_deployment()
+    other = make_deployment()
+    deployment = make_deployment()
     strange = swapped(deployment.held, "n3", Kind.CLIENT, other.held.client("n3"))
     assert misfits(deployment, strange) == {
         "n3": "client: the certificate is not signed by a CA in the bundle"
@@ -112,7 +113,8 @@ def test_leaf_of_a_ca_outside_the_bundle_is_detected(make_deployment: Deployment
 
 
 def test_one_refusal_lists_the_invalid_certificates_of_all_nodes(make_deployment: DeploymentFactory) -> None:
-    other, deployment = make_deployment(), make_deployment()
+    other = make_deployment()
+    deployment = make_deployment()
     wrong = swapped(deployment.held, "n1", Kind.CLIENT, other.held.client("n1"))
     wrong = swapped(wrong, "n3", Kind.PEER, wrong.credential("n2", Kind.PEER))
     with pytest.raises(Refused, match="nothing was installed") as caught:

@@ -20,10 +20,8 @@ def test_trial_start_skips_a_host_without_the_etcd_user(make_deployment: Callabl
         name: replace(host, releases=frozenset({"3.6.14"}), user_exists=name != "n3")
         for name, host in now.hosts.items()
     }
-    want, asked = (
-        DesiredState(deployment.cluster, deployment.session().certs.prepare(), {}),
-        [CannedHost(name) for name in hosts],
-    )
+    want = DesiredState(deployment.cluster, deployment.session().certs.prepare(), {})
+    asked = [CannedHost(name) for name in hosts]
     assert str(deployment.cluster.version) == "3.6.14"
     refuse_unstartable(fake_session(*asked), want, replace(now, hosts=hosts), ["n2", "n3"])
     assert {host.name: len(host.asked) for host in asked} == {"n1": 1, "n2": 1, "n3": 0}
@@ -33,7 +31,8 @@ def test_trial_unit_tolerates_directories_not_yet_created(make_deployment: Calla
     """The unit is tried before its directories are there, as `restore` does; a mistyped one is found."""
     deployment = make_deployment()
     cluster = replace(deployment.cluster, service={"ReadOnlyPaths": ("/etc/etcd /srv/mistyped",)})
-    want, now = DesiredState(cluster, deployment.session().certs.prepare(), {}), deployment.world.observe({})
+    want = DesiredState(cluster, deployment.session().certs.prepare(), {})
+    now = deployment.world.observe({})
     step = next(trial_starts(want, now, ["n1"]))
     assert "\nReadWritePaths=-/var/lib/etcd\n" in step.unit
     assert "\nReadOnlyPaths=-/etc/etcd /srv/mistyped\n" in step.unit
@@ -43,10 +42,8 @@ def test_trial_start_does_not_write_to_a_data_directory_owned_by_root(
     make_deployment: Callable[..., Deployment],
 ) -> None:
     deployment = make_deployment()
-    want, now = (
-        DesiredState(deployment.cluster, deployment.session().certs.prepare(), {}),
-        deployment.world.observe({}),
-    )
+    want = DesiredState(deployment.cluster, deployment.session().certs.prepare(), {})
+    now = deployment.world.observe({})
     assert "/var/lib/etcd/." in next(trial_starts(want, now, ["n1"])).writes
     paths = {**now.hosts["n1"].paths, "/var/lib/etcd": PathState("directory", 0o755, "root", "root")}
     now = replace(now, hosts={**now.hosts, "n1": replace(now.hosts["n1"], paths=paths)})
