@@ -68,68 +68,72 @@ class Status:
 
 def status(
     cluster: ClusterSpec,
-    now: ClusterState,
+    state: ClusterState,
     cert_days: Mapping[str, int | None],
     served: str = "",
     pending: Collection[str] = (),
     explained: Collection[str] = (),
 ) -> Status:
     """Compute the whole report. `cert_days` is by node; None or absent means not seen. The rest: see `advise`."""
-    members = rows(cluster, now, cert_days)
+    members = rows(cluster, state, cert_days)
     return Status(
         cluster=cluster.name,
-        cluster_id=now.own or next(iter(now.cluster_ids), None),
-        version=_lowest(now),
-        leader=_leader(now),
-        split=bool(describe_split(now)),
-        tolerates=None if _unseen_quorum(cluster, now) else now.tolerates,
+        cluster_id=state.own or next(iter(state.cluster_ids), None),
+        version=_lowest(state),
+        leader=_leader(state),
+        split=bool(describe_split(state)),
+        tolerates=None if _unseen_quorum(cluster, state) else state.tolerates,
         members=members,
-        advice=advise(cluster, now, members, served, pending, explained),
-        unhealthy=_unhealthy(cluster, now, members),
-        alarms=tuple(sorted({kind for kinds in raised(now).values() for kind in kinds})),
+        advice=advise(cluster, state, members, served, pending, explained),
+        unhealthy=_unhealthy(cluster, state, members),
+        alarms=tuple(sorted({kind for kinds in raised(state).values() for kind in kinds})),
     )
 
 
-def _unhealthy(cluster: ClusterSpec, now: ClusterState, members: Collection[StatusRow]) -> tuple[str, ...]:
+def _unhealthy(cluster: ClusterSpec, state: ClusterState, members: Collection[StatusRow]) -> tuple[str, ...]:
     """Name the members with a fault. A node that has not joined yet takes nothing from the cluster."""
-    faulty = {each.row.node for each in diagnose(cluster, now) if each.fault in (Fault.DATA_GONE, Fault.DOWN)}
-    serving = {host.member_id for host in now.hosts.values() if host.health.ok}
+    faulty = {
+        each.row.node for each in diagnose(cluster, state) if each.fault in (Fault.DATA_GONE, Fault.DOWN)
+    }
+    serving = {host.member_id for host in state.hosts.values() if host.health.ok}
     return tuple(
         row.name
         for row in members
-        if _ejected(now, row)
-        or (listed(now, row) and (row.node in faulty or row.id not in serving or (row.cert_days or 0) < 0))
+        if _ejected(state, row)
+        or (listed(state, row) and (row.node in faulty or row.id not in serving or (row.cert_days or 0) < 0))
     )
 
 
-def _ejected(now: ClusterState, row: StatusRow) -> bool:
+def _ejected(state: ClusterState, row: StatusRow) -> bool:
     """Whether the member list lacks a node that was a member: by its own marker, or by the units of the others."""
-    if not (row.node and now.members) or listed(now, row):
+    if not (row.node and state.members) or listed(state, row):
         return False
-    host = now.hosts.get(row.node)
+    host = state.hosts.get(row.node)
     marked = host and host.marker and host.marker.name == row.node
-    entries = (entry for each in now.serving.values() if each.installed for entry in each.installed.listed)
+    entries = (entry for each in state.serving.values() if each.installed for entry in each.installed.listed)
     return bool(marked) or any(entry.startswith(f"{row.node}=") for entry in entries)
 
 
-def _unseen_quorum(cluster: ClusterSpec, now: ClusterState) -> bool:
+def _unseen_quorum(cluster: ClusterSpec, state: ClusterState) -> bool:
     """Whether the members that we cannot ask could have a quorum on their own."""
     unasked = [
-        name for name in now.uncertain if not now.hosts[name].unit.frozen and not now.hosts[name].endpoint
+        name
+        for name in state.uncertain
+        if not state.hosts[name].unit.frozen and not state.hosts[name].endpoint
     ]
-    unseen = [name for name in now.unreachable if not keeps_first_identity(now, name)]
-    return not now.has_quorum and len(unseen) + len(unasked) >= quorum(now.size(len(cluster.nodes)))
+    unseen = [name for name in state.unreachable if not keeps_first_identity(state, name)]
+    return not state.has_quorum and len(unseen) + len(unasked) >= quorum(state.size(len(cluster.nodes)))
 
 
-def _leader(now: ClusterState) -> str | None:
+def _leader(state: ClusterState) -> str | None:
     """Name the leader by its node, or by its member name or id if it is not in the inventory."""
-    if now.leader:
-        return now.leader
-    ids = {endpoint.leader for endpoint in now.endpoints.values() if endpoint.leader}
-    by_id = {member.id: member.name for member in now.members}
+    if state.leader:
+        return state.leader
+    ids = {endpoint.leader for endpoint in state.endpoints.values() if endpoint.leader}
+    by_id = {member.id: member.name for member in state.members}
     return next((by_id.get(id) or f"{id:x}" for id in sorted(ids)), None)
 
 
-def _lowest(now: ClusterState) -> str | None:
-    seen = {endpoint.version for endpoint in now.endpoints.values() if endpoint.version}
+def _lowest(state: ClusterState) -> str | None:
+    seen = {endpoint.version for endpoint in state.endpoints.values() if endpoint.version}
     return min(seen, key=version_key, default=None)

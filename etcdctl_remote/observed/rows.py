@@ -17,23 +17,26 @@ from .state import ClusterState, HostState
 
 
 def rows(
-    cluster: ClusterSpec, now: ClusterState, cert_days: Mapping[str, int | None]
+    cluster: ClusterSpec, state: ClusterState, cert_days: Mapping[str, int | None]
 ) -> tuple[StatusRow, ...]:
     """Compute the rows: the inventory's nodes in its order, then members that no node runs."""
-    alarms = raised(now)
-    found = [_row(cluster, node, now, alarms, cert_days.get(node.name)) for node in cluster.nodes]
+    alarms = raised(state)
+    found = [_row(cluster, node, state, alarms, cert_days.get(node.name)) for node in cluster.nodes]
     shown = {row.id for row in found}
-    if not now.members:  # without a quorum, a node whose host tells no id is known by its address
+    if not state.members:  # without a quorum, a node whose host tells no id is known by its address
         shown |= {
-            member.id for node in cluster.nodes if (member := at(now.last_members, peer_url(cluster, node)))
+            member.id for node in cluster.nodes if (member := at(state.last_members, peer_url(cluster, node)))
         }
-    return (*found, *(_nodeless_row(member, alarms) for member in now.last_members if member.id not in shown))
+    return (
+        *found,
+        *(_nodeless_row(member, alarms) for member in state.last_members if member.id not in shown),
+    )
 
 
-def raised(now: ClusterState) -> dict[int, tuple[str, ...]]:
+def raised(state: ClusterState) -> dict[int, tuple[str, ...]]:
     """Return every alarm that any member reports, by the member that raised it."""
     found: dict[int, tuple[str, ...]] = {}
-    for endpoint in now.endpoints.values():
+    for endpoint in state.endpoints.values():
         for member, alarm in endpoint.alarms:
             found[member] = tuple(sorted({*found.get(member, ()), alarm}))
     return found
@@ -63,21 +66,21 @@ def _why_no_status(node: str, now: ClusterState) -> Coded:
 def _row(
     cluster: ClusterSpec,
     node: NodeSpec,
-    now: ClusterState,
+    state: ClusterState,
     alarms: Mapping[int, tuple[str, ...]],
     cert_days: int | None,
 ) -> StatusRow:
-    host = now.hosts.get(node.name)
+    host = state.hosts.get(node.name)
     endpoint = host.endpoint if host else None
-    member = member_of(cluster, now, node)
-    role = _role(host, member, listed=bool(now.members))
-    if keeps_first_identity(now, node.name):
+    member = member_of(cluster, state, node)
+    role = _role(host, member, listed=bool(state.members))
+    if keeps_first_identity(state, node.name):
         role = "outside"
     url = member.client_urls[0] if member and member.client_urls else None
     if endpoint is None:
         marker = host.marker if host else None
         id = member.id if member else marker.member_id if marker else None
-        error = _why_no_status(node.name, now)
+        error = _why_no_status(node.name, state)
         return StatusRow(
             node.name,
             id,
@@ -97,7 +100,7 @@ def _row(
         db_in_use=endpoint.db_in_use,
         raft_term=endpoint.raft_term,
         raft_index=endpoint.raft_index,
-        applied_lag=max(0, now.furthest - endpoint.raft_applied),
+        applied_lag=max(0, state.furthest - endpoint.raft_applied),
         alarms=alarms.get(endpoint.member_id, ()),
         cert_days=cert_days,
         error=_complaint(host),

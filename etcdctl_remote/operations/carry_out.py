@@ -26,7 +26,7 @@ def carry_out(
     session: Session,
     consent: Consent,
     todo: Plan,
-    now: ClusterState,
+    state: ClusterState,
     run: Callable[[Session], object] | None = None,
     *,
     canary: bool = True,
@@ -37,18 +37,18 @@ def carry_out(
     session that it gets can execute plans, and only the steps of `todo`. Pass `canary=False` if the cluster will not
     take writes anyway.
     """
-    if refusal := unsafe_start(todo.steps, now):
+    if refusal := unsafe_start(todo.steps, state):
         raise unchanged(refusal)
-    refuse_unlinked_log(todo, now)
+    refuse_unlinked_log(todo, state)
     refuse_closed_gates(todo)
     if consent.dry_run:
         return False
     if todo or todo.dangers:
-        refuse_unreachable_peers(session, now, todo)
+        refuse_unreachable_peers(session, state, todo)
         consent.given(todo)
     with ExitStack() as stack:
         # The canary starts with the first change, so that it does not run while a passphrase is typed.
-        begin = cache(lambda: stack.enter_context(with_canary(session, todo, on=canary and now.has_quorum)))
+        begin = cache(lambda: stack.enter_context(with_canary(session, todo, on=canary and state.has_quorum)))
         ready = replace(session, guards=replace(session.guards, begin=begin, confirmed=ConfirmedPlan(todo)))
         if run:
             run(ready)

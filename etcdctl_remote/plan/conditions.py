@@ -21,9 +21,9 @@ from .step import Gate, Transient
 def all_serve(nodes: Collection[str]) -> Gate:
     """Every voter of `nodes` answers a linearizable read itself, all in one cluster with a leader."""
 
-    def gate(now: ClusterState) -> str | None:
-        reasons = (name_unhealthy(now, node) for node in sorted(nodes))
-        return "; ".join(filter(None, reasons)) or several_clusters(now) or None
+    def gate(state: ClusterState) -> str | None:
+        reasons = (name_unhealthy(state, node) for node in sorted(nodes))
+        return "; ".join(filter(None, reasons)) or several_clusters(state) or None
 
     return gate
 
@@ -36,37 +36,37 @@ def caught_up(nodes: Collection[str], lag: int = LAG) -> Gate:
     """
     serve = all_serve(nodes)
 
-    def gate(now: ClusterState) -> str | None:
-        if reason := serve(now) or denials(now):
+    def gate(state: ClusterState) -> str | None:
+        if reason := serve(state) or denials(state):
             return reason
-        ends = {node: now.hosts[node].endpoint for node in nodes}
-        behind = {node: now.furthest - end.raft_applied for node, end in ends.items() if end}
+        ends = {node: state.hosts[node].endpoint for node in nodes}
+        behind = {node: state.furthest - end.raft_applied for node, end in ends.items() if end}
         late = [f"{node} is {entries} entries behind" for node, entries in behind.items() if entries > lag]
         return "; ".join(late) or None
 
     return gate
 
 
-def no_quorum(now: ClusterState) -> str | None:
+def no_quorum(state: ClusterState) -> str | None:
     """All hosts confirm that there is no quorum, so restarting all members at once interrupts no client."""
-    if now.has_quorum:
+    if state.has_quorum:
         return "the members have elected a leader since the plan was made"
-    if now.unreachable:
-        return "; ".join(f"{node}: {why}" for node, why in sorted(now.unreachable.items()))
-    if now.uncertain:
-        return f"etcd is running on {', '.join(now.uncertain)} but does not report whether it has a quorum"
+    if state.unreachable:
+        return "; ".join(f"{node}: {why}" for node, why in sorted(state.unreachable.items()))
+    if state.uncertain:
+        return f"etcd is running on {', '.join(state.uncertain)} but does not report whether it has a quorum"
     return None
 
 
 def none_runs(nodes: Collection[str]) -> Gate:
     """No etcd process is left on any of `nodes`."""
 
-    def gate(now: ClusterState) -> str | None:
-        up = [f"{node}: {now.unreachable[node]}" for node in sorted(nodes) if node in now.unreachable]
+    def gate(state: ClusterState) -> str | None:
+        up = [f"{node}: {state.unreachable[node]}" for node in sorted(nodes) if node in state.unreachable]
         up += [
             f"{node}: etcd is running"
             for node in sorted(nodes)
-            if node in now.hosts and now.hosts[node].unit.running
+            if node in state.hosts and state.hosts[node].unit.running
         ]
         return "; ".join(up) or None
 
@@ -79,8 +79,8 @@ def would_start(node: str, *, gets_data: bool = False) -> Gate:
     With `gets_data`, its user has no access to the data yet, but the restart gives it.
     """
 
-    def gate(now: ClusterState) -> str | None:
-        host = now.hosts.get(node)
+    def gate(state: ClusterState) -> str | None:
+        host = state.hosts.get(node)
         if host and host.overrides:
             return Coded("needs-repair", f"{node} must not start again: {host.overrides[0]}")
         if host and gets_data and host.next_start.in_data:
@@ -98,13 +98,13 @@ def restarted(node: str, outdated: Callable[[UnitState], bool]) -> Gate:
     """
     ready = caught_up([node])
 
-    def gate(now: ClusterState) -> str | None:
-        host = now.hosts.get(node)
+    def gate(state: ClusterState) -> str | None:
+        host = state.hosts.get(node)
         if host and host.unit.running and outdated(host.unit):
             return f"{node}: the old process has not exited yet"
         if host and not host.unit.running and host.unit.result == "success":
             return f"{node}: the old process has exited, and the new one has not started yet (etcd is {host.unit.active})"
-        return ready(now)
+        return ready(state)
 
     return gate
 
@@ -117,11 +117,11 @@ def linked(node: str) -> Gate:
     return lambda now: _about(node, _unlinked(now, node))
 
 
-def _unlinked(now: ClusterState, node: str) -> str:
-    host = now.hosts.get(node)
+def _unlinked(state: ClusterState, node: str) -> str:
+    host = state.hosts.get(node)
     if host is None or host.wire is None or host.wire.links is None:
         return ""
-    others = {name: other.member_id for name, other in now.serving.items() if name != node}
+    others = {name: other.member_id for name, other in state.serving.items() if name != node}
     cut = [name for name, id in sorted(others.items()) if id is not None and id not in host.wire.links]
     return f"it has no link to {', '.join(cut)} (etcd_network_active_peers)" if cut else ""
 
@@ -131,9 +131,9 @@ MIN_UPTIME = 7.0
 (`HealthInterval` in server/etcdserver/server.go), counted from when a link is established."""
 
 
-def up_long_enough(now: ClusterState) -> str | None:
+def up_long_enough(state: ClusterState) -> str | None:
     """No member started so recently that etcd would refuse a removal ("unhealthy cluster")."""
-    ages = {name: host.unit.age for name, host in now.serving.items()}
+    ages = {name: host.unit.age for name, host in state.serving.items()}
     young = {name: age for name, age in ages.items() if age is not None and age < MIN_UPTIME}
     if not young:
         return None
@@ -151,11 +151,11 @@ def shows(node: str, client: str, peer: str) -> Gate:
     return lambda now: _about(node, not_shown(now, node, client, peer))
 
 
-def not_shown(now: ClusterState, node: str, client: str, peer: str) -> str:
+def not_shown(state: ClusterState, node: str, client: str, peer: str) -> str:
     """Say why `node` does not pass `shows`; empty if it does."""
-    host = now.hosts.get(node)
+    host = state.hosts.get(node)
     if host is None or host.wire is None:
-        return now.unreachable.get(node) or "its ports were not checked"
+        return state.unreachable.get(node) or "its ports were not checked"
     for port, served, wanted in (("client", host.wire.client, client), ("peer", host.wire.peer, peer)):
         if served.plain:
             continue
@@ -165,7 +165,7 @@ def not_shown(now: ClusterState, node: str, client: str, peer: str) -> str:
             return f"its {port} port still serves a different certificate"
         if not served.accepted:
             return f"its {port} port rejects this node's own certificate: {served.error}"
-    return _unlinked(now, node)
+    return _unlinked(state, node)
 
 
 def every(*gates: Gate) -> Gate:
@@ -173,16 +173,16 @@ def every(*gates: Gate) -> Gate:
     return lambda now: next((reason for gate in gates if (reason := gate(now))), None)
 
 
-def name_unhealthy(now: ClusterState, node: str) -> str | None:
+def name_unhealthy(state: ClusterState, node: str) -> str | None:
     """Name an unhealthy node and say why it is; None if it is healthy."""
-    return _about(node, why_unhealthy(now, node))
+    return _about(node, why_unhealthy(state, node))
 
 
-def why_unhealthy(now: ClusterState, node: str) -> str:
+def why_unhealthy(state: ClusterState, node: str) -> str:
     """Say why a node is unhealthy; empty if it is healthy."""
-    host = now.hosts.get(node)
+    host = state.hosts.get(node)
     if host is None:
-        return now.unreachable.get(node) or "not observed"
+        return state.unreachable.get(node) or "not observed"
     if host.health.ok:
         return ""
     if not host.unit.running:

@@ -132,23 +132,23 @@ class Executor:
             self._pause(reason, began, now)
             last = None
 
-    def _pause(self, reason: str, began: float, now: ClusterState) -> None:
+    def _pause(self, reason: str, began: float, state: ClusterState) -> None:
         """Report what is awaited, and sleep so that the hosts have time to start etcd.
 
         The pause is as long as the last observation took, or a tenth of the wait so far if that is longer.
         """
         self.tell(Waiting(reason))
         clock = self.clock()
-        self.sleep(max(self.interval, min(LONGEST_PAUSE, max(clock - now.taken_at, (clock - began) / 10))))
+        self.sleep(max(self.interval, min(LONGEST_PAUSE, max(clock - state.taken_at, (clock - began) / 10))))
 
-    def _opens(self, now: ClusterState, stage: Stage) -> bool:
+    def _opens(self, state: ClusterState, stage: Stage) -> bool:
         """Whether an observation from just before a stage opens its gate.
 
         For a permit, no member was disturbed since; for any other gate, no step has run since.
         """
-        if stage.gate is None or (isinstance(stage.gate, Permit) and not _has_links(now)):
+        if stage.gate is None or (isinstance(stage.gate, Permit) and not _has_links(state)):
             return False
-        return self.clock() - now.taken_at < JUST_NOW and stage.gate(now) is None
+        return self.clock() - state.taken_at < JUST_NOW and stage.gate(state) is None
 
     def _look(self, gate: Gate, last: ClusterState | None) -> ClusterState:
         """Read the hosts, unless that was just done. If it takes long, ask the members again afterwards."""
@@ -156,20 +156,20 @@ class Executor:
             read_at = max((host.read_at for host in last.hosts.values()), default=0.0)
             if self.clock() - read_at < HOSTS_FRESH and (refreshed := self.refresh(last)):
                 return refreshed
-        now = self.observe(AllLinks(self.fleet.hosts) if isinstance(gate, Permit) else ())
-        return (self.refresh(now) or now) if self._is_old(now) else now
+        state = self.observe(AllLinks(self.fleet.hosts) if isinstance(gate, Permit) else ())
+        return (self.refresh(state) or state) if self._is_old(state) else state
 
-    def _is_old(self, now: ClusterState) -> bool:
-        return self.clock() - now.taken_at > FRESH
+    def _is_old(self, state: ClusterState) -> bool:
+        return self.clock() - state.taken_at > FRESH
 
     def _asked(self, gate: Gate, last: ClusterState | None) -> tuple[ClusterState, str | None]:
         """Observe, and say why the gate is closed. Slow answers open no gate; the next may be quicker."""
-        now = self._look(gate, last)
-        reason = gate(now)
-        if reason is None and self._is_old(now) and not _confirmed_outage(gate, now):
+        state = self._look(gate, last)
+        reason = gate(state)
+        if reason is None and self._is_old(state) and not _confirmed_outage(gate, state):
             said = f"the hosts took more than {FRESH:g} s to respond, which is too slow for a reliable safety check"
             reason = Transient(Coded("too-slow", said), TRANSIENT)
-        return now, reason
+        return state, reason
 
     def _run(self, stage: Stage, opened: ClusterState | None) -> None:
         work: dict[str, list[Step]] = {}
@@ -237,15 +237,15 @@ class Executor:
         before: dict[str, int] = {}
         while True:
             last_try = self.clock() > end
-            now = self.observe(AllLinks(self.fleet.hosts, stage.dials) if whole else stage.dials)
-            reason = gate(now)
+            state = self.observe(AllLinks(self.fleet.hosts, stage.dials) if whole else stage.dials)
+            reason = gate(state)
             if reason is None:
-                return now
+                return state
             asked = {*stage.hosts, *stage.dials}
-            lost = {node: why for node, why in now.unreachable.items() if node in asked}
-            down = {node for node in stage.hosts if (host := now.hosts.get(node)) and _is_down(host, now)}
-            gone = {node: gone.get(node, now.taken_at) for node in (*down, *lost)}
-            crashed = any(now.taken_at - since > PATIENCE for since in gone.values())
+            lost = {node: why for node, why in state.unreachable.items() if node in asked}
+            down = {node for node in stage.hosts if (host := state.hosts.get(node)) and _is_down(host, state)}
+            gone = {node: gone.get(node, state.taken_at) for node in (*down, *lost)}
+            crashed = any(state.taken_at - since > PATIENCE for since in gone.values())
             if crashed and lost:
                 raise Unreachable(
                     f"{stage.title}: {reason}",
@@ -253,30 +253,30 @@ class Executor:
                     lost,
                     rerun=True,
                 )
-            crashes = {node: now.hosts[node].unit.crashes for node in stage.hosts if node in now.hosts}
+            crashes = {node: state.hosts[node].unit.crashes for node in stage.hosts if node in state.hosts}
             before = crashes | before
             if looping := sorted(node for node, count in crashes.items() if count - before[node] >= CRASHES):
-                raise self.explain(now, f"{stage.title}: etcd keeps crashing on {', '.join(looping)}")
+                raise self.explain(state, f"{stage.title}: etcd keeps crashing on {', '.join(looping)}")
             if crashed or last_try:
-                raise self.explain(now, f"{stage.title}: {reason}")
-            self._pause(reason, began, now)
+                raise self.explain(state, f"{stage.title}: {reason}")
+            self._pause(reason, began, state)
 
 
-def _has_links(now: ClusterState) -> bool:
-    return all(host.wire for host in now.hosts.values())
+def _has_links(state: ClusterState) -> bool:
+    return all(host.wire for host in state.hosts.values())
 
 
-def _confirmed_outage(gate: Gate | None, now: ClusterState) -> bool:
+def _confirmed_outage(gate: Gate | None, state: ClusterState) -> bool:
     """Whether the operator has agreed that all members go down together. No later fact can make that worse."""
     if not isinstance(gate, Permit) or Risk.OUTAGE not in gate.accepted:
         return False
-    return {intent.target for intent in gate.intents}.issuperset(now.hosts)
+    return {intent.target for intent in gate.intents}.issuperset(state.hosts)
 
 
-def _is_down(host: HostState, now: ClusterState) -> bool:
+def _is_down(host: HostState, state: ClusterState) -> bool:
     """Whether etcd will not get ready by itself. A learner that has no room for its snapshot never exits."""
     if host.unit.running:
-        return host.endpoint is None and full(host) and any(member.learner for member in now.members)
+        return host.endpoint is None and full(host) and any(member.learner for member in state.members)
     if host.installed and not host.installed.runner.acts_at_once:
         return False
     return not host.unit.preparing

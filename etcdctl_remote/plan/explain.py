@@ -11,20 +11,20 @@ from .conditions import why_unhealthy
 FIX = "fix the error in etcd's log (`logs` shows all of it; settings are in the inventory), then run the task again"
 
 
-def explain(cluster: ClusterSpec, now: ClusterState, reason: str) -> Problem:
+def explain(cluster: ClusterSpec, state: ClusterState, reason: str) -> Problem:
     """Explain an examined observation. Members that only wait for the others give a fix if nobody else does."""
-    hosts = dict(now.unreachable)
+    hosts = dict(state.unreachable)
     fixes = []
     effects = []
-    for name, host in now.hosts.items():
+    for name, host in state.hosts.items():
         if host.health.serves_reads:
             continue
-        if found := find_cause(cluster, now, name):
+        if found := find_cause(cluster, state, name):
             hosts[name] = found.seen
             fixes.append(found.fix)
         else:
-            hosts[name] = host.failure.seen if host.failure else why_unhealthy(now, name) or "it is healthy"
+            hosts[name] = host.failure.seen if host.failure else why_unhealthy(state, name) or "it is healthy"
             effects += [host.failure.fix] if host.failure and host.failure.fix else []
-    failed = any(host.unit.active == "failed" for host in now.hosts.values())
+    failed = any(host.unit.active == "failed" for host in state.hosts.values())
     hint = "; ".join(dict.fromkeys(fixes or effects)) or FIX
     return (Failed if failed else TimedOut)(reason, hint, dict(sorted(hosts.items())))

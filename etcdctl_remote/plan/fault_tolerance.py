@@ -27,9 +27,9 @@ class BrokenLink:
     other: str
 
 
-def broken_links(now: ClusterState) -> tuple[BrokenLink, ...]:
+def broken_links(state: ClusterState) -> tuple[BrokenLink, ...]:
     """Name the pairs of healthy voters that have no link, in at least one direction."""
-    live = [voter for voter in quorum_view(now).voters if voter.live]
+    live = [voter for voter in quorum_view(state).voters if voter.live]
     return tuple(
         BrokenLink(*sorted((one.name, other.name)))
         for one, other in combinations(live, 2)
@@ -41,14 +41,14 @@ def _apart(one: MemberView, other: MemberView) -> bool:
     return other.name in one.cut or one.name in other.cut
 
 
-def tolerates(now: ClusterState) -> int | None:
+def tolerates(state: ClusterState) -> int | None:
     """Return how many more voters may fail before writes stop; -1 if they have stopped, None if unknown."""
-    spare = now.tolerates
-    if spare is None or not now.has_quorum:
+    spare = state.tolerates
+    if spare is None or not state.has_quorum:
         return spare
-    if spare <= 0 or not broken_links(now):
+    if spare <= 0 or not broken_links(state):
         return max(spare, 0)  # the quorum may depend on a member that responds only to its peers
-    voters = quorum_view(now).voters
+    voters = quorum_view(state).voters
     live = [voter for voter in voters if voter.live]
     need = quorum(len(voters))
     for lost in range(1, spare + 1):
@@ -58,12 +58,12 @@ def tolerates(now: ClusterState) -> int | None:
     return spare
 
 
-def describe(now: ClusterState) -> str:
+def describe(state: ClusterState) -> str:
     """Say which members have no link, and what that costs; empty if all are linked."""
-    pairs = ", ".join(f"{cut.one} and {cut.other}" for cut in broken_links(now))
+    pairs = ", ".join(f"{cut.one} and {cut.other}" for cut in broken_links(state))
     if not pairs:
         return ""
-    spare = tolerates(now)
-    seen = now.tolerates
+    spare = tolerates(state)
+    seen = state.tolerates
     costs = "" if spare == seen else f", so the cluster's failure tolerance is {spare} instead of {seen}"
     return f"{pairs} are healthy but cannot reach each other on the peer port{costs}"

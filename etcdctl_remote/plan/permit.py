@@ -62,11 +62,11 @@ class Permit:
     lasting_refusals: tuple[str, ...] = ()
     """Refusals seen during planning that will not end by themselves, so the gate would stay closed."""
 
-    def __call__(self, now: ClusterState) -> str | None:
+    def __call__(self, state: ClusterState) -> str | None:
         """Say why it must not be done now; None if it may."""
-        if self.also and (reason := self.also(now)):
+        if self.also and (reason := self.also(state)):
             return reason
-        verdict = may(self.intents, now)
+        verdict = may(self.intents, state)
         new = [risk.value for risk in verdict.risks if risk not in self.accepted]
         if not (verdict.refusals or new):
             return None
@@ -89,20 +89,20 @@ def over(steps: Iterable[Step], *, accepted: Collection[Risk] = (), also: Gate |
     return permit(*filter(None, map(disturbance, steps)), accepted=accepted, also=also)
 
 
-def stopping(now: ClusterState) -> Permit:
+def stopping(state: ClusterState) -> Permit:
     """Make the gate for stopping etcd on all hosts. The caller must have it confirmed with the cluster's name."""
-    return permit(*(Intent(Act.STOP, name) for name in now.hosts), accepted=(Risk.OUTAGE,))
+    return permit(*(Intent(Act.STOP, name) for name in state.hosts), accepted=(Risk.OUTAGE,))
 
 
 def planned(
-    *intents: Intent, now: ClusterState, repaired: Collection[str] = (), also: Gate | None = None
+    *intents: Intent, state: ClusterState, repaired: Collection[str] = (), also: Gate | None = None
 ) -> Permit:
     """Make a gate that accepts the risks visible during planning; the plan shows them.
 
     `repaired` are the nodes that earlier stages will have made healthy. A host that has just booted
     counts as reliable, because it will be by then.
     """
-    seen = quorum_view(without_recent_boots(now))
+    seen = quorum_view(without_recent_boots(state))
     assumed = replace(seen, members=_repaired(seen, repaired))
     verdicts = [judge(intent.act, (intent.target,), assumed) for intent in intents]
     lasting = replace(assumed, members=tuple(map(_settled, assumed.members)))
@@ -132,9 +132,9 @@ def refuse_closed_gates(plan: Plan) -> None:
             )
 
 
-def without_recent_boots(now: ClusterState) -> ClusterState:
+def without_recent_boots(state: ClusterState) -> ClusterState:
     """Pretend that no host has just booted: the gate waits until that no longer matters."""
-    return replace(now, hosts={name: replace(host, booted=None) for name, host in now.hosts.items()})
+    return replace(state, hosts={name: replace(host, booted=None) for name, host in state.hosts.items()})
 
 
 def _repaired(on: QuorumView, nodes: Collection[str]) -> tuple[MemberView, ...]:

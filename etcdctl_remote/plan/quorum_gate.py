@@ -77,14 +77,14 @@ class Verdict:
         return tuple(risk for risk in self.risks if risk.severe)
 
 
-def may(intents: Collection[Intent], now: ClusterState) -> Verdict:
+def may(intents: Collection[Intent], state: ClusterState) -> Verdict:
     """Judge acts by a fresh observation. Acts of the same kind count as simultaneous."""
-    on = quorum_view(now)
+    on = quorum_view(state)
     acts: dict[Act, list[str]] = {}
     for intent in intents:
         acts.setdefault(intent.act, []).append(intent.target)
     found = [judge(act, targets, on) for act, targets in acts.items()]
-    ages = [host.booted for host in now.hosts.values() if host.booted is not None]
+    ages = [host.booted for host in state.hosts.values() if host.booted is not None]
     return Verdict(
         tuple(dict.fromkeys(line for verdict in found for line in verdict.refusals)),
         tuple(dict.fromkeys(risk for verdict in found for risk in verdict.risks)),

@@ -39,71 +39,71 @@ class QuorumView:
         return next((member for member in self.members if member.name == target), None)
 
 
-def quorum_view(now: ClusterState) -> QuorumView:
+def quorum_view(state: ClusterState) -> QuorumView:
     """Reduce an observation to what the gate needs."""
-    nodes = owners(now)
-    members = tuple(_member_view(member, nodes.get(member.id), now) for member in now.members)
-    wording = wording_on(*now.hosts.values())
-    return QuorumView(members, tuple(now.hosts), _undecidable(now), now.uncertain, wording)
+    nodes = owners(state)
+    members = tuple(_member_view(member, nodes.get(member.id), state) for member in state.members)
+    wording = wording_on(*state.hosts.values())
+    return QuorumView(members, tuple(state.hosts), _undecidable(state), state.uncertain, wording)
 
 
-def owners(now: ClusterState) -> dict[int, str]:
+def owners(state: ClusterState) -> dict[int, str]:
     """Map members to nodes: by the id that a host reports, else by the id in its marker.
 
     The name is the last resort, and is used only if exactly one member and one node have it.
     """
     found: dict[int, str] = {}
-    for name, host in now.hosts.items():
+    for name, host in state.hosts.items():
         if host.member_id is not None:
             found[host.member_id] = name
-    for name, host in now.hosts.items():
+    for name, host in state.hosts.items():
         if host.member_id is None and host.marker:
             found.setdefault(host.marker.member_id, name)
-    left = [member for member in now.members if member.id not in found]
+    left = [member for member in state.members if member.id not in found]
     for member in left:
-        silent = member.name in now.unreachable or _blank(member, now)
-        if silent and sum(other.name == member.name for other in now.members) == 1:
+        silent = member.name in state.unreachable or _blank(member, state)
+        if silent and sum(other.name == member.name for other in state.members) == 1:
             found[member.id] = member.name
     return found
 
 
-def _undecidable(now: ClusterState) -> Coded | Literal[""]:
-    if now.denied:
-        return Coded("auth-denied", denials(now))
-    if len(now.cluster_ids) > 1:
-        return Coded("several-clusters", several_clusters(now))
-    if _corrupt_ids(now) == {NO_ID}:
+def _undecidable(state: ClusterState) -> Coded | Literal[""]:
+    if state.denied:
+        return Coded("auth-denied", denials(state))
+    if len(state.cluster_ids) > 1:
+        return Coded("several-clusters", several_clusters(state))
+    if _corrupt_ids(state) == {NO_ID}:
         said = f"the members hold different data, and the alarm {CORRUPT} does not name the faulty one"
         return Coded("corrupt", f"{said}: see `alarms`")
     return ""
 
 
-def _corrupt_ids(now: ClusterState) -> set[int]:
+def _corrupt_ids(state: ClusterState) -> set[int]:
     """Return the member ids that CORRUPT alarms name, with `NO_ID` for an alarm that names none.
 
     If one alarm names a member, the unnamed ones are about that member too. etcd before 3.6 keeps raising them
     until it is replaced.
     """
-    said = (alarm for host in now.hosts.values() if host.endpoint for alarm in host.endpoint.alarms)
+    said = (alarm for host in state.hosts.values() if host.endpoint for alarm in host.endpoint.alarms)
     return {id for id, kind in said if kind == CORRUPT}
 
 
-def _blank(member: Member, now: ClusterState) -> bool:
+def _blank(member: Member, state: ClusterState) -> bool:
     """Whether the host of that name has no member of its own."""
-    host = now.hosts.get(member.name)
+    host = state.hosts.get(member.name)
     return host is not None and host.member_id is None and host.marker is None
 
 
-def _member_view(member: Member, node: str | None, now: ClusterState) -> MemberView:
-    host = now.hosts.get(node) if node else None
+def _member_view(member: Member, node: str | None, state: ClusterState) -> MemberView:
+    host = state.hosts.get(node) if node else None
     seen = MemberView(
-        node or _called(member, now),
+        node or _called(member, state),
         voter=not member.learner,
         started=member.started,
         known=node is not None,
         live=False,
-        votes=_linked(member, now),
-        corrupt=member.id in _corrupt_ids(now),
+        votes=_linked(member, state),
+        corrupt=member.id in _corrupt_ids(state),
     )
     if host is None:
         return seen
@@ -111,28 +111,28 @@ def _member_view(member: Member, node: str | None, now: ClusterState) -> MemberV
         seen,
         live=_live(member, host),
         votes=seen.votes or host.health.may_vote,
-        lag=_lag(host, now),
-        cut=_cut(seen.name, host, now),
+        lag=_lag(host, state),
+        cut=_cut(seen.name, host, state),
         host_trouble=_host_trouble(seen.name, host),
         leaving=_leaving(seen.name, host),
     )
 
 
-def _called(member: Member, now: ClusterState) -> str:
+def _called(member: Member, state: ClusterState) -> str:
     """Give a unique name to a member that has no node."""
-    others = [other.name for other in now.members if other is not member]
-    taken = member.name in (*others, *now.hosts)
+    others = [other.name for other in state.members if other is not member]
+    taken = member.name in (*others, *state.hosts)
     return f"{member.id:x}" if taken or not member.name else member.name
 
 
-def _linked(member: Member, now: ClusterState) -> bool:
+def _linked(member: Member, state: ClusterState) -> bool:
     """Whether the metrics of a healthy member show a link to this one."""
-    wires = [host.wire for host in now.serving.values()]
+    wires = [host.wire for host in state.serving.values()]
     return any(member.id in wire.links for wire in wires if wire and wire.links is not None)
 
 
-def _lag(host: HostState, now: ClusterState) -> int:
-    return now.furthest - host.endpoint.raft_applied if host.endpoint else 0
+def _lag(host: HostState, state: ClusterState) -> int:
+    return state.furthest - host.endpoint.raft_applied if host.endpoint else 0
 
 
 def _live(member: Member, host: HostState) -> bool:
@@ -141,13 +141,13 @@ def _live(member: Member, host: HostState) -> bool:
     return host.health.serves_reads
 
 
-def _cut(name: str, host: HostState, now: ClusterState) -> frozenset[str]:
+def _cut(name: str, host: HostState, state: ClusterState) -> frozenset[str]:
     """Name the live members to which it has no link; none if its links were not observed."""
     if host.wire is None or host.wire.links is None:
         return frozenset()
     links = host.wire.links
     return frozenset(
-        other for other, seen in now.serving.items() if other != name and seen.member_id not in links
+        other for other, seen in state.serving.items() if other != name and seen.member_id not in links
     )
 
 

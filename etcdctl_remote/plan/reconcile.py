@@ -15,19 +15,19 @@ from .steps.node import InstallUnit, LoadUnit, WriteFiles, titles
 from .steps.timer import InstallTimer
 
 
-def files(want: HostSpec, now: HostState, loads: Iterable[str] = ()) -> list[Step]:
+def files(desired: HostSpec, now: HostState, loads: Iterable[str] = ()) -> list[Step]:
     """Return the steps that bring directories, files, links and the unit to the desired state.
 
     The unit goes last: it must never name a file that is not there yet.
     """
-    unit = differing([spec for spec in want.files if spec.path == Layout.UNIT], now)
-    plain = [spec for spec in want.files if spec.path != Layout.UNIT]
-    steps: list[Step] = [*writing(want.node, now, plain, want.dirs, want.links)]
+    unit = differing([spec for spec in desired.files if spec.path == Layout.UNIT], now)
+    plain = [spec for spec in desired.files if spec.path != Layout.UNIT]
+    steps: list[Step] = [*writing(desired.node, now, plain, desired.dirs, desired.links)]
     if unit:
         diff = _diffs(unit, (), (), now)
-        return [*steps, InstallUnit(want.node, unit[0], diff, lint=not want.stock, loads=tuple(loads))]
+        return [*steps, InstallUnit(desired.node, unit[0], diff, lint=not desired.stock, loads=tuple(loads))]
     if now.unit.needs_reload or now.unit.enabled != "enabled":
-        steps.append(LoadUnit(want.node))
+        steps.append(LoadUnit(desired.node))
     return steps
 
 
@@ -64,33 +64,33 @@ def unit_step(node: str, unit: FileSpec, now: HostState) -> InstallUnit:
     return InstallUnit(node, unit, _diffs((unit,), (), (), now))
 
 
-def _dir_differs(want: DirSpec, now: PathState | None) -> bool:
+def _dir_differs(desired: DirSpec, now: PathState | None) -> bool:
     if now is None:
         return True
-    if not now.orphan and (want.kept or (want.shared and now.others and _does(want, now))):
+    if not now.orphan and (desired.kept or (desired.shared and now.others and _does(desired, now))):
         return False
-    wanted = ("directory", want.mode, want.owner, want.group)
+    wanted = ("directory", desired.mode, desired.owner, desired.group)
     return (now.kind, now.mode, now.owner, now.group) != wanted
 
 
-def _keeps_mode(want: DirSpec, now: HostState) -> bool:
+def _keeps_mode(desired: DirSpec, now: HostState) -> bool:
     """Whether others may go on reading their files in a data directory. etcd closes its own subdirectories."""
-    seen = directory(now, want.path)
-    fit = seen and seen.owner == want.owner and seen.mode & 0o722 == 0o700
-    return bool(fit) and has_other_files(now, want.path)
+    seen = directory(now, desired.path)
+    fit = seen and seen.owner == desired.owner and seen.mode & 0o722 == 0o700
+    return bool(fit) and has_other_files(now, desired.path)
 
 
-def _does(want: DirSpec, now: PathState) -> bool:
+def _does(desired: DirSpec, now: PathState) -> bool:
     """Whether a directory can stay as it is: root's files are safe in it, and those who need them have access."""
-    return now.holds_files_for("" if want.mode & 1 else want.group)
+    return now.holds_files_for("" if desired.mode & 1 else desired.group)
 
 
-def _link_differs(want: LinkSpec, now: PathState | None) -> bool:
-    return now is None or now.target != want.target
+def _link_differs(desired: LinkSpec, now: PathState | None) -> bool:
+    return now is None or now.target != desired.target
 
 
-def _file_differs(want: FileSpec, now: PathState | None) -> bool:
-    wanted = ("file", want.sha256, want.mode, want.owner, want.group)
+def _file_differs(desired: FileSpec, now: PathState | None) -> bool:
+    wanted = ("file", desired.sha256, desired.mode, desired.owner, desired.group)
     return now is None or (now.kind, now.sha256, now.mode, now.owner, now.group) != wanted
 
 
@@ -105,17 +105,17 @@ def _diffs(
     return "\n".join(part for part in parts if part)
 
 
-def _file_diff(want: FileSpec, now: PathState | None) -> str:
+def _file_diff(desired: FileSpec, now: PathState | None) -> str:
     """Show the change of one file. For a private key, show only that it changes."""
-    rights = f"{want.mode:04o} {want.owner}:{want.group}"
-    if want.secret:
-        return f"{want.path}: {rights} (private key, not shown)"
-    if now is not None and now.sha256 == want.sha256:
-        return f"{want.path}: {now.mode:04o} {now.owner}:{now.group} → {rights}"
-    if want.path.endswith((".crt", ".crl")):
-        return f"{want.path}: {rights} sha256 {want.sha256[:16]}"
+    rights = f"{desired.mode:04o} {desired.owner}:{desired.group}"
+    if desired.secret:
+        return f"{desired.path}: {rights} (private key, not shown)"
+    if now is not None and now.sha256 == desired.sha256:
+        return f"{desired.path}: {now.mode:04o} {now.owner}:{now.group} → {rights}"
+    if desired.path.endswith((".crt", ".crl")):
+        return f"{desired.path}: {rights} sha256 {desired.sha256[:16]}"
     before = (now.text or "").splitlines() if now else []
-    after = want.data.decode("utf-8", "replace").splitlines()
-    name = want.path if now else f"{want.path} (new, {rights})"
-    shown = "\n".join(difflib.unified_diff(before, after, want.path, name, lineterm="", n=2))
-    return shown or f"{want.path}: {rights} (only line endings differ)"
+    after = desired.data.decode("utf-8", "replace").splitlines()
+    name = desired.path if now else f"{desired.path} (new, {rights})"
+    shown = "\n".join(difflib.unified_diff(before, after, desired.path, name, lineterm="", n=2))
+    return shown or f"{desired.path}: {rights} (only line endings differ)"

@@ -21,12 +21,12 @@ def starting(steps: Iterable[Step]) -> set[str]:
     return {step.host for step in steps if isinstance(step, StartEtcd | RestartEtcd | Reboot | TakeOver)}
 
 
-def unsafe_start(steps: Sequence[Step], now: ClusterState) -> Refused | None:
+def unsafe_start(steps: Sequence[Step], state: ClusterState) -> Refused | None:
     """Return a refusal if the steps start a member with an override that they do not remove."""
     rewritten = {step.host for step in steps if isinstance(step, InstallUnit | LoadUnit | TakeOver)}
     found = {}
-    for name in sorted(starting(steps) & now.hosts.keys()):
-        overrides = now.hosts[name].overrides
+    for name in sorted(starting(steps) & state.hosts.keys()):
+        overrides = state.hosts[name].overrides
         if left := [each for each in overrides if not (each.by_deploy and name in rewritten)]:
             found[name] = "; ".join(map(str, left))
     said = Coded("needs-repair", f"{', '.join(found)} must not be started")

@@ -25,8 +25,8 @@ def stored_as(line: str, nodes: Collection[str]) -> Gate:
 def _all_on(ask: Callable[[ClusterState, str], str], what: str, line: str, nodes: Collection[str]) -> Gate:
     """Every one of `nodes` reports a version that belongs to this minor version."""
 
-    def gate(now: ClusterState) -> str | None:
-        versions = {name: ask(now, name) for name in sorted(nodes)}
+    def gate(state: ClusterState) -> str | None:
+        versions = {name: ask(state, name) for name in sorted(nodes)}
         waiting = [
             f"{name}: {what} is {version or 'unknown'}, expected {line}"
             for name, version in versions.items()
@@ -37,21 +37,21 @@ def _all_on(ask: Callable[[ClusterState, str], str], what: str, line: str, nodes
     return gate
 
 
-def no_downgrade(now: ClusterState) -> str | None:
+def no_downgrade(state: ClusterState) -> str | None:
     """No member reports a downgrade in progress."""
-    versions = {name: end.downgrade for name, end in now.endpoints.items()}
+    versions = {name: end.downgrade for name, end in state.endpoints.items()}
     under = [f"{name}: a downgrade to {to} is in progress" for name, to in sorted(versions.items()) if to]
     return "; ".join(under) or None
 
 
-def going_back(now: ClusterState) -> str:
+def going_back(state: ClusterState) -> str:
     """Return the target of the downgrade that any member reports; empty if there is none."""
-    return max((end.downgrade for end in now.endpoints.values()), default="")
+    return max((end.downgrade for end in state.endpoints.values()), default="")
 
 
-def agreed(now: ClusterState, node: str) -> str:
+def agreed(state: ClusterState, node: str) -> str:
     """Return the cluster version that a node reported on its port; empty if it reported none."""
-    host = now.hosts.get(node)
+    host = state.hosts.get(node)
     return host.wire.cluster_version if host and host.wire else ""
 
 
@@ -60,6 +60,6 @@ def line_of(version: str) -> str:
     return version.rpartition(".")[0]
 
 
-def _storage(now: ClusterState, node: str) -> str:
-    host = now.hosts.get(node)
+def _storage(state: ClusterState, node: str) -> str:
+    host = state.hosts.get(node)
     return host.endpoint.storage if host and host.endpoint else ""

@@ -29,18 +29,20 @@ def suspects(cluster: ClusterSpec, fleet: Fleet) -> list[str]:
     return [name for name, answer in answers.items() if isinstance(answer, Exception)]
 
 
-def unreached(cluster: ClusterSpec, fleet: Fleet, now: ClusterState, names: Collection[str]) -> Iterator[str]:
+def unreached(
+    cluster: ClusterSpec, fleet: Fleet, state: ClusterState, names: Collection[str]
+) -> Iterator[str]:
     """Try these members from all other healthy ones. Warn of those that none reaches, and say what helps."""
     urls = {
-        now.node_of(member): urlsplit(member.client_urls[0])
-        for member in now.members
+        state.node_of(member): urlsplit(member.client_urls[0])
+        for member in state.members
         if member.started and not member.listed_as
     }
     conns = [
         Connection(source, name, "client", url.hostname, url.port)
         for name in names
-        if name in now.serving and (url := urls.get(name)) and url.hostname and url.port
-        for source in now.serving
+        if name in state.serving and (url := urls.get(name)) and url.hostname and url.port
+        for source in state.serving
         if source != name
     ]
     with ExitStack() as stack:

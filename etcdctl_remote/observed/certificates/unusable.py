@@ -14,15 +14,15 @@ from .on_node import NodeCertificates
 
 
 def with_unusable(
-    now: ClusterState, held: Generation | None, read: Mapping[str, NodeCertificates]
+    state: ClusterState, held: Generation | None, read: Mapping[str, NodeCertificates]
 ) -> ClusterState:
     """Add them to an observation. That has only the names of the files, to stay small for the gate."""
     hosts = {
         name: replace(host, next_start=replace(host.next_start, unusable=tuple(_unusable(held, read[name]))))
-        for name, host in now.hosts.items()
+        for name, host in state.hosts.items()
         if name in read and host.installed and not host.missing
     }
-    return replace(now, hosts={**now.hosts, **hosts})
+    return replace(state, hosts={**state.hosts, **hosts})
 
 
 def _unusable(held: Generation | None, seen: NodeCertificates) -> Iterator[str]:

@@ -96,8 +96,8 @@ def shown(
             error=f"{host.name} cannot connect to {address} port {port}: timed out; check its firewall"
         ), ""
     except OSError as failure:
-        return Served(error=worded(failure)), ""
     try:
+        return Served(error=worded(failure)), ""
         stream = stream_over(tunnel, None if plain else offering(own), address, seconds)
         stream.handshake()
         pem = b"" if plain else _pem(stream.certificate or b"")

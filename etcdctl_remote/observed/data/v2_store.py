@@ -52,10 +52,10 @@ def serves_v2(host: HostState) -> bool:
     return "--enable-v2=true" in (host.unit.flags or ())
 
 
-def leaving_v2(cluster: ClusterSpec, now: ClusterState) -> list[str]:
+def leaving_v2(cluster: ClusterSpec, state: ClusterState) -> list[str]:
     """Name the members that still run with the settings which `upgrade` gave them to leave the v2 API."""
     found = []
-    for name, host in now.hosts.items():
+    for name, host in state.hosts.items():
         flags = dict(flag.partition("=")[::2] for flag in host.unit.flags or ())
         low = "--enable-v2" in flags and flags.get("--snapshot-count") == str(SNAPSHOT_COUNT)
         if low and cluster.node(name).settings.get("snapshot-count") != str(SNAPSHOT_COUNT):

@@ -32,7 +32,7 @@ CERT_DAYS = 30
 
 def advise(
     cluster: ClusterSpec,
-    now: ClusterState,
+    state: ClusterState,
     rows: Sequence[StatusRow],
     served: str = "",
     pending: Collection[str] = (),
@@ -45,32 +45,32 @@ def advise(
     `pending` are the nodes of an unfinished removal or replacement. Any other task for them could undo it.
     `explained` are the nodes whose connections fail for a cause that the caller names. Its effects are left out.
     """
-    if split := describe_split(now):
+    if split := describe_split(state):
         return (Coded("several-clusters", split),)
     expired = [row for row in rows if row.cert_days is not None and row.cert_days < 0]
-    cut_off = {*explained, *(row.node for row in expired)} & {*now.stalled}
-    answers = now.has_quorum or now.denied
-    skipped = {*now.stalled} if cut_off and not answers else cut_off
-    skipped -= {name for name, host in now.hosts.items() if obstacles(host)}
-    found = [each for each in diagnose(cluster, now) if each.row.node not in pending]
+    cut_off = {*explained, *(row.node for row in expired)} & {*state.stalled}
+    answers = state.has_quorum or state.denied
+    skipped = {*state.stalled} if cut_off and not answers else cut_off
+    skipped -= {name for name, host in state.hosts.items() if obstacles(host)}
+    found = [each for each in diagnose(cluster, state) if each.row.node not in pending]
     renewable = rows if has_store(cluster) else ()  # the caller advises on the certificates of an owner
     overdue = [row for row in renewable if row in expired and row.node not in explained]
     return (
         *coded("certificate-expired", _certificates(overdue)),
         *_advice_for(found, Fault.COPY),
         *_advice_for(found, Fault.DATA_GONE),
-        *coded("several-clusters", _clusters(now)),
+        *coded("several-clusters", _clusters(state)),
         *(
             ()
-            if answers or (explained and cut_off) or data_loss.unasked(cluster, now)
-            else _quorum(cluster, now, served)
+            if answers or (explained and cut_off) or data_loss.unasked(cluster, state)
+            else _quorum(cluster, state, served)
         ),
-        *coded("not-in-inventory", _unlisted(now, rows)),
-        *coded("auth-denied", _denied(cluster, now)),
+        *coded("not-in-inventory", _unlisted(state, rows)),
+        *coded("auth-denied", _denied(cluster, state)),
         *_advice_for([each for each in found if each.row.node not in skipped], Fault.DOWN),
-        *(_upkeep(cluster, now, rows, found) if answers else ()),
+        *(_upkeep(cluster, state, rows, found) if answers else ()),
         *_advice_for(found, Fault.RISK),
-        *coded("even-voters", _even(cluster, now) if answers and not pending else ()),
+        *coded("even-voters", _even(cluster, state) if answers and not pending else ()),
         *coded("certificate-expiring", _certificates([row for row in renewable if row not in expired])),
     )
 
@@ -81,36 +81,36 @@ def _advice_for(found: Sequence[Diagnosis], fault: Fault) -> Iterable[Coded]:
 
 
 def _upkeep(
-    cluster: ClusterSpec, now: ClusterState, rows: Sequence[StatusRow], found: Sequence[Diagnosis]
+    cluster: ClusterSpec, state: ClusterState, rows: Sequence[StatusRow], found: Sequence[Diagnosis]
 ) -> Iterator[Coded]:
     """Yield the advice that needs a quorum to be followed."""
-    yield from coded("alarm", map(str, standing(now, rows)))
-    if away := data_loss.moved(cluster, now):
+    yield from coded("alarm", map(str, standing(state, rows)))
+    if away := data_loss.moved(cluster, state):
         said = f"the inventory has new addresses for {', '.join(away)}"
         yield Coded("new-address", f"{said}: run `readdress` to move the members there")
     elif allows(cluster, "readdress"):
-        yield from outdated_peer_urls(cluster, now)
+        yield from outdated_peer_urls(cluster, state)
     yield from _advice_for(found, Fault.MEMBERSHIP)
     if not allows(cluster, "promote"):
         yield from _advice_for(found, Fault.LEARNER)
     if allows(cluster, "upgrade"):
-        yield from _releases(cluster, now)
+        yield from _releases(cluster, state)
     if not any(NOSPACE in row.alarms for row in rows):  # the alarm has its own advice
-        yield from coded("quota-nearly-full", _room(cluster, now))
+        yield from coded("quota-nearly-full", _room(cluster, state))
     yield from coded("behind", _lag(rows))
 
 
-def _releases(cluster: ClusterSpec, now: ClusterState) -> Iterator[Coded]:
-    yield from coded("mixed-versions", _versions(cluster, now))
-    yield from coded("downgrade-unfinished", downgrade_notes(now))
-    if leaving := leaving_v2(cluster, now):
+def _releases(cluster: ClusterSpec, state: ClusterState) -> Iterator[Coded]:
+    yield from coded("mixed-versions", _versions(cluster, state))
+    yield from coded("downgrade-unfinished", downgrade_notes(state))
+    if leaving := leaving_v2(cluster, state):
         said = f"an upgrade has left the v2 API only in part, and its temporary settings are on {', '.join(leaving)}"
         yield Coded("upgrade-unfinished", f"{said}: run `upgrade --to {newest('3.6')}`")
 
 
-def _even(cluster: ClusterSpec, now: ClusterState) -> Iterator[str]:
+def _even(cluster: ClusterSpec, state: ClusterState) -> Iterator[str]:
     """Advise an odd number of voters, unless the inventory already has the next node."""
-    voters = len(now.voters)
+    voters = len(state.voters)
     if voters and voters % 2 == 0 and len(cluster.nodes) <= voters and allows(cluster, "add-node"):
         yield (
             f"{voters} voters tolerate no more failures than {voters - 1}: "
@@ -118,43 +118,45 @@ def _even(cluster: ClusterSpec, now: ClusterState) -> Iterator[str]:
         )
 
 
-def _clusters(now: ClusterState) -> Iterator[str]:
-    if found := several_clusters(now):
+def _clusters(state: ClusterState) -> Iterator[str]:
+    if found := several_clusters(state):
         yield f"{found}. Only one of them can be the inventory's cluster"
-        yield from (f"{name} {what}" for name, what in advise_other_clusters(now).items())
+        yield from (f"{name} {what}" for name, what in advise_other_clusters(state).items())
 
 
-def _quorum(cluster: ClusterSpec, now: ClusterState, served: str) -> Iterator[Coded]:
+def _quorum(cluster: ClusterSpec, state: ClusterState, served: str) -> Iterator[Coded]:
     if served:
         said = f"no host shows that it was ever a member, but certs/{cluster.name} records {served}"
         yield Coded("hosts-blank", f"{said}. {data_loss.BLANK}")
-    elif unowned := data_loss.unowned_data(now):
+    elif unowned := data_loss.unowned_data(state):
         yield Coded(
             "unknown-data",
             f"{cluster.paths.data} on {' '.join(unowned)} holds the data of an unknown etcd cluster. It may be the last "
             "copy, so leave it untouched. For a new cluster, list other hosts in `nodes`",
         )
-    elif now.hosts and len(data_loss.never_deployed(now)) == len(now.hosts):
-        yield Coded("not-installed", f"etcd is not installed on {' '.join(now.hosts)}: run `deploy`")
-    elif not now.hosts:
+    elif state.hosts and len(data_loss.never_deployed(state)) == len(state.hosts):
+        yield Coded("not-installed", f"etcd is not installed on {' '.join(state.hosts)}: run `deploy`")
+    elif not state.hosts:
         yield Coded("unreachable", "no host could be checked, so the state of the cluster is unknown")
-    elif not now.endpoints:
-        fix = data_loss.advise_start_or_replace(cluster, now)
+    elif not state.endpoints:
+        fix = data_loss.advise_start_or_replace(cluster, state)
         yield Coded("no-quorum", f"no member responds: {fix}. `logs` shows etcd's last messages")
-    elif not any(endpoint.leader for endpoint in now.endpoints.values()):
+    elif not any(endpoint.leader for endpoint in state.endpoints.values()):
         fix = "a majority of the voters must run and reach each other on the peer port"
-        wait = data_loss.quorum_has_data(cluster, now) and not data_loss.majority_readdressed(cluster, now)
-        fix = fix if wait else data_loss.advise_start_or_replace(cluster, now)
+        wait = data_loss.quorum_has_data(cluster, state) and not data_loss.majority_readdressed(
+            cluster, state
+        )
+        fix = fix if wait else data_loss.advise_start_or_replace(cluster, state)
         yield Coded("no-quorum", f"there is no leader: {fix}")
     else:
         said = "no member responds to a linearizable read: writes have stopped until a majority is back"
         yield Coded("no-quorum", said)
 
 
-def _unlisted(now: ClusterState, rows: Sequence[StatusRow]) -> Iterator[str]:
+def _unlisted(state: ClusterState, rows: Sequence[StatusRow]) -> Iterator[str]:
     """Without a quorum, name the voters that count for it although the inventory does not have them."""
-    voters = {member.id for member in now.last_members if not member.learner}
-    for row in () if now.has_quorum else rows:
+    voters = {member.id for member in state.last_members if not member.learner}
+    for row in () if state.has_quorum else rows:
         if row.node is None and row.id in voters:
             yield (
                 f"{row.error}, but it is one of {len(voters)} voters, so a quorum needs {quorum(len(voters))}. If it "
@@ -162,26 +164,26 @@ def _unlisted(now: ClusterState, rows: Sequence[StatusRow]) -> Iterator[str]:
             )
 
 
-def _denied(cluster: ClusterSpec, now: ClusterState) -> Iterator[str]:
-    if now.denied and not has_store(cluster):
-        yield f"etcd's auth denies access on {', '.join(now.denied)}: {auth.GIVE_PASSWORD}"
-    elif now.denied:
+def _denied(cluster: ClusterSpec, state: ClusterState) -> Iterator[str]:
+    if state.denied and not has_store(cluster):
+        yield f"etcd's auth denies access on {', '.join(state.denied)}: {auth.GIVE_PASSWORD}"
+    elif state.denied:
         yield (
-            f"etcd's auth denies etcdctl-remote access on {', '.join(now.denied)}. Until that is fixed, versions, "
+            f"etcd's auth denies etcdctl-remote access on {', '.join(state.denied)}. Until that is fixed, versions, "
             "sizes and lag are unknown, and `deploy` restarts no member. To fix it: "
-            f"{auth.advise_users(now.denied, cluster.paths.etcdctl)}"
+            f"{auth.advise_users(state.denied, cluster.paths.etcdctl)}"
         )
 
 
-def _versions(cluster: ClusterSpec, now: ClusterState) -> Iterator[str]:
+def _versions(cluster: ClusterSpec, state: ClusterState) -> Iterator[str]:
     found: dict[str, list[str]] = {}
-    for node, endpoint in sorted(now.endpoints.items()):
+    for node, endpoint in sorted(state.endpoints.items()):
         found.setdefault(endpoint.version, []).append(node)
     if len(found) > 1:
         versions = sorted(found, key=version_key)
         seen = ", ".join(f"{version} on {' '.join(found[version])}" for version in versions)
         releases = [Version(*key) for key in map(version_key, versions) if key] or [cluster.version]
-        fix = "" if any(downgrade_notes(now)) else f": {advise_one_version(releases, cluster.version)}"
+        fix = "" if any(downgrade_notes(state)) else f": {advise_one_version(releases, cluster.version)}"
         yield f"mixed versions: {seen}. The cluster runs as the lowest version until all members match{fix}"
 
 
@@ -195,9 +197,9 @@ def advise_one_version(known: Collection[Version], wanted: Version) -> str:
     )
 
 
-def downgrade_notes(now: ClusterState) -> Iterator[str]:
+def downgrade_notes(state: ClusterState) -> Iterator[str]:
     """Report a downgrade in progress. An upgrade to 3.7 also starts one to 3.5, to make members write a snapshot."""
-    found = now.endpoints.values()
+    found = state.endpoints.values()
     for back in sorted({endpoint.downgrade for endpoint in found} - {""}):
         line = back.rpartition(".")[0]
         newest = max((endpoint.version for endpoint in found), key=version_key)
@@ -209,9 +211,9 @@ def downgrade_notes(now: ClusterState) -> Iterator[str]:
         )
 
 
-def _room(cluster: ClusterSpec, now: ClusterState) -> Iterator[str]:
+def _room(cluster: ClusterSpec, state: ClusterState) -> Iterator[str]:
     for node in cluster.nodes:
-        host = now.hosts.get(node.name)
+        host = state.hosts.get(node.name)
         limit = quota_of(node, host) if host else None
         if host and host.endpoint and limit and host.endpoint.db_size >= NEARLY * limit:
             share = 100 * host.endpoint.db_size // limit

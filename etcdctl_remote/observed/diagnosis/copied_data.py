@@ -14,17 +14,17 @@ from ..member.member_state import Member
 from ..state import ClusterState, HostState
 
 
-def without_copies(cluster: ClusterSpec, now: ClusterState) -> ClusterState:
+def without_copies(cluster: ClusterSpec, state: ClusterState) -> ClusterState:
     """Drop the answers of copies, and give the members whose data was copied their own names back."""
     nodes = {node.name for node in cluster.nodes}
     owners = {
         member.id: node.name
         for node in cluster.nodes
-        if node.name in now.unreachable and (member := at(now.members, peer_url(cluster, node)))
+        if node.name in state.unreachable and (member := at(state.members, peer_url(cluster, node)))
     }
     marked = {
         host.marker.member_id: name
-        for name, host in now.hosts.items()
+        for name, host in state.hosts.items()
         if host.marker and host.marker.name == name
     }
     owners |= marked
@@ -40,17 +40,17 @@ def without_copies(cluster: ClusterSpec, now: ClusterState) -> ClusterState:
         said = f"it runs a copy of {owner}'s data"
         return replace(host, copy_of=owner, endpoint=None, endpoint_error=said, members=None, listed_by=None)
 
-    return replace(now, hosts={name: corrected(host) for name, host in now.hosts.items()})
+    return replace(state, hosts={name: corrected(host) for name, host in state.hosts.items()})
 
 
-def describe_copy(now: ClusterState, host: HostState) -> str:
+def describe_copy(state: ClusterState, host: HostState) -> str:
     """Say what a running copy does, and the way out. Without the original, the quorum may depend on the copy."""
     name = host.node
     owner = host.copy_of
     seen = f"runs a copy of {owner}'s data, so it takes the place of {owner}, and its own member is down"
     stop = f"`sudo systemctl stop etcd` on {name}"
     replace_node = f"`replace-node --name {name}`"
-    if owner in now.serving:
+    if owner in state.serving:
         return f"{seen}. Run {stop}, then {replace_node}"
     return (
         f"{seen}. The quorum may depend on the copy: run `backup`, and be ready to start {owner}. Then run {stop}, "

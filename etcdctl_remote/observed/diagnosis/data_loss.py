@@ -93,13 +93,13 @@ def rescue_commands(cluster: ClusterSpec, state: ClusterState, name: str) -> str
     return f"`backup`, then replace it now, while the cluster still works: {replacement}"
 
 
-def describe_loss(cluster: ClusterSpec, now: ClusterState, row: StatusRow) -> str:
+def describe_loss(cluster: ClusterSpec, state: ClusterState, row: StatusRow) -> str:
     """Describe the lost data of a host that was a member, according to its marker or the member list."""
-    host = now.hosts.get(row.node or "")
+    host = state.hosts.get(row.node or "")
     if host is None or row.role == "not a member":
         return ""
     marked = host.marker is not None and (row.role != "unstarted" or row.id == host.marker.member_id)
-    listed = any(member.id == row.id and member.started for member in now.members)
+    listed = any(member.id == row.id and member.started for member in state.members)
     never_blank = not allows(cluster, "deploy") and row.role != "unstarted"
     proven = runs_without_data(cluster, host) if host.unit.running else marked or listed or never_blank
     return describe_missing(cluster, host) if proven else ""
@@ -110,28 +110,28 @@ def task_to_join(host: HostState | None) -> str:
     return "replace-node" if host and (host.data is Data.MEMBER or host.marker) else "add-node"
 
 
-def never_deployed(now: ClusterState) -> tuple[str, ...]:
+def never_deployed(state: ClusterState) -> tuple[str, ...]:
     """Name the hosts that have no etcd installed and never were a member."""
-    bare = _without_unit_or_marker(now).items()
+    bare = _without_unit_or_marker(state).items()
     return tuple(name for name, host in bare if not host.unit.running and host.data is not Data.MEMBER)
 
 
-def unowned_data(now: ClusterState) -> tuple[str, ...]:
+def unowned_data(state: ClusterState) -> tuple[str, ...]:
     """Name the hosts with data of an unknown cluster, as long as this cluster was never seen to form."""
-    bare = _without_unit_or_marker(now).items()
-    return tuple(name for name, host in bare if host.data is Data.MEMBER and not now.formed)
+    bare = _without_unit_or_marker(state).items()
+    return tuple(name for name, host in bare if host.data is Data.MEMBER and not state.formed)
 
 
-def _without_unit_or_marker(now: ClusterState) -> dict[str, HostState]:
-    return {name: host for name, host in now.hosts.items() if not (host.installed or host.marker)}
+def _without_unit_or_marker(state: ClusterState) -> dict[str, HostState]:
+    return {name: host for name, host in state.hosts.items() if not (host.installed or host.marker)}
 
 
-def unasked(cluster: ClusterSpec, now: ClusterState) -> bool:
+def unasked(cluster: ClusterSpec, state: ClusterState) -> bool:
     """Whether a quorum may exist among members that run, but lack the files with which we would ask them."""
     if not has_store(cluster):  # the certificates that we borrow on a host may not get us in
-        return any(name not in now.endpoints for name in now.uncertain)
-    lacking = sum(bool(now.hosts[name].missing) for name in now.uncertain)
-    return lacking >= quorum(now.size(len(cluster.nodes)))
+        return any(name not in state.endpoints for name in state.uncertain)
+    lacking = sum(bool(state.hosts[name].missing) for name in state.uncertain)
+    return lacking >= quorum(state.size(len(cluster.nodes)))
 
 
 def describe_damage(host: HostState) -> str:
@@ -145,10 +145,10 @@ def describe_damage(host: HostState) -> str:
     return host.failure.seen if host.failure and just_failed(host) and host.failure.kind is Topic.DATA else ""
 
 
-def with_data(now: ClusterState) -> tuple[str, ...]:
+def with_data(state: ClusterState) -> tuple[str, ...]:
     """Name the hosts whose member can start with its data, as far as is known."""
     return tuple(
-        name for name, host in now.hosts.items() if host.data is Data.MEMBER and not describe_damage(host)
+        name for name, host in state.hosts.items() if host.data is Data.MEMBER and not describe_damage(host)
     )
 
 
@@ -164,25 +164,25 @@ def needs_salvage(state: ClusterState, node: str = "") -> bool:
     return bool(remains) and not sound
 
 
-def advise_replacement(cluster: ClusterSpec, now: ClusterState, name: str) -> str:
+def advise_replacement(cluster: ClusterSpec, state: ClusterState, name: str) -> str:
     """Advise what to do about a member whose data is lost or damaged."""
-    if now.has_quorum or now.denied:
-        return f"replace it with {wording_of(cluster, now).say(Remedy.REPLACE, name)}"
-    if now.size(len(cluster.nodes)) == 1:
-        return advise_start(cluster, now)
-    return f"get the quorum back first: {advise_start(cluster, now)}"
+    if state.has_quorum or state.denied:
+        return f"replace it with {wording_of(cluster, state).say(Remedy.REPLACE, name)}"
+    if state.size(len(cluster.nodes)) == 1:
+        return advise_start(cluster, state)
+    return f"get the quorum back first: {advise_start(cluster, state)}"
 
 
-def quorum_has_data(cluster: ClusterSpec, now: ClusterState) -> bool:
+def quorum_has_data(cluster: ClusterSpec, state: ClusterState) -> bool:
     """Whether enough members for a quorum are known to have their data."""
-    return len(_alive(cluster, now)) >= quorum(now.size(len(cluster.nodes)))
+    return len(_alive(cluster, state)) >= quorum(state.size(len(cluster.nodes)))
 
 
-def _alive(cluster: ClusterSpec, now: ClusterState) -> list[HostState]:
-    sound = with_data(now)
+def _alive(cluster: ClusterSpec, state: ClusterState) -> list[HostState]:
+    sound = with_data(state)
     return [
         host
-        for name, host in now.hosts.items()
+        for name, host in state.hosts.items()
         if runs_without_data(cluster, host) or (name in sound and not describe_missing(cluster, host))
     ]
 
@@ -194,12 +194,12 @@ def peer_of(host: HostState) -> str:
     return listed.get(name, "")
 
 
-def moved(cluster: ClusterSpec, now: ClusterState) -> tuple[str, ...]:
+def moved(cluster: ClusterSpec, state: ClusterState) -> tuple[str, ...]:
     """Name the members whose units have another address than the inventory."""
     return tuple(
         node.name
         for node in cluster.nodes
-        if (host := now.hosts.get(node.name))
+        if (host := state.hosts.get(node.name))
         and host.data is Data.MEMBER
         and (peer := urlsplit(peer_of(host)).hostname)
         and (node.address or node.advertise)
@@ -207,12 +207,12 @@ def moved(cluster: ClusterSpec, now: ClusterState) -> tuple[str, ...]:
     )
 
 
-def majority_readdressed(cluster: ClusterSpec, now: ClusterState) -> bool:
+def majority_readdressed(cluster: ClusterSpec, state: ClusterState) -> bool:
     """Whether the quorum is lost and too few members with data are at their inventory address to form one."""
-    away = moved(cluster, now)
-    size = now.size(len(cluster.nodes))
-    alive = [name for name, host in now.hosts.items() if host.data is Data.MEMBER]
-    return not now.has_quorum and len(alive) - len(away) < quorum(size) <= len(alive)
+    away = moved(cluster, state)
+    size = state.size(len(cluster.nodes))
+    alive = [name for name, host in state.hosts.items() if host.data is Data.MEMBER]
+    return not state.has_quorum and len(alive) - len(away) < quorum(size) <= len(alive)
 
 
 def advise_check(cluster: ClusterSpec) -> str:
@@ -220,75 +220,77 @@ def advise_check(cluster: ClusterSpec) -> str:
     return f"run {wording_of(cluster).say(Remedy.CHECK)}"
 
 
-def advise_start(cluster: ClusterSpec, now: ClusterState, node: str = "") -> str:
+def advise_start(cluster: ClusterSpec, state: ClusterState, node: str = "") -> str:
     """Advise which task brings back the members that are down. A command on a host is given only for `node`."""
-    say = wording_of(cluster, now).say
-    if waiting := [fix for host in now.hosts.values() if (fix := hidden_data(host))]:
+    say = wording_of(cluster, state).say
+    if waiting := [fix for host in state.hosts.values() if (fix := hidden_data(host))]:
         return waiting[0]
-    lacking = [path for host in now.hosts.values() if not host.health.serves_reads for path in host.missing]
-    if lacking and not now.unreachable and (fix := _put_back(cluster, now, lacking)):
+    lacking = [path for host in state.hosts.values() if not host.health.serves_reads for path in host.missing]
+    if lacking and not state.unreachable and (fix := _put_back(cluster, state, lacking)):
         return fix
-    if now.has_quorum or any(by_hand(host) and host.data is Data.UNKNOWN for host in now.hosts.values()):
-        return say(Remedy.START if now.unreachable or now.denied else Remedy.REPAIR_OR_START, node)
-    if majority_readdressed(cluster, now):
+    if state.has_quorum or any(by_hand(host) and host.data is Data.UNKNOWN for host in state.hosts.values()):
+        return say(Remedy.START if state.unreachable or state.denied else Remedy.REPAIR_OR_START, node)
+    if majority_readdressed(cluster, state):
         again = f"`readdress --confirm {cluster.name}`"
-        if all(now.hosts[name].unit.active == "inactive" for name in moved(cluster, now)):
+        if all(state.hosts[name].unit.active == "inactive" for name in moved(cluster, state)):
             return (
                 "run `start`, then `readdress` to move the stopped members one by one. If their old addresses no "
                 f"longer exist, run {again} instead"
             )
         return f"run {again} to move the members to their addresses in the inventory"
-    able = _alive(cluster, now)
-    size = now.size(len(cluster.nodes))
+    able = _alive(cluster, state)
+    size = state.size(len(cluster.nodes))
     alive = len(able)
     kept = {host.node: why for host in able if (why := current_obstacle(host))}
     if alive - len(kept) < quorum(size) <= alive:
         return (
             f"fix what keeps {', '.join(sorted(kept))} from running. For {min(kept)}: {kept[min(kept)].fix}"
         )
-    new = allows(cluster, "deploy") and not (now.formed or now.unreachable)
+    new = allows(cluster, "deploy") and not (state.formed or state.unreachable)
     task = "run `deploy`" if new else say(Remedy.START, node)
-    waiting = [name for name, host in now.hosts.items() if host.unit.running and not host.health.serves_reads]
+    waiting = [
+        name for name, host in state.hosts.items() if host.unit.running and not host.health.serves_reads
+    ]
     if alive >= quorum(size) and len(waiting) >= max(size, alive):
         return advise_check(cluster)
     if alive >= quorum(size) or new:
         return task
-    if now.unreachable:
-        if alive + len(now.unreachable) < quorum(size):
+    if state.unreachable:
+        if alive + len(state.unreachable) < quorum(size):
             task = f"run `recover --confirm {cluster.name}`"
-        return f"make {' '.join(sorted(now.unreachable))} reachable, then {task}"
-    return advise_recovery(cluster, now)
+        return f"make {' '.join(sorted(state.unreachable))} reachable, then {task}"
+    return advise_recovery(cluster, state)
 
 
-def _put_back(cluster: ClusterSpec, now: ClusterState, lacking: list[str]) -> str:
+def _put_back(cluster: ClusterSpec, state: ClusterState, lacking: list[str]) -> str:
     """Name the task that writes missing files. `deploy` refuses while a member has lost its data."""
     lost = " ".join(
-        name for name, host in now.hosts.items() if host.marker and describe_missing(cluster, host)
+        name for name, host in state.hosts.items() if host.marker and describe_missing(cluster, host)
     )
-    if now.has_quorum or not lost:
+    if state.has_quorum or not lost:
         return "run `deploy`"
-    if not quorum_has_data(cluster, now):
+    if not quorum_has_data(cluster, state):
         return ""
     if all(Layout.CURRENT in path for path in lacking):
         return "run `rotate-certs`, which writes the missing certificates"
     return f"take {lost} out of the inventory for one `deploy`, which repairs and starts the other members"
 
 
-def advise_start_or_replace(cluster: ClusterSpec, now: ClusterState) -> str:
+def advise_start_or_replace(cluster: ClusterSpec, state: ClusterState) -> str:
     """Like `advise_start`, and add what to do if a required host never comes back."""
-    if split := describe_split(now):
+    if split := describe_split(state):
         return split
-    fix = advise_start(cluster, now)
-    if quorum_has_data(cluster, now) or not now.unreachable:
+    fix = advise_start(cluster, state)
+    if quorum_has_data(cluster, state) or not state.unreachable:
         return fix
     instead = wording_of(cluster).say(Remedy.GIVE_UP_HOST)
-    return f"{fix}. If a host is permanently lost, {instead}, then {advise_recovery(cluster, now)}"
+    return f"{fix}. If a host is permanently lost, {instead}, then {advise_recovery(cluster, state)}"
 
 
-def advise_recovery(cluster: ClusterSpec, now: ClusterState) -> str:
+def advise_recovery(cluster: ClusterSpec, state: ClusterState) -> str:
     """Advise which task brings back a cluster that has permanently lost its quorum."""
-    if with_data(now):
+    if with_data(state):
         return f"run `recover --confirm {cluster.name}` to rebuild the cluster from the data that is left"
-    if needs_salvage(now):
+    if needs_salvage(state):
         return f"run `recover --confirm {cluster.name}`, which salvages what is sound. Delete no file"
     return f"run {RESTORE}"

@@ -26,10 +26,10 @@ LINES = 400
 """How far back the journal is read: etcd logs about 60 lines until it is ready, and a panic adds 60."""
 
 
-def examine(cluster: ClusterSpec, held: Generation | None, now: ClusterState, host: Host) -> HostState:
-    """Return what `now` has of the host, with what the deeper look adds. Never raises."""
-    seen = now.hosts[host.name]
-    asks = held and seen.unit.running and not (now.has_quorum or seen.unit.frozen or describe_split(now))
+def examine(cluster: ClusterSpec, held: Generation | None, state: ClusterState, host: Host) -> HostState:
+    """Return what `state` has of the host, with what the deeper look adds. Never raises."""
+    seen = state.hosts[host.name]
+    asks = held and seen.unit.running and not (state.has_quorum or seen.unit.frozen or describe_split(state))
     members = _own_members(cluster, held, host) if asks else ()
     return replace(seen, failure=read_failure(seen, host), own_members=members)
 

@@ -58,9 +58,9 @@ class Diagnosis:
 _Found = Iterator[tuple[StatusRow, Coded]]
 
 
-def diagnose(cluster: ClusterSpec, now: ClusterState) -> tuple[Diagnosis, ...]:
+def diagnose(cluster: ClusterSpec, state: ClusterState) -> tuple[Diagnosis, ...]:
     """List all faults. The faults of one member are in the order in which to fix them."""
-    seen = rows(cluster, now, {})
+    seen = rows(cluster, state, {})
     checks = {
         Fault.COPY: _copies,
         Fault.DATA_GONE: _data_gone,
@@ -73,8 +73,8 @@ def diagnose(cluster: ClusterSpec, now: ClusterState) -> tuple[Diagnosis, ...]:
     return tuple(
         Diagnosis(row, fault, advice)
         for fault, check in checks.items()
-        for row, advice in check(cluster, now, seen)
-        if fault is Fault.COPY or not describe_clone(now, row.node or "")
+        for row, advice in check(cluster, state, seen)
+        if fault is Fault.COPY or not describe_clone(state, row.node or "")
     )
 
 
@@ -83,35 +83,37 @@ def has_data_only(host: HostState) -> bool:
     return host.marker is not None and host.data is Data.MEMBER and not (host.installed or host.unit.running)
 
 
-def listed(now: ClusterState, row: StatusRow) -> Member | None:
+def listed(state: ClusterState, row: StatusRow) -> Member | None:
     """Return a row's entry in the member list, if it has one."""
-    return next((m for m in now.members if m.id == row.id and row.role != "not a member"), None)
+    return next((m for m in state.members if m.id == row.id and row.role != "not a member"), None)
 
 
-def _data_gone(cluster: ClusterSpec, now: ClusterState, seen: Sequence[StatusRow]) -> _Found:
+def _data_gone(cluster: ClusterSpec, state: ClusterState, seen: Sequence[StatusRow]) -> _Found:
     """Running members come first, because they look healthy until they restart."""
     found = [
-        (row, now.hosts[row.node], what)
+        (row, state.hosts[row.node], what)
         for row in seen
-        if row.node and (what := data_loss.describe_loss(cluster, now, row))
+        if row.node and (what := data_loss.describe_loss(cluster, state, row))
     ]
     for row, host, _ in found:
         if host.unit.running:
-            fix = data_loss.runs_without_data_advice(cluster, now, host)
+            fix = data_loss.runs_without_data_advice(cluster, state, host)
             yield row, Coded("data-lost", f"{host.node} {fix}")
     for row, host, what in found:
         if fix := hidden_data(host):
             yield row, Coded("disk-unmounted", f"{host.node} is down: {fix}")
         elif not host.unit.running:
-            fix = data_loss.advise_replacement(cluster, now, host.node)
+            fix = data_loss.advise_replacement(cluster, state, host.node)
             yield row, Coded("data-lost", f"{host.node} has no data: {what}. {data_loss.NEVER_START} {fix}")
 
 
-def _membership(cluster: ClusterSpec, now: ClusterState, seen: Sequence[StatusRow]) -> _Found:
+def _membership(cluster: ClusterSpec, state: ClusterState, seen: Sequence[StatusRow]) -> _Found:
     """A new node that can replace a lost member comes first: one replacement fixes both."""
-    say = wording_of(cluster, now).say
-    paired = {name: str(place) for place in vacancies(cluster, now, seen) for name in (place.lost, place.new)}
-    names = {row: row.node or matching.name_argument(cluster, now, row.id or 0) for row in seen}
+    say = wording_of(cluster, state).say
+    paired = {
+        name: str(place) for place in vacancies(cluster, state, seen) for name in (place.lost, place.new)
+    }
+    names = {row: row.node or matching.name_argument(cluster, state, row.id or 0) for row in seen}
     yield from ((row, Coded("replaceable", paired[name])) for row, name in names.items() if name in paired)
     for row, name in names.items():
         if name in paired:
@@ -123,25 +125,25 @@ def _membership(cluster: ClusterSpec, now: ClusterState, seen: Sequence[StatusRo
         elif row.node is None:
             fix = f"Add it to the inventory, or run `remove-node --name {name}`"
             yield row, Coded("not-in-inventory", f"{row.name}: {row.error}. {fix}")
-        elif row.role == "unstarted" and not data_loss.describe_loss(cluster, now, row):
-            fix = _first_start(cluster, now, row)
+        elif row.role == "unstarted" and not data_loss.describe_loss(cluster, state, row):
+            fix = _first_start(cluster, state, row)
             yield row, Coded("never-started", f"{name} is in the member list but never started: {fix}")
         elif row.role == "not a member":
-            fix = say(Remedy.JOIN, name, task=data_loss.task_to_join(now.hosts.get(name)))
-            if name in now.hosts and now.hosts[name].data is Data.MEMBER:
+            fix = say(Remedy.JOIN, name, task=data_loss.task_to_join(state.hosts.get(name)))
+            if name in state.hosts and state.hosts[name].data is Data.MEMBER:
                 fix += ". Keep the data that this moves aside: an ejected member may have writes that the cluster lacks"
             yield row, Coded("not-a-member", f"{name} is in the inventory but not in the member list: {fix}")
 
 
-def _first_start(cluster: ClusterSpec, now: ClusterState, row: StatusRow) -> str:
+def _first_start(cluster: ClusterSpec, state: ClusterState, row: StatusRow) -> str:
     """`deploy` starts a member that has data, and a founding member, whose id follows from its URL and the token."""
-    host = now.hosts[row.node or ""]
+    host = state.hosts[row.node or ""]
     if host.holds not in (None, row.id):
         return (
             f"its host has the data of another member ({host.holds:x}). Run `replace-node --name {row.node}`"
         )
     url = matching.peer_url(cluster, cluster.node(host.node))
-    token = next((each.token for each in now.hosts.values() if each.token), "")
+    token = next((each.token for each in state.hosts.values() if each.token), "")
     if host.data is Data.MEMBER or (url and token and row.id == member_id([url], token)):
         return "run `deploy`"
     resume = f"run `add-node --name {row.node}` to finish adding it"
@@ -150,11 +152,11 @@ def _first_start(cluster: ClusterSpec, now: ClusterState, row: StatusRow) -> str
     return f"run `deploy` if a deploy was interrupted. If the member was added later, {resume}"
 
 
-def _identity(cluster: ClusterSpec, now: ClusterState, seen: Sequence[StatusRow]) -> _Found:
+def _identity(cluster: ClusterSpec, state: ClusterState, seen: Sequence[StatusRow]) -> _Found:
     for row in seen:
-        if row.node and allows(cluster, "readdress") and (member := listed(now, row)):
+        if row.node and allows(cluster, "readdress") and (member := listed(state, row)):
             node = cluster.node(row.node)
-            host = now.hosts.get(row.node)
+            host = state.hosts.get(row.node)
             name = host.marker.name if host and host.marker else member.name
             if name not in ("", node.name):
                 fix = matching.advise_name(cluster, node.name, name)
@@ -164,18 +166,18 @@ def _identity(cluster: ClusterSpec, now: ClusterState, seen: Sequence[StatusRow]
                 yield row, Coded("new-address", f"its peer URL in the inventory is {wanted}: {fix}")
 
 
-def _down(cluster: ClusterSpec, now: ClusterState, seen: Sequence[StatusRow]) -> _Found:
-    replaced = {place.lost for place in vacancies(cluster, now, seen)}
+def _down(cluster: ClusterSpec, state: ClusterState, seen: Sequence[StatusRow]) -> _Found:
+    replaced = {place.lost for place in vacancies(cluster, state, seen)}
     for row in seen:
         if row.role == "unreachable":
-            hint = now.hints.get(row.name)
+            hint = state.hints.get(row.name)
             parts = [f"the state of {row.node} is unknown: {row.error}", hint]
             answers = hint and allows(cluster, "deploy")  # our own observer has hints only for such hosts
-            if not answers and now.has_quorum and row.node not in replaced and listed(now, row):
+            if not answers and state.has_quorum and row.node not in replaced and listed(state, row):
                 fix = wording_of(cluster).say(Remedy.GIVE_UP_MEMBER, row.name)
                 parts.append(f"if it never comes back, {fix}")
             yield row, Coded("unreachable", "; ".join(filter(None, parts)))
-        elif (host := now.hosts.get(row.name)) and (advice := _why_down(cluster, now, row, host)):
+        elif (host := state.hosts.get(row.name)) and (advice := _why_down(cluster, state, row, host)):
             yield row, advice
 
 
@@ -220,35 +222,39 @@ def _coded_cause(cluster: ClusterSpec, host: HostState, said: str) -> Coded:
     return Coded("unhealthy", said)
 
 
-def _risks(cluster: ClusterSpec, now: ClusterState, seen: Sequence[StatusRow]) -> _Found:
+def _risks(cluster: ClusterSpec, state: ClusterState, seen: Sequence[StatusRow]) -> _Found:
     for row in seen:
-        if (host := now.hosts.get(row.node or "")) and host.installed:
+        if (host := state.hosts.get(row.node or "")) and host.installed:
             if warning := few_inodes(host):
                 yield row, Coded("few-inodes", warning)
             if host.health.ok and host.unit.enabled == "disabled":
                 said = f"{host.node} would not start after a reboot, because {runner_on(host)} is disabled"
-                fix = wording_of(cluster, now).say(Remedy.ENABLE, host.node)
+                fix = wording_of(cluster, state).say(Remedy.ENABLE, host.node)
                 yield row, Coded("unit-disabled", f"{said}: {fix}")
-            if (member := listed(now, row)) and member.listed_as and len(now.serving) == len(now.voters):
+            if (
+                (member := listed(state, row))
+                and member.listed_as
+                and len(state.serving) == len(state.voters)
+            ):
                 said = f"{host.node} is listed with the name and client URL of its copy on {member.listed_as}"
                 yield row, Coded("wrong-name", f"{said}: run `restart --node {host.node}`")
 
 
-def _copies(cluster: ClusterSpec, now: ClusterState, seen: Sequence[StatusRow]) -> _Found:
+def _copies(cluster: ClusterSpec, state: ClusterState, seen: Sequence[StatusRow]) -> _Found:
     for row in seen:
         if row.role == "outside":
             said = f"{row.node} is outside the cluster: {row.error}"
-            yield row, Coded("first-identity", f"{said}. {now.hints[row.name]}")
-        elif copy := describe_clone(now, row.node or ""):
+            yield row, Coded("first-identity", f"{said}. {state.hints[row.name]}")
+        elif copy := describe_clone(state, row.node or ""):
             yield row, Coded("cloned-host", f"{row.node} {copy}")
-        elif (host := now.hosts.get(row.node or "")) and host.copy_of:
-            yield row, Coded("wrong-data", f"{row.node} {describe_copy(now, host)}")
+        elif (host := state.hosts.get(row.node or "")) and host.copy_of:
+            yield row, Coded("wrong-data", f"{row.node} {describe_copy(state, host)}")
         elif host and serves_alone(host):
-            yield row, _advise_rejoin(cluster, now, host.node)
+            yield row, _advise_rejoin(cluster, state, host.node)
 
 
-def _advise_rejoin(cluster: ClusterSpec, now: ClusterState, name: str) -> Coded:
-    rejoin = wording_of(cluster, now).say(Remedy.REPLACE, name, confirm=cluster.name)
+def _advise_rejoin(cluster: ClusterSpec, state: ClusterState, name: str) -> Coded:
+    rejoin = wording_of(cluster, state).say(Remedy.REPLACE, name, confirm=cluster.name)
     return Coded(
         "serves-alone",
         f"{name} runs as a cluster of its own, so its clients see other data than the majority has. Its settings list "
@@ -257,7 +263,7 @@ def _advise_rejoin(cluster: ClusterSpec, now: ClusterState, name: str) -> Coded:
     )
 
 
-def _learners(cluster: ClusterSpec, now: ClusterState, seen: Sequence[StatusRow]) -> _Found:
+def _learners(cluster: ClusterSpec, state: ClusterState, seen: Sequence[StatusRow]) -> _Found:
     for row in seen:
         if row.node and row.role == "learner":
-            yield row, Coded("learner", wording_of(cluster, now).say(Remedy.PROMOTE, row.node))
+            yield row, Coded("learner", wording_of(cluster, state).say(Remedy.PROMOTE, row.node))

@@ -22,37 +22,38 @@ EARLY_EXITS = 2
 """How often etcd may exit during startup and still come up, for example after a briefly full disk."""
 
 
-def find_cause(cluster: ClusterSpec, now: ClusterState, name: str) -> Obstacle | None:
+def find_cause(cluster: ClusterSpec, state: ClusterState, name: str) -> Obstacle | None:
     """Say what is wrong on a member's own host; None if nothing is seen there."""
-    host = now.hosts[name]
+    host = state.hosts[name]
     if host.health.ok or "member list" in host.denied:
         return next(iter(obstacles(host)), missing_files(host) if host.missing else None)
-    if copies := [each.node for each in now.hosts.values() if each.copy_of == name]:
+    if copies := [each.node for each in state.hosts.values() if each.copy_of == name]:
         return Obstacle(
             f"{copies[0]} has taken its place", f"keep its data, and stop etcd on {copies[0]} first"
         )
     if damage := data_loss.describe_damage(host):
         return Obstacle(
-            damage, f"do not repair or delete it by hand: {data_loss.advise_replacement(cluster, now, name)}"
+            damage,
+            f"do not repair or delete it by hand: {data_loss.advise_replacement(cluster, state, name)}",
         )
     if found := current_obstacle(host):
         return found
-    old = rebinding(cluster, now).get(name)
+    old = rebinding(cluster, state).get(name)
     outdated = old not in (None, "127.0.0.1", "::1") and allows(cluster, "readdress")
-    if outdated and name not in data_loss.moved(cluster, now):
+    if outdated and name not in data_loss.moved(cluster, state):
         return Obstacle(
             f"it still binds {old}, not its new address {cluster.node(name).bind}", "run `readdress`"
         )
     if host.failure and host.failure.ended and not host.failure.means:
-        start = wording_of(cluster, now).say(Remedy.START, name)
+        start = wording_of(cluster, state).say(Remedy.START, name)
         return Obstacle(host.failure.seen, f"`logs --node {name}` shows more. Once it is fixed, {start}")
     return None
 
 
-def describe_cause(cluster: ClusterSpec, now: ClusterState, name: str) -> str:
+def describe_cause(cluster: ClusterSpec, state: ClusterState, name: str) -> str:
     """Describe a member with its `find_cause`, to follow its name; empty if there is none."""
-    host = now.hosts[name]
-    found = find_cause(cluster, now, name)
+    host = state.hosts[name]
+    found = find_cause(cluster, state, name)
     if found is None:
         return ""
     if host.unit.frozen:
@@ -68,18 +69,18 @@ def describe_cause(cluster: ClusterSpec, now: ClusterState, name: str) -> str:
     return f"is down{' and cannot start' if obstacles(host) else ''}: {found}"
 
 
-def describe_unhealthy(cluster: ClusterSpec, now: ClusterState, name: str) -> str:
+def describe_unhealthy(cluster: ClusterSpec, state: ClusterState, name: str) -> str:
     """Describe a running but unhealthy member, and what to do. If the others have a quorum, a restart is harmless."""
-    host = now.hosts[name]
-    unit = now.hosts[name].unit
-    if found := describe_cause(cluster, now, name):
+    host = state.hosts[name]
+    unit = state.hosts[name].unit
+    if found := describe_cause(cluster, state, name):
         return found
     if unit.active == "activating" and unit.crashes > EARLY_EXITS and (unit.age or 0) < YOUNG:
         return f"keeps exiting and restarting ({unit.crashes} times so far): `logs --node {name}` shows why"
     why = host.endpoint_error or host.members_error or f"etcd does not respond ({unit.active})"
-    spare = now.has_quorum and (now.tolerates or 0) >= 0
+    spare = state.has_quorum and (state.tolerates or 0) >= 0
     fix = "the others keep the quorum" if spare else "one node at a time, as the quorum may depend on it"
-    say = wording_of(cluster, now).say
+    say = wording_of(cluster, state).say
     by_hand = f"If it stays unhealthy, {say(Remedy.RESTART, name)} ({fix})"
     if (logged := host.failure) and logged.fix and logged.kind is not Topic.PEERS:
         return f"is running but unhealthy: {why}. Its log shows that {logged.means}; {logged.fix}. {by_hand}"
@@ -94,9 +95,10 @@ def describe_unhealthy(cluster: ClusterSpec, now: ClusterState, name: str) -> st
     )
 
 
-def unhealthy_notes(cluster: ClusterSpec, now: ClusterState) -> dict[str, str]:
+def unhealthy_notes(cluster: ClusterSpec, state: ClusterState) -> dict[str, str]:
     """Describe the members that run but are unhealthy, or are healthy between two crashes on a full disk."""
-    crashed = [name for name, host in now.serving.items() if host.unit.crashes and full(host)]
+    crashed = [name for name, host in state.serving.items() if host.unit.crashes and full(host)]
     return {
-        name: f"{name} {describe_unhealthy(cluster, now, name)}" for name in sorted((*now.stalled, *crashed))
+        name: f"{name} {describe_unhealthy(cluster, state, name)}"
+        for name in sorted((*state.stalled, *crashed))
     }

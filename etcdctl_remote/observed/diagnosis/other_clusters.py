@@ -10,68 +10,68 @@ from .copied_data import describe_copy
 from .remedies import Remedy, wording_on
 
 
-def inventory_cluster_id(now: ClusterState, nodes: int) -> int | None:
+def inventory_cluster_id(state: ClusterState, nodes: int) -> int | None:
     """Return the id of the inventory's cluster. None if that cannot be decided, or only one cluster responds.
 
     A cluster counts if one of its hosts still responds for the cluster in its marker, or if it is healthy on a majority
     of the inventory's `nodes`. Two that count are one cluster before and after a recovery. Only their keys show which
     one is in use.
     """
-    if len(now.cluster_ids) < 2:
+    if len(state.cluster_ids) < 2:
         return None
-    hosts = now.hosts.values()
+    hosts = state.hosts.values()
     true = {host.cluster_id for host in hosts if host.marker and host.marker.cluster_id == host.cluster_id}
-    serving = Counter(host.cluster_id for host in now.serving.values())
+    serving = Counter(host.cluster_id for host in state.serving.values())
     used = {id for id, count in serving.items() if count >= quorum(nodes)}
-    found = (true & set(now.cluster_ids)) | used
+    found = (true & set(state.cluster_ids)) | used
     return found.pop() if len(found) == 1 else None
 
 
-def several_clusters(now: ClusterState) -> str:
+def several_clusters(state: ClusterState) -> str:
     """Say which clusters respond on which nodes; empty unless there are several."""
-    ids = ", ".join(f"{id:x} on {' '.join(nodes)}" for id, nodes in now.cluster_ids.items())
-    return f"more than one cluster responds: {ids}" if len(now.cluster_ids) > 1 else ""
+    ids = ", ".join(f"{id:x} on {' '.join(nodes)}" for id, nodes in state.cluster_ids.items())
+    return f"more than one cluster responds: {ids}" if len(state.cluster_ids) > 1 else ""
 
 
-def advise_other_clusters(now: ClusterState) -> dict[str, str]:
+def advise_other_clusters(state: ClusterState) -> dict[str, str]:
     """Give advice for each host of another cluster; for all hosts if the inventory's cluster is unknown."""
-    if len(now.cluster_ids) < 2:
+    if len(state.cluster_ids) < 2:
         return {}
-    if now.own is None:
+    if state.own is None:
         return {
             name: f"is a member of cluster {id:x}, which may or may not be the inventory's cluster. Check which "
-            f"cluster has your keys: {_keys(now, name)}. Then run `sudo systemctl stop etcd` on "
+            f"cluster has your keys: {_keys(state, name)}. Then run `sudo systemctl stop etcd` on "
             "the nodes of the other cluster, and `status` to see how they can join"
-            for id, names in now.cluster_ids.items()
+            for id, names in state.cluster_ids.items()
             for name in names
         }
-    served = any(host.cluster_id == now.own for host in now.serving.values())
+    served = any(host.cluster_id == state.own for host in state.serving.values())
     fix = (
         "`replace-node --name {}` to move its data aside and add it to the cluster"
         if served
         else "`status` for the next step"
     )
     return {
-        name: f"is a member of cluster {id:x}, but the inventory's cluster is {now.own:x} (on "
-        f"{' '.join(now.cluster_ids[now.own])}): "
+        name: f"is a member of cluster {id:x}, but the inventory's cluster is {state.own:x} (on "
+        f"{' '.join(state.cluster_ids[state.own])}): "
         f"run `sudo systemctl stop etcd` on {name}, then {fix.format(name)}"
-        for id, names in now.cluster_ids.items()
-        if id != now.own
+        for id, names in state.cluster_ids.items()
+        if id != state.own
         for name in names
     }
 
 
-def describe_clone(now: ClusterState, name: str) -> str:
+def describe_clone(state: ClusterState, name: str) -> str:
     """Say that a host is a clone of another member's host, and how to blank it; empty if it is none.
 
     Only if the original is healthy and has its data: otherwise the copy may be all that is left.
     """
-    host = now.hosts.get(name)
+    host = state.hosts.get(name)
     if not (host and host.installed and (marker := host.marker)) or marker.name == name:
         return ""
     if host.holds not in (None, marker.member_id):  # only the marker was copied: the data is its own
         return ""
-    original = now.serving.get(marker.name)
+    original = state.serving.get(marker.name)
     if not (original and original.marker == marker and original.data is Data.MEMBER):
         return ""
     if host.unit.pid == original.unit.pid:  # two nodes lead to one machine
@@ -81,22 +81,22 @@ def describe_clone(now: ClusterState, name: str) -> str:
     aside = [f"mv -T {path}/{what} {path}/moved-aside.copy" for path, what in places.items()]
     marks = f"{Layout.UNIT} {config.paths.pki} {config.paths.identity} {config.paths.marker}"
     blank = " && ".join(("systemctl disable --now etcd", *aside, f"rm -r {marks}", "systemctl daemon-reload"))
-    task = "replace-node" if any(member.name == name for member in now.members) else "add-node"
+    task = "replace-node" if any(member.name == name for member in state.members) else "add-node"
     return (
         f"is a copy of {marker.name}: it has the identity, keys and data of that member, and must never run as it. "
         f"Blank it with `sudo sh -c '{blank}'` on {name}, then run `{task} --name {name}`"
     )
 
 
-def describe_other_data(now: ClusterState, host: HostState) -> str:
+def describe_other_data(state: ClusterState, host: HostState) -> str:
     """Warn if a host has the data of another member or cluster: with it, there would be two of them."""
     if host.copy_of:
-        return describe_copy(now, host)
-    serving = {each.cluster_id for each in now.serving.values()}
+        return describe_copy(state, host)
+    serving = {each.cluster_id for each in state.serving.values()}
     # With the data of another cluster, etcd waits for a quorum and does not respond, even if it runs.
     if host.endpoint or host.installed is None or host.data is not Data.MEMBER or host.written_by is None:
         return ""
-    if not host.unit.running and (owner := _owner(now, host, host.written_by[1])):
+    if not host.unit.running and (owner := _owner(state, host, host.written_by[1])):
         return (
             f"has the data of {owner}, so starting it would run that member twice. Put its own data back, or run "
             f"`replace-node --name {host.node}` to move this data aside and add it as a new member"
@@ -104,24 +104,24 @@ def describe_other_data(now: ClusterState, host: HostState) -> str:
     if len(serving) != 1:
         return ""
     id = host.written_by[0]
-    serves = sorted(now.serving)
+    serves = sorted(state.serving)
     if id in serving:
         return ""
     seen = f"has data of cluster {id:x}, but cluster {' '.join(f'{each:x}' for each in serving if each)} is running"
-    if len(serves) < quorum(len(now.hosts) + len(now.unreachable)):
+    if len(serves) < quorum(len(state.hosts) + len(state.unreachable)):
         return (
-            f"{seen} on {' '.join(serves)} only. Check whether the running cluster has your keys: {_keys(now, serves[0])}. "
+            f"{seen} on {' '.join(serves)} only. Check whether the running cluster has your keys: {_keys(state, serves[0])}. "
             f"If it has them all, run `replace-node --name {host.node}` to add {host.node} to it. If not, leave the "
             f"data on {host.node} untouched and run `sudo systemctl stop etcd` on {' '.join(serves)}"
         )
     return f"{seen}: run `replace-node --name {host.node}` to move this data aside and add it as a new member"
 
 
-def _owner(now: ClusterState, host: HostState, id: int) -> str:
+def _owner(state: ClusterState, host: HostState, id: int) -> str:
     """Name the other host whose member has this id. Its data or its disk was copied."""
     if host.marker and host.marker.member_id == id:
         return ""
-    others = (each for each in now.hosts.values() if each.node != host.node)
+    others = (each for each in state.hosts.values() if each.node != host.node)
     return next((o.node for o in others if id in (o.holds, o.marker and o.marker.member_id)), "")
 
 

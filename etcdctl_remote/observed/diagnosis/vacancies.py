@@ -41,21 +41,23 @@ class Vacancy:
         )
 
 
-def vacancies(cluster: ClusterSpec, now: ClusterState, seen: Sequence[StatusRow] = ()) -> tuple[Vacancy, ...]:
+def vacancies(
+    cluster: ClusterSpec, state: ClusterState, seen: Sequence[StatusRow] = ()
+) -> tuple[Vacancy, ...]:
     """Find the pairs, in the inventory's order; none without a member list."""
-    if not (now.members and allows(cluster, "add-node")):
+    if not (state.members and allows(cluster, "add-node")):
         return ()
-    found = seen or rows(cluster, now, {})
-    listed = {member.id for member in now.members if member.started and not member.learner}
+    found = seen or rows(cluster, state, {})
+    listed = {member.id for member in state.members if member.started and not member.learner}
     lost = [
-        (row.node or name_argument(cluster, now, row.id), row.node is not None)
+        (row.node or name_argument(cluster, state, row.id), row.node is not None)
         for row in found
-        if row.id is not None and row.id in listed and (row.node is None or row.node in now.unreachable)
+        if row.id is not None and row.id in listed and (row.node is None or row.node in state.unreachable)
     ]
-    new = [row.node for row in found if row.role == "not a member" and row.node and _blank(now, row.node)]
+    new = [row.node for row in found if row.role == "not a member" and row.node and _blank(state, row.node)]
     return tuple(Vacancy(name, named, other) for (name, named), other in zip(lost, new, strict=False))
 
 
-def _blank(now: ClusterState, node: str) -> bool:
-    host = now.hosts.get(node)
+def _blank(state: ClusterState, node: str) -> bool:
+    host = state.hosts.get(node)
     return host is not None and host.data is not Data.MEMBER and not host.unit.running

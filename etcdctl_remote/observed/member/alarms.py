@@ -39,20 +39,20 @@ class Alarm:
         return f"{self.who} raised {self.kind}: {self.fix}"
 
 
-def standing(now: ClusterState, rows: Sequence[StatusRow]) -> Iterator[Alarm]:
+def standing(state: ClusterState, rows: Sequence[StatusRow]) -> Iterator[Alarm]:
     """List the alarms: first those of the rows, then those that name no member, then those of removed members."""
     for row in rows:
         for kind in row.alarms:
             fix = _FIX.get(kind, "see `etcdctl -c 'alarm list'`")
             yield Alarm(kind, row.id or 0, row.node, row.name, fix)
-    left = raised(now)
+    left = raised(state)
     for kind in left.pop(NO_ID, ()):
         fix = (
             "the members hold different data, and etcd does not report which one is wrong. Run `alarms.resolve` to "
             "compare them and see what to do"
         )
         yield Alarm(kind, NO_ID, None, "the cluster", fix if kind == CORRUPT else _FIX[kind])
-    for id in sorted(left.keys() - {member.id for member in now.members}) if now.members else ():
+    for id in sorted(left.keys() - {member.id for member in state.members}) if state.members else ():
         for kind in left[id]:
             fix = (
                 "the member was removed, but its alarm is still active and the cluster rejects writes. Run "

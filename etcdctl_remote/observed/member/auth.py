@@ -48,6 +48,6 @@ def advise_users(nodes: Iterable[str], etcdctl: str) -> str:
     )
 
 
-def denials(now: ClusterState) -> str:
+def denials(state: ClusterState) -> str:
     """Describe the denials on all nodes; empty if there are none."""
-    return "; ".join(f"{node}: {denial(node, now.hosts[node])}" for node in now.denied)
+    return "; ".join(f"{node}: {denial(node, state.hosts[node])}" for node in state.denied)

@@ -58,10 +58,10 @@ class LinkTrial:
     up: bool
 
 
-def questionable(now: ClusterState) -> Iterator[PeerLink]:
+def questionable(state: ClusterState) -> Iterator[PeerLink]:
     """List the links between healthy members to try. A missing link is tried once both ends had time to connect."""
-    urls = {member.id: member.peer_urls for member in now.members}
-    serving = [host for host in now.serving.values() if host.member_id in urls]
+    urls = {member.id: member.peer_urls for member in state.members}
+    serving = [host for host in state.serving.values() if host.member_id in urls]
     for host, other in permutations(serving, 2):
         if host.wire is None or host.wire.links is None or other.member_id is None:
             continue
@@ -78,19 +78,19 @@ class LinkProbe:
     fleet: Fleet
     trials: dict[PeerLink, LinkTrial] = field(default_factory=dict)
 
-    def corrected(self, held: Generation | None, now: ClusterState) -> ClusterState:
+    def corrected(self, held: Generation | None, state: ClusterState) -> ClusterState:
         """Return the observation with its links as new connections find them."""
-        links = [link for link in questionable(now) if self._can_try(link, held)]
+        links = [link for link in questionable(state) if self._can_try(link, held)]
         due = {f"{link.node} to {link.id:x}": link for link in links if self._due(link)}
         answers = self.fleet.spread(due, lambda link: _up(self.fleet.hosts[link.node], link, held))
         for name, answer in answers.items():
             if isinstance(answer, Exception):
                 raise answer
             self.trials[due[name]] = LinkTrial(clock(), answer)
-        hosts = dict(now.hosts)
+        hosts = dict(state.hosts)
         for link in links:
             hosts[link.node] = _with_link(hosts[link.node], link.id, up=self.trials[link].up)
-        return replace(now, hosts=hosts)
+        return replace(state, hosts=hosts)
 
     def _can_try(self, link: PeerLink, held: Generation | None) -> bool:
         return link.node in self.fleet.hosts and (link.reported or bool(own(held, (link.node, Kind.PEER))))

@@ -20,13 +20,13 @@ def peer_url(cluster: ClusterSpec, node: NodeSpec) -> str:
     return cluster.peer_url(node) if node.address or node.advertise else ""
 
 
-def own_peer_url(cluster: ClusterSpec, now: ClusterState, node: NodeSpec) -> str:
+def own_peer_url(cluster: ClusterSpec, state: ClusterState, node: NodeSpec) -> str:
     """The peer URL in the settings of a member that we do not manage; otherwise the inventory's."""
-    config = now.installed.get(node.name)
+    config = state.installed.get(node.name)
     return (config.peer_url if config else "") or peer_url(cluster, node)
 
 
-def case_matched(cluster: ClusterSpec, now: ClusterState) -> ClusterState:
+def case_matched(cluster: ClusterSpec, state: ClusterState) -> ClusterState:
     """Write observed peer URLs in the inventory's case, so that they compare equal: DNS names have no case.
 
     The inventory cannot be lower-cased instead, because member ids and units derive from its spelling.
@@ -49,7 +49,7 @@ def case_matched(cluster: ClusterSpec, now: ClusterState) -> ClusterState:
             host = replace(host, installed=replace(host.installed, listed=initial))
         return host
 
-    return replace(now, hosts={name: of(host) for name, host in now.hosts.items()})
+    return replace(state, hosts={name: of(host) for name, host in state.hosts.items()})
 
 
 def at(members: Sequence[Member], url: str) -> Member | None:
@@ -57,37 +57,37 @@ def at(members: Sequence[Member], url: str) -> Member | None:
     return next((member for member in members if url and url in member.peer_urls), None)
 
 
-def member_of(cluster: ClusterSpec, now: ClusterState, node: NodeSpec) -> Member | None:
+def member_of(cluster: ClusterSpec, state: ClusterState, node: NodeSpec) -> Member | None:
     """Find a node's entry in the member list; None if it has none.
 
     A marker of another node's member, as on a copied disk, is ignored.
     """
-    host = now.hosts.get(node.name)
-    listed = {member.id: member for member in now.members}
+    host = state.hosts.get(node.name)
+    listed = {member.id: member for member in state.members}
     if host and host.member_id is not None:
         return listed.get(host.member_id)
     marker = host.marker if host and host.marker and host.marker.name == node.name else None
     if marker and marker.member_id in listed:
         return listed[marker.member_id]
-    if found := at(now.members, own_peer_url(cluster, now, node)):
+    if found := at(state.members, own_peer_url(cluster, state, node)):
         return found
-    return None if marker else _by_name(cluster, now, node)
+    return None if marker else _by_name(cluster, state, node)
 
 
-def _by_name(cluster: ClusterSpec, now: ClusterState, node: NodeSpec) -> Member | None:
+def _by_name(cluster: ClusterSpec, state: ClusterState, node: NodeSpec) -> Member | None:
     """Find the only member that has the node's name and is not at another node's address."""
     others = {peer_url(cluster, other) for other in cluster.nodes if other.name != node.name}
-    same = [m for m in now.members if m.name == node.name and not others & set(m.peer_urls)]
+    same = [m for m in state.members if m.name == node.name and not others & set(m.peer_urls)]
     return same[0] if len(same) == 1 else None
 
 
-def name_argument(cluster: ClusterSpec, now: ClusterState, id: int) -> str:
+def name_argument(cluster: ClusterSpec, state: ClusterState, id: int) -> str:
     """Return the `--name` for a member that is not in the inventory: its name, or its id if the name is ambiguous."""
-    name = next((member.name for member in now.members if member.id == id), "")
+    name = next((member.name for member in state.members if member.id == id), "")
     taken = {
         "",
         *(node.name for node in cluster.nodes),
-        *(member.name for member in now.members if member.id != id),
+        *(member.name for member in state.members if member.id != id),
     }
     return f"{id:x}" if name in taken else name
 

@@ -43,7 +43,7 @@ def as_running(cluster: ClusterSpec, host: HostState) -> ClusterSpec:
     return replace(found, nodes=tuple(running(n) if n.name == host.node else n for n in cluster.nodes))
 
 
-def rebinding(cluster: ClusterSpec, now: ClusterState) -> dict[str, str]:
+def rebinding(cluster: ClusterSpec, state: ClusterState) -> dict[str, str]:
     """Find members that bind another address than the inventory's, by their process or else their unit.
 
     If they advertise a name, the member list does not show that.
@@ -51,7 +51,10 @@ def rebinding(cluster: ClusterSpec, now: ClusterState) -> dict[str, str]:
     return {
         node.name: bound
         for node in cluster.nodes
-        if node.address and (host := now.hosts.get(node.name)) and host.installed and host.data is Data.MEMBER
+        if node.address
+        and (host := state.hosts.get(node.name))
+        and host.installed
+        and host.data is Data.MEMBER
         if (bound := _address(host, _PEERS) or urlsplit(host.installed.endpoint).hostname)
         if bound != node.address
     }

@@ -32,23 +32,23 @@ from .survey import Found, refusing
 TAKEN = ("the certificates of the adopted members",)
 
 
-def certificates(session: Session, now: ClusterState, found: Found, imports: Imports) -> Generation:
+def certificates(session: Session, state: ClusterState, found: Found, imports: Imports) -> Generation:
     """Work out the store in memory. Once all hosts have our copies, these count, so any computer can continue."""
     cluster = session.cluster
     held = session.certs.held()
     clock = datetime.now(UTC)
-    if held and held.formed and held.formed.cluster_id not in now.cluster_ids and now.cluster_ids:
+    if held and held.formed and held.formed.cluster_id not in state.cluster_ids and state.cluster_ids:
         raise Refused(
             f"certs/{cluster.name} belongs to another {held.formed}; nothing was changed",
             "use another `cluster:` name, or put this inventory into its own folder",
         )
     keys = imported(cluster, imports, clock)[0]
-    if not all(host.token for host in now.hosts.values()):
+    if not all(host.token for host in state.hosts.values()):
         return _from_installations(
             session, found, {**(held.authorities.by_port if held else {}), **keys}, keys
         )
-    if held is None or any(host.token != held.token for host in now.hosts.values()):
-        held = from_hosts.read_generation(session, now.hosts)
+    if held is None or any(host.token != held.token for host in state.hosts.values()):
+        held = from_hosts.read_generation(session, state.hosts)
     cas = {port: _with_key(port, ca, keys, keys) for port, ca in held.authorities.distinct.items()}
     if cas == held.authorities.distinct:
         return held

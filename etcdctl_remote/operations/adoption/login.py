@@ -17,9 +17,9 @@ from ..carry_out import announced
 from ..session.session import Session
 
 
-def create(session: Session, now: ClusterState, ours: Login, root: Login) -> None:
+def create(session: Session, state: ClusterState, ours: Login, root: Login) -> None:
     """Create it, before any host gets its password."""
-    found = admin.find(session, now, [ours], root)
+    found = admin.find(session, state, [ours], root)
     if found is None:
         raise Failed(
             f"the etcd user {ours.user} was not created, because no member serves", "run the task again"
@@ -28,11 +28,11 @@ def create(session: Session, now: ClusterState, ours: Login, root: Login) -> Non
     announced(session, ChangeAuth).execute(Plan("adopt", found.stages("Create our user in etcd", changes)))
 
 
-def deletion(session: Session, now: ClusterState) -> tuple[Stage, ...]:
+def deletion(session: Session, state: ClusterState) -> tuple[Stage, ...]:
     """Plan to delete it. That ends our access, so the role that marks it goes first."""
     ours = session.certs.login()
     try:
-        found = admin.find(session, now) if ours and not now.denied else None
+        found = admin.find(session, state) if ours and not state.denied else None
     except admin.NoRootAccess:
         return ()
     if ours is None or found is None or found.accounts.ours != [ours.user]:

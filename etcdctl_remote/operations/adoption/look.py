@@ -110,13 +110,13 @@ def _look_at(named: ClusterSpec, asked: LookRequest, ui: UserInterface) -> Found
     with closing(fleet):
         seen = survey(fleet, hosts, asked.root_password)
         found = seen.found
-        now = ClusterState({host: each.member for host, each in found.items() if not each.unasked})
+        state = ClusterState({host: each.member for host, each in found.items() if not each.unasked})
         unnamed = (
-            _other_members(now, asked.name, asked.hosts, asked.login)
-            if len(now.serving) == len(hosts)
+            _other_members(state, asked.name, asked.hosts, asked.login)
+            if len(state.serving) == len(hosts)
             else ()
         )
-        obstacles.refuse(named, fleet, seen, (*obstacles.unhealthy(now), *unnamed))
+        obstacles.refuse(named, fleet, seen, (*obstacles.unhealthy(state), *unnamed))
     targets = asked.targets or {node.name: SshTarget.of(node) for node in named.nodes}
     described = merged({targets[host]: etcd for host, etcd in found.items()})
     text = inventory_text(asked.name, described, anchored(asked.login, path))
@@ -150,12 +150,12 @@ def named_hosts(task: str, path: Path, asked: LookRequest) -> ClusterSpec:
     return ClusterSpec(asked.name, Version(0, 0, 0), nodes, path)
 
 
-def _other_members(now: ClusterState, name: str, hosts: Sequence[str], login: SshFlags) -> Iterator[str]:
+def _other_members(state: ClusterState, name: str, hosts: Sequence[str], login: SshFlags) -> Iterator[str]:
     """Find members that were not named. We never connect to an address that only a member list gave us."""
-    ids = [host.member_id for host in now.hosts.values() if host.member_id]
+    ids = [host.member_id for host in state.hosts.values() if host.member_id]
     if len(set(ids)) < len(ids):
         raise UsageError("two of the hosts are the same member; nothing was changed", "name each host once")
-    if others := [member for member in now.members if member.id not in ids and member.started]:
+    if others := [member for member in state.members if member.id not in ids and member.started]:
         more = [urlsplit(url).hostname or "" for member in others for url in member.peer_urls[:1]]
         flags = [*ssh_section(login).items(), *(("host", host) for host in (*hosts, *more))]
         command = shlex.join(word for flag, value in flags for word in (f"--{flag.replace('_', '-')}", value))

@@ -102,13 +102,13 @@ def _findings(found: RunningEtcd) -> Iterator[str]:
         yield f"systemd restarts {', '.join(needing)} whenever etcd restarts, because of `Requires=` or `BindsTo=`"
 
 
-def additions(want: DesiredState) -> Iterator[str]:
+def additions(desired: DesiredState) -> Iterator[str]:
     """Say what an adoption creates on this computer and in etcd, and replaces on the hosts."""
-    cluster = want.cluster
-    if want.generation.issued:
+    cluster = desired.cluster
+    if desired.generation.issued:
         new = ", and new CAs for the ports without TLS" if cluster.tls != TlsSpec() else ""
         yield f"certs/{cluster.name} gets the members' certificates{new}; older copies of that folder no longer work"
-    if login := want.generation.login:
+    if login := desired.generation.login:
         yield f"our tasks get the etcd user {login.user}, with the role root"
     yield f"etcd's programs in {cluster.paths.bin} become links to their copies in {Layout.RELEASES}; the old files are kept"
 

@@ -89,22 +89,22 @@ def _with_member_list(found: RunningEtcd, others: Found) -> RunningEtcd:
     return found
 
 
-def unhealthy(now: ClusterState) -> Iterator[str]:
+def unhealthy(state: ClusterState) -> Iterator[str]:
     """Find two clusters, learners, alarms, and members that do not serve. Hosts that were not named are not judged."""
     repair = "To find and repair the fault, see `help attached`"
-    if len(now.cluster_ids) > 1:
-        groups = " and ".join(", ".join(names) for names in now.cluster_ids.values())
+    if len(state.cluster_ids) > 1:
+        groups = " and ".join(", ".join(names) for names in state.cluster_ids.values())
         yield f"the hosts belong to different clusters: {groups}. {repair}"
-    for name, host in now.hosts.items():
+    for name, host in state.hosts.items():
         if not host.health.ok:
             why = host.endpoint_error or host.members_error or "it has no leader"
-            quorum = "" if now.has_quorum else ", and there is no quorum"
+            quorum = "" if state.has_quorum else ", and there is no quorum"
             yield f"the member on {name} does not serve{quorum}: {why}. {repair}"
-    for member in now.members:
+    for member in state.members:
         if member.learner or not member.started:
             what = "is a learner" if member.learner else "has never started"
             yield f"the member {member.name or f'{member.id:x}'} {what}: promote or remove it first"
-    if alarms := {kind for end in now.endpoints.values() for _, kind in end.alarms}:
+    if alarms := {kind for end in state.endpoints.values() for _, kind in end.alarms}:
         yield f"the alarm {' and '.join(sorted(alarms))} is active. {repair}"
 
 

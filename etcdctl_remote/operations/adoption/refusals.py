@@ -48,15 +48,15 @@ def refuse(cluster: ClusterSpec, now: ClusterState, found: Found) -> None:
         )
 
 
-def refuse_shared_config(want: DesiredState, now: ClusterState) -> None:
+def refuse_shared_config(desired: DesiredState, state: ClusterState) -> None:
     """Refuse a `paths.config` in which our files would not be safe. The plan secures the directory of the releases."""
     hosts = {
         name: replace(
             host, paths={path: seen for path, seen in host.paths.items() if path != Layout.RELEASES}
         )
-        for name, host in now.hosts.items()
+        for name, host in state.hosts.items()
     }
-    if unfit := host_setup.shared_directory_unfit(want, replace(now, hosts=hosts)):
+    if unfit := host_setup.shared_directory_unfit(desired, replace(state, hosts=hosts)):
         said = Coded(
             "not-adoptable", "etcdctl-remote cannot have its directories to itself; nothing was changed"
         )

@@ -17,22 +17,22 @@ from ..rollout.desired_state import stale
 from ..rollout.restart_member import RESTART_DEADLINE, move_leader_steps
 
 
-def take_over_stage(spec: HostSpec, unit: str, now: ClusterState, repaired: Collection[str] = ()) -> Stage:
+def take_over_stage(spec: HostSpec, unit: str, state: ClusterState, repaired: Collection[str] = ()) -> Stage:
     """Restart a member from our unit. It is done once it runs as `spec` says, and has caught up."""
     back = conditions.restarted(spec.node, partial(stale, spec))
-    return _stage(f"Take over {spec.node}", TakeOver(spec.node, unit), back, now, repaired)
+    return _stage(f"Take over {spec.node}", TakeOver(spec.node, unit), back, state, repaired)
 
 
-def give_back_stage(name: str, unit: str, now: ClusterState, repaired: Collection[str] = ()) -> Stage:
+def give_back_stage(name: str, unit: str, state: ClusterState, repaired: Collection[str] = ()) -> Stage:
     """Restart a member from its old unit. It is done once a process without our digest has caught up."""
     back = conditions.restarted(name, lambda running: running.digest is not None)
-    return _stage(f"Give {name} back", GiveBack(name, unit), back, now, repaired)
+    return _stage(f"Give {name} back", GiveBack(name, unit), back, state, repaired)
 
 
-def _stage(title: str, step: Step, back: Gate, now: ClusterState, repaired: Collection[str]) -> Stage:
+def _stage(title: str, step: Step, back: Gate, state: ClusterState, repaired: Collection[str]) -> Stage:
     name = step.host
-    move = move_leader_steps(name, now) if name in now.serving else ()
-    gate = planned(Intent(Act.RESTART, name), now=now, repaired=repaired)
+    move = move_leader_steps(name, state) if name in state.serving else ()
+    gate = planned(Intent(Act.RESTART, name), state=state, repaired=repaired)
     return Stage(
         title,
         (*move, step),

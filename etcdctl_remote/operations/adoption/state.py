@@ -31,24 +31,24 @@ RECORD = (
 )
 
 
-def observe(session: Session, want: DesiredState | None = None) -> ClusterState:
-    """Observe the hosts with their records and links, once their state is stable; with `want`, its paths too."""
-    ours = verify.paths(want) if want else {}
+def observe(session: Session, desired: DesiredState | None = None) -> ClusterState:
+    """Observe the hosts with their records and links, once their state is stable; with `desired`, its paths too."""
+    ours = verify.paths(desired) if desired else {}
     asked = {name: (*RECORD, session.cluster.paths.log, *ours.get(name, ())) for name in session.fleet.hosts}
     return session.observer.examined(settled(session, asked, AllLinks(session.fleet.hosts)))
 
 
 def in_turn(
-    session: Session, names: Iterable[str], want: DesiredState | None = None
+    session: Session, names: Iterable[str], desired: DesiredState | None = None
 ) -> Iterator[tuple[str, ClusterState]]:
     """Yield each of these nodes once, with a new observation. Whichever leads by then comes last."""
     left = set(names)
     while left:
-        now = observe(session, want)
-        refuse_unreachable(now)
-        name = order(left, now)[0]
+        state = observe(session, desired)
+        refuse_unreachable(state)
+        name = order(left, state)[0]
         left.remove(name)
-        yield name, now
+        yield name, state
 
 
 def text(host: HostState, path: str) -> str:

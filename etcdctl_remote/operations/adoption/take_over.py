@@ -65,13 +65,13 @@ def take_over(
     held = certificates.certificates(session, first, found, imports)
     if auth:
         held = held.with_shared(Layout.LOGIN)
-    want = DesiredState(cluster, held)
-    now = _with_old_members(session, state.observe(session, want), found)
-    refusals.refuse_shared_config(want, now)
+    desired = DesiredState(cluster, held)
+    now = _with_old_members(session, state.observe(session, desired), found)
+    refusals.refuse_shared_config(desired, now)
     if lacking := {name: now.hosts[name] for name, each in found.items() if each.lacks_etcdutl}:
         archives = apply.archives(session, cluster.version, ClusterState(lacking), consent.dry_run)
-        want = replace(want, archives=archives)
-    todo = plan(want, now, found)
+        desired = replace(desired, archives=archives)
+    todo = plan(desired, now, found)
     if not todo:
         return _save_certificates(session, consent, held) if held.issued else todo
     todo = with_package_warnings(todo, cluster, session.fleet)
@@ -81,12 +81,12 @@ def take_over(
         session.certs.remember(held, now)
         if auth and held.login:  # before the canary starts, which logs in as that user
             login.create(confirmed(session, todo), now, held.login, root_login(root_password))
-        session.execute(Plan(todo.title, tuple(_preparation(want, now, found))))
+        session.execute(Plan(todo.title, tuple(_preparation(desired, now, found))))
         backup(session)
-        refuse_unstartable(session, want, state.observe(session, want), _pending(want, now))
-        for name, seen in state.in_turn(session, _pending(want, now), want):
-            _take_member(session, want, seen, name)
-        apply.verify(session, want)
+        refuse_unstartable(session, desired, state.observe(session, desired), _pending(desired, now))
+        for name, seen in state.in_turn(session, _pending(desired, now), desired):
+            _take_member(session, desired, seen, name)
+        apply.verify(session, desired)
 
     if carry_out(session, consent, todo, now, run):
         for line in (WARNING, *notes.next_steps(cluster, held)):
@@ -119,13 +119,13 @@ def _save_certificates(session: Session, consent: Consent, held: Generation) -> 
     return Plan(f"adopt {session.cluster.name}, on its hosts")
 
 
-def plan(want: DesiredState, now: ClusterState, found: Found) -> Plan:
+def plan(desired: DesiredState, now: ClusterState, found: Found) -> Plan:
     """Plan the whole adoption. It is a forecast: each member's turn is planned again."""
-    cluster = want.cluster
-    names = order(_pending(want, now), now)
+    cluster = desired.cluster
+    names = order(_pending(desired, now), now)
     turns = (
         take_over_stage(
-            _spec(want, now.hosts[name]),
+            _spec(desired, now.hosts[name]),
             now.hosts[name].old_unit or state.old_unit(now.hosts[name]),
             now,
             names,
@@ -135,8 +135,8 @@ def plan(want: DesiredState, now: ClusterState, found: Found) -> Plan:
     title = f"adopt {cluster.name}: etcd {cluster.version} on {counted(len(cluster.nodes), 'node')}"
     if not names:
         return Plan(title)
-    stages = (*_preparation(want, now, found), *turns)
-    todo = Plan(title, stages, (*notes.findings(cluster, found), *notes.additions(want), BACKUP))
+    stages = (*_preparation(desired, now, found), *turns)
+    todo = Plan(title, stages, (*notes.findings(cluster, found), *notes.additions(desired), BACKUP))
     return todo.with_dangers(notes.dangers(found))
 
 
@@ -149,14 +149,14 @@ def _runs_old(host: HostState) -> bool:
     )
 
 
-def _pending(want: DesiredState, now: ClusterState) -> list[str]:
+def _pending(desired: DesiredState, now: ClusterState) -> list[str]:
     """Name the members that do not run from our unit yet. One that was adopted and has changed since is `deploy`'s.
 
     Once systemd has seen a member ready, it is adopted, however slowly it answers now.
     """
 
     def done(host: HostState) -> bool:
-        spec = _spec(want, host)
+        spec = _spec(desired, host)
         as_staged = state.digest(host, Layout.ADOPTED_UNIT) == spec.digest
         ready = host.health.ok or host.unit.active == "active"
         return state.taken_over(host) and not (as_staged and (stale(spec, host.unit) or not ready))
@@ -164,14 +164,14 @@ def _pending(want: DesiredState, now: ClusterState) -> list[str]:
     return [name for name, host in now.hosts.items() if not done(host)]
 
 
-def _spec(want: DesiredState, host: HostState) -> HostSpec:
-    return want.spec(want.cluster.node(host.node), host, formed=True)
+def _spec(desired: DesiredState, host: HostState) -> HostSpec:
+    return desired.spec(desired.cluster.node(host.node), host, formed=True)
 
 
-def _with_old_members(session: Session, now: ClusterState, found: Found) -> ClusterState:
+def _with_old_members(session: Session, state: ClusterState, found: Found) -> ClusterState:
     """Describe the hosts that have none of our files yet as if they had: with their member, and the unit to come."""
     paths = session.cluster.paths
-    hosts = dict(now.hosts)
+    hosts = dict(state.hosts)
     for name, each in found.items():
         if hosts[name].installed is None:
             endpoint = session.cluster.endpoint(session.cluster.node(name).bind)
@@ -185,29 +185,29 @@ def _with_old_members(session: Session, now: ClusterState, found: Found) -> Clus
                 old_unit=each.unit,
                 builds={version: each.build} if each.build else {},
             )
-    return replace(now, hosts=hosts)
+    return replace(state, hosts=hosts)
 
 
 _ANSWERS = ("unit", "endpoint", "endpoint_error", "members", "members_error", "listed_by")
 
 
-def _preparation(want: DesiredState, now: ClusterState, found: Found) -> Iterator[Stage]:
+def _preparation(desired: DesiredState, state: ClusterState, found: Found) -> Iterator[Stage]:
     """Give the hosts our files, all at once. No member notices."""
-    hosts = [host for _, host in sorted(now.hosts.items()) if host.old_unit]
-    if steps := tuple(step for host in hosts for step in _preparing(want, host, found.get(host.node))):
+    hosts = [host for _, host in sorted(state.hosts.items()) if host.old_unit]
+    if steps := tuple(step for host in hosts for step in _preparing(desired, host, found.get(host.node))):
         yield Stage("Write our files beside the old installation", steps)
 
 
-def _preparing(want: DesiredState, host: HostState, found: RunningEtcd | None) -> Iterator[Step]:
+def _preparing(desired: DesiredState, host: HostState, found: RunningEtcd | None) -> Iterator[Step]:
     """The staged unit comes after all that it names, and before the marker, which other tasks take as proof."""
-    cluster = want.cluster
+    cluster = desired.cluster
     name = host.node
-    spec = _spec(want, host)
+    spec = _spec(desired, host)
     if found and not host.token:
         yield BeginRecord(
             name, found.unit, _obsolete(found, state.programs(cluster)), state.programs(cluster)
         )
-        yield from _copying(want, host, found)
+        yield from _copying(desired, host, found)
     if cluster.paths.wal and not state.log_linked(host, cluster.paths):
         yield LinkLog(name, cluster.paths.wal)
     if not host.user_exists:
@@ -222,7 +222,7 @@ def _preparing(want: DesiredState, host: HostState, found: RunningEtcd | None) -
     yield from writing(name, host, [identity], links=[marker])
 
 
-def _copying(want: DesiredState, host: HostState, found: RunningEtcd) -> Iterator[Step]:
+def _copying(desired: DesiredState, host: HostState, found: RunningEtcd) -> Iterator[Step]:
     """Make a release of the programs that run. A missing etcdutl comes from the official one, unpacked for a moment."""
     name = host.node
     version = str(found.version)
@@ -235,7 +235,7 @@ def _copying(want: DesiredState, host: HostState, found: RunningEtcd) -> Iterato
     if not found.lacks_etcdutl:
         yield copy
         return
-    for step in release_steps(want, host):
+    for step in release_steps(desired, host):
         if isinstance(step, InstallRelease):
             official = Layout.release(version, release)
             yield replace(step, releases=release)
@@ -252,16 +252,19 @@ def _obsolete(found: RunningEtcd, ours: tuple[str, ...]) -> tuple[str, ...]:
     return tuple(path for path in files if "etcd" in path and path not in ours)
 
 
-def _take_member(session: Session, want: DesiredState, now: ClusterState, name: str) -> None:
+def _take_member(session: Session, desired: DesiredState, now: ClusterState, name: str) -> None:
     """Take over one member. If it does not come back, give it back and raise."""
-    if name not in _pending(want, now):  # a start that an interrupted run began has succeeded
+    if name not in _pending(desired, now):  # a start that an interrupted run began has succeeded
         return
     host = now.hosts[name]
-    stages = (*_preparation(want, now, {}), take_over_stage(_spec(want, host), state.old_unit(host), now))
+    stages = (
+        *_preparation(desired, now, {}),
+        take_over_stage(_spec(desired, host), state.old_unit(host), now),
+    )
     try:
         session.execute(Plan(f"take over {name}", stages), now)
     except Problem as problem:
-        now = state.observe(session, want)
+        now = state.observe(session, desired)
         if name not in now.hosts or not state.taken_over(now.hosts[name]) or now.hosts[name].health.ok:
             raise
         take_back(session, Plan(f"give {name} back", (give_back_stage(name, state.old_unit(host), now),)))

@@ -64,20 +64,20 @@ def attach(path: Path, asked: LookRequest, endpoint: str, ui: UserInterface) -> 
         session = with_members(
             replace(session, access=replace(session.access, root_password=password)), members
         )
-        now = session.observe()
-        if alone := _kept_first_identity(session, members, now):
-            now = session.without(alone).observe()
-        version = cast("AttachedObserver", session.observer).version(now)
+        state = session.observe()
+        if alone := _kept_first_identity(session, members, state):
+            state = session.without(alone).observe()
+        version = cast("AttachedObserver", session.observer).version(state)
     if version is None:
         raise Refused(
             "no member answers, and no host tells etcd's version; nothing was written", "start one member"
         )
-    peers = _peers(members, now)
+    peers = _peers(members, state)
     sections = {
-        "cluster_id": f"{_cluster_id(now):x}",
+        "cluster_id": f"{_cluster_id(state):x}",
         "version": str(version),
         "ssh": ssh_section(anchored(asked.login, path)),
-        "nodes": _nodes(asked.targets, members, now, peers),
+        "nodes": _nodes(asked.targets, members, state, peers),
         **_ports(members, peers),
         "attach": _given(endpoint=endpoint, root_password=password and password.source),
     }
@@ -86,8 +86,8 @@ def attach(path: Path, asked: LookRequest, endpoint: str, ui: UserInterface) -> 
     )
     cluster = parsed(text, path)
     write_new(path, text)
-    _record_revision(cluster, now, ui)
-    return Attached(cluster, members, now, tuple(_notes(cluster, now, peers)))
+    _record_revision(cluster, state, ui)
+    return Attached(cluster, members, state, tuple(_notes(cluster, state, peers)))
 
 
 def _kept_first_identity(session: Session, members: Members, state: ClusterState) -> dict[str, Problem]:
@@ -121,11 +121,11 @@ def _given(**values: Any) -> dict[str, Any]:
     return {key: value for key, value in values.items() if value}
 
 
-def _cluster_id(now: ClusterState) -> int:
+def _cluster_id(state: ClusterState) -> int:
     """Take the id that most hosts have. `status` then reports a host of another cluster."""
     ids = {
         name: host.cluster_id or (host.marker.cluster_id if host.marker else 0)
-        for name, host in now.hosts.items()
+        for name, host in state.hosts.items()
     }
     counts = Counter(filter(None, ids.values()))
     if not counts:
@@ -142,9 +142,9 @@ def _cluster_id(now: ClusterState) -> int:
     return id
 
 
-def _peers(members: Members, now: ClusterState) -> dict[str, SplitResult]:
+def _peers(members: Members, state: ClusterState) -> dict[str, SplitResult]:
     """Return each member's peer URL by its name. The settings may be stale, so they count only if no member answers."""
-    urls = {each.name or f"{each.id:x}": url for each in now.last_members for url in each.peer_urls[:1]}
+    urls = {each.name or f"{each.id:x}": url for each in state.last_members for url in each.peer_urls[:1]}
     if not urls:
         flags = [member.etcd.flags for member in members.values()]
         urls = dict(
@@ -159,10 +159,10 @@ def _peers(members: Members, now: ClusterState) -> dict[str, SplitResult]:
 
 
 def _nodes(
-    targets: Mapping[str, SshTarget], members: Members, now: ClusterState, peers: Mapping[str, SplitResult]
+    targets: Mapping[str, SshTarget], members: Members, state: ClusterState, peers: Mapping[str, SplitResult]
 ) -> dict[str, Any]:
     """Name each host after its member. A host whose member is unknown keeps its own name."""
-    names = _member_names(targets, members, now, peers)
+    names = _member_names(targets, members, state, peers)
     nodes: dict[str, Any] = {}
     for endpoint, target in targets.items():
         member = names[endpoint]
@@ -209,13 +209,13 @@ def _ports(members: Members, peers: Mapping[str, SplitResult]) -> dict[str, Any]
     }
 
 
-def _notes(cluster: ClusterSpec, now: ClusterState, peers: Mapping[str, SplitResult]) -> Iterator[str]:
-    for host, why in now.unreachable.items():
-        if keeps_first_identity(now, host):
+def _notes(cluster: ClusterSpec, state: ClusterState, peers: Mapping[str, SplitResult]) -> Iterator[str]:
+    for host, why in state.unreachable.items():
+        if keeps_first_identity(state, host):
             yield f"{host} is outside the cluster: {why}. `status` says what to do"
             continue
         yield "; ".join(
-            filter(None, (f"{host} is in the inventory, but was not read: {why}", now.hints.get(host)))
+            filter(None, (f"{host} is in the inventory, but was not read: {why}", state.hints.get(host)))
         )
     known = {word for node in cluster.nodes for word in (node.name, node.advertised)}
     for name, url in peers.items():

@@ -96,13 +96,13 @@ def connect(
         return Grpc(tunnel, context, address, SECONDS, token, limit)
 
 
-def answering(now: ClusterState) -> list[str]:
+def answering(state: ClusterState) -> list[str]:
     """Name the nodes whose member serves, or answers that it will not serve us."""
-    return list(dict.fromkeys((*now.serving, *now.denied)))
+    return list(dict.fromkeys((*state.serving, *state.denied)))
 
 
 def find(
-    session: Session, now: ClusterState, logins: Collection[Login] = (), root: Login | None = None
+    session: Session, state: ClusterState, logins: Collection[Login] = (), root: Login | None = None
 ) -> Admin | None:
     """Read the accounts with the first caller that may, and try `logins`. None if no member serves.
 
@@ -110,14 +110,14 @@ def find(
     """
     held = session.certs.held()
     errors = {}
-    for node in answering(now) if held else ():
+    for node in answering(state) if held else ():
         try:
             return _through(session, node, _callers(session, node, root), logins)
         except NoRootAccess:
             raise
         except ERRORS as error:
             errors[node] = in_full(node, error) or type(error).__name__
-    if errors and now.has_quorum:
+    if errors and state.has_quorum:
         raise Failed("etcd's users cannot be read", "see `health`, then run the task again", errors)
     return None
 

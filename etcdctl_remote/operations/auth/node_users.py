@@ -33,20 +33,22 @@ def accounts(held: Generation | None, nodes: Collection[str]) -> list[Account]:
     return [Account(user) for user, leaf in leaves.items() if leaf is None or leaf.subject == user]
 
 
-def missing(session: Session, now: ClusterState, held: Generation, nodes: Collection[str]) -> Plan:
+def missing(session: Session, state: ClusterState, held: Generation, nodes: Collection[str]) -> Plan:
     """Plan to create the users that these nodes lack, if auth is on. NoRootAccess if nothing here may do that."""
     title = f"give etcdctl-remote access to {session.cluster.name}"
-    seen = now.denied or tokens.seen_on(session)
-    found = admin.find(session, now, [held.login] if held.login else []) if seen else None
+    seen = state.denied or tokens.seen_on(session)
+    found = admin.find(session, state, [held.login] if held.login else []) if seen else None
     if found is None or not found.accounts.enabled:
         return Plan(title)
     changes = granting(accounts(held, nodes), found.accounts)
     return Plan(title, found.stages("Create the etcd users of the nodes", changes))
 
 
-def first(session: Session, now: ClusterState, held: Generation, nodes: Collection[str], todo: Plan) -> Plan:
+def first(
+    session: Session, state: ClusterState, held: Generation, nodes: Collection[str], todo: Plan
+) -> Plan:
     """Let a plan begin with the users of the nodes that it adds."""
-    return replace(todo, stages=(*missing(session, now, held, nodes).stages, *todo.stages))
+    return replace(todo, stages=(*missing(session, state, held, nodes).stages, *todo.stages))
 
 
 def before_task(session: Session, consent: Consent) -> None:
@@ -57,25 +59,25 @@ def before_task(session: Session, consent: Consent) -> None:
     held = session.certs.readable()
     if held is None or not _auth_seen(session):
         return
-    now = settled(session, within=SHORT_SETTLE)
+    state = settled(session, within=SHORT_SETTLE)
     try:
-        todo = missing(session, now, held, members(held, session.cluster))
+        todo = missing(session, state, held, members(held, session.cluster))
     except admin.NoRootAccess as problem:
         session.ui.tell(f"warning: {problem.message}: {problem.hint}")
         return
-    if todo and not carry_out(session, consent, todo, now):
+    if todo and not carry_out(session, consent, todo, state):
         session.ui.tell(f"without --dry-run, this task would first {'; '.join(map(str, todo.steps))}")
 
 
-def after_rebuild(session: Session, now: ClusterState) -> ClusterState:
+def after_rebuild(session: Session, state: ClusterState) -> ClusterState:
     """Create the users that restored data lacks, if possible; return an observation with them."""
     held = session.certs.held()
     try:
-        todo = held and missing(session, now, held, members(held, session.cluster))
+        todo = held and missing(session, state, held, members(held, session.cluster))
     except admin.NoRootAccess:
-        return now
+        return state
     if not todo:
-        return now
+        return state
     announced(session, ChangeAuth).execute(todo)
     return settled(session)
 

@@ -80,25 +80,25 @@ def backup(
     # Before the observation, so that a backup which another run takes meanwhile does not look like a fall.
     earlier = newest_backups(cluster, stores)
     baselines = read_baselines(cluster, earlier)
-    now = settled(session)
-    doing = StageReporter(session, 2 + now.has_quorum + request.drill)
-    found = _take(doing, now, request, folder)
+    state = settled(session)
+    doing = StageReporter(session, 2 + state.has_quorum + request.drill)
+    found = _take(doing, state, request, folder)
     path = folder / found.name
     problems: tuple[Coded, ...] = ()
     snapshot = SnapshotFile(session, path)
     if request.drill:
         with snapshot.encrypting():
-            found, problems = _drill(doing, now, found, path)
+            found, problems = _drill(doing, state, found, path)
     if not (found.content or found.failed):
         found = replace(found, counted=_count_keys(session, path))
-    if not request.accept and (fall := observed_fall(baselines, now)):
+    if not request.accept and (fall := observed_fall(baselines, state)):
         found = replace(found, fell_from=fall.reached)
         problems = (fall.advice(cluster.name), *problems)
     saved = publish(doing, stores, found, snapshot, request.pki)
     if saved.stored and (baseline := baseline_of(cluster, saved.manifest)):
         session.announce(baseline)
     if not has_store(cluster):
-        _mention_kubernetes(session, now)
+        _mention_kubernetes(session, state)
     return replace(
         saved,
         problems=(*_disagreement(found), *problems, *saved.problems),
@@ -139,12 +139,12 @@ def _fewer_keys(found: Manifest, earlier: Sequence[Manifest]) -> Iterator[Coded]
         yield Coded("fewer-keys", f"{fewer}. `backup.prune` keeps that one for {LOSS_DAYS} days")
 
 
-def _mention_kubernetes(session: Session, now: ClusterState) -> None:
+def _mention_kubernetes(session: Session, state: ClusterState) -> None:
     """Say what else its recovery needs. Those keys are the owner's, so we do not take them."""
-    kubernetes = any(isinstance(config.runner, StaticPod) for config in now.installed.values())
-    if not kubernetes and (node := min(now.serving, default="")):
+    kubernetes = any(isinstance(config.runner, StaticPod) for config in state.installed.values())
+    if not kubernetes and (node := min(state.serving, default="")):
         with suppress(Problem):
-            member = member_on(session.fleet.hosts[node], now.installed[node].client, "look for Kubernetes")
+            member = member_on(session.fleet.hosts[node], state.installed[node].client, "look for Kubernetes")
             kubernetes = member.count("/registry/namespaces/kube-system") > 0
     if kubernetes:
         session.ui.tell(
@@ -156,19 +156,19 @@ def _mention_kubernetes(session: Session, now: ClusterState) -> None:
 
 def fresh_snapshot(session: Session, folder: Path, node: str = "") -> tuple[str, Path]:
     """Save a snapshot into a private folder, only to be read. Return its node too."""
-    now = settled(session)
-    source = choose_member(now, node)
+    state = settled(session)
+    source = choose_member(state, node)
     path = folder / "snapshot.db"
-    from_member(StageReporter(session, 1), now, source, path)
+    from_member(StageReporter(session, 1), state, source, path)
     return source, path
 
 
-def clock_offset_note(now: ClusterState, here: datetime) -> timedelta:
+def clock_offset_note(state: ClusterState, here: datetime) -> timedelta:
     """Return how far the local clock is ahead of the hosts' (negative: behind).
 
     Zero if the difference is so small that the observation itself may have caused it.
     """
-    clocks = [host.clock for host in now.hosts.values() if host.clock]
+    clocks = [host.clock for host in state.hosts.values() if host.clock]
     apart = timedelta(seconds=here.timestamp() - median(clocks)) if clocks else timedelta(0)
     return apart if abs(apart) > APART else timedelta(0)
 
@@ -184,14 +184,14 @@ def _misdated(apart: timedelta) -> str:
 
 
 def _drill(
-    doing: StageReporter, now: ClusterState, found: Manifest, path: Path
+    doing: StageReporter, state: ClusterState, found: Manifest, path: Path
 ) -> tuple[Manifest, tuple[Coded, ...]]:
     """Test-restore it and say what is wrong. It is stored whatever the result: it may be the last snapshot ever."""
-    at = DrillSite(doing.session, now, Version.leading(found.version))
+    at = DrillSite(doing.session, state, Version.leading(found.version))
     try:
         with doing.stage("test restore and compare", at.place, found.size) as sent:
             file_check = started(_require_unchanged, path, found.sha256)
-            restored, result = compared(at, now.hosts[found.node], path, sent)
+            restored, result = compared(at, state.hosts[found.node], path, sent)
             file_check.result()
     except Unrestorable as problem:
         failed = Drill(
@@ -258,21 +258,25 @@ def sealed_pki(cluster: ClusterSpec) -> bytes:
     return encrypt(pack(found), cluster.backup.encrypt)
 
 
-def _take(doing: StageReporter, now: ClusterState, request: BackupRequest, folder: Path) -> Manifest:
+def _take(doing: StageReporter, state: ClusterState, request: BackupRequest, folder: Path) -> Manifest:
     session = doing.session
-    apart = clock_offset_note(now, datetime.now(UTC))
+    apart = clock_offset_note(state, datetime.now(UTC))
     if apart:
         session.ui.tell(_misdated(apart))
     taken_at = datetime.now(UTC) - max(apart, timedelta(0))
     path = folder / name_of(session.cluster.name, taken_at)
     began = time.monotonic()
-    if now.has_quorum or now.denied:
-        taken = from_majority(doing, now, path, request.node)
+    if state.has_quorum or state.denied:
+        taken = from_majority(doing, state, path, request.node)
     else:
         with doing.stage("save a member's data without a quorum"):
             remains = SalvageRequest("backup", request.node, request.partial)
             taken = from_remains(
-                session, session.observer.examined(now), path, remains, with_log=has_programs(session.cluster)
+                session,
+                session.observer.examined(state),
+                path,
+                remains,
+                with_log=has_programs(session.cluster),
             )
     return replace(_manifest(session, taken, taken_at), seconds=round(time.monotonic() - began, 3))
 

@@ -122,9 +122,9 @@ def observe(session: Session) -> ScheduleState:
     """Observe the members, the schedule's files and the backups."""
     cluster = session.cluster
     held = session.certs.held()
-    now = settled(session, {node.name: paths(cluster) for node in cluster.nodes})
-    refuse_other_store(cluster, held, now)
-    return ScheduleState(now, nodes(session), datetime.now(UTC), held.token if held else None)
+    state = settled(session, {node.name: paths(cluster) for node in cluster.nodes})
+    refuse_other_store(cluster, held, state)
+    return ScheduleState(state, nodes(session), datetime.now(UTC), held.token if held else None)
 
 
 def nodes(session: Session) -> dict[str, OnNode]:
@@ -208,9 +208,9 @@ def _installing(cluster: ClusterSpec, desired: Schedule, host: HostState, has: O
         yield timer_step(host.node, tuple(units), host)
 
 
-def _left_out(names: tuple[str, ...], now: ClusterState) -> Iterator[str]:
+def _left_out(names: tuple[str, ...], state: ClusterState) -> Iterator[str]:
     for name in names:
-        why = now.unreachable.get(
+        why = state.unreachable.get(
             name, "it has no member of this cluster; run the task again once it has one"
         )
         yield f"{name} is skipped: {why}"

@@ -34,18 +34,18 @@ class Taken:
     agreement: Agreement | None = None
 
 
-def from_majority(doing: StageReporter, now: ClusterState, path: Path, node: str = "") -> Taken:
+def from_majority(doing: StageReporter, state: ClusterState, path: Path, node: str = "") -> Taken:
     """Save a snapshot, then compare the members. If its member is not in their majority, save from one that is.
 
     The snapshot comes first, because the cluster may be failing.
     """
-    taken = from_member(doing, now, choose_member(now, node), path)
+    taken = from_member(doing, state, choose_member(state, node), path)
     with doing.stage("compare the members"):
-        found = compare_for_backup(doing.session, now, taken.node, path)
+        found = compare_for_backup(doing.session, state, taken.node, path)
     if found.majority and taken.node not in found.majority:
         path.unlink()
         doing.total += 1
-        taken = from_member(doing, now, min(found.majority, key=lambda name: name == now.leader), path)
+        taken = from_member(doing, state, min(found.majority, key=lambda name: name == state.leader), path)
     return replace(taken, agreement=agreement(found, taken.node))
 
 
@@ -60,29 +60,29 @@ def agreement(found: Comparison, node: str) -> Agreement:
     return Agreement(Confirmation.NOT_COMPARED, same, why=found.why_skipped or f"{node} is the only member")
 
 
-def choose_member(now: ClusterState, node: str = "") -> str:
+def choose_member(state: ClusterState, node: str = "") -> str:
     """Choose the member to save from: the most up-to-date healthy voter, a follower if possible."""
     sound = {
-        m.name for m in quorum_view(now).members if m.voter and m.live and m.lag <= LAG and not m.corrupt
+        m.name for m in quorum_view(state).members if m.voter and m.live and m.lag <= LAG and not m.corrupt
     }
     able = {
-        name: -now.apart(name)
-        for name, host in now.serving.items()
+        name: -state.apart(name)
+        for name, host in state.serving.items()
         if host.installed and host.endpoint and (name in sound or name == node)
     }
     if node in able:
         return node
-    denied = [name for name in now.denied if node in ("", name)]
+    denied = [name for name in state.denied if node in ("", name)]
     if denied and (node or not able):
-        config = now.hosts[denied[0]].installed
+        config = state.hosts[denied[0]].installed
         etcdctl = config.etcdctl if config else Layout().etcdctl
-        raise _denied(denied, {name: auth.denial(name, now.hosts[name]) for name in denied}, etcdctl)
+        raise _denied(denied, {name: auth.denial(name, state.hosts[name]) for name in denied}, etcdctl)
     if node or not able:
         raise Refused(
             f"{f'{node} is unhealthy and cannot' if node else 'no member can'} provide a snapshot; nothing was saved",
             "`status` shows why, and what to do",
         )
-    return max(able, key=lambda name: (name != now.leader, able[name], name))
+    return max(able, key=lambda name: (name != state.leader, able[name], name))
 
 
 def _denied(nodes: Sequence[str], seen: Mapping[str, str], etcdctl: str) -> Refused:
@@ -94,11 +94,11 @@ def _denied(nodes: Sequence[str], seen: Mapping[str, str], etcdctl: str) -> Refu
     )
 
 
-def from_member(doing: StageReporter, now: ClusterState, node: str, path: Path) -> Taken:
+def from_member(doing: StageReporter, state: ClusterState, node: str, path: Path) -> Taken:
     """Save the snapshot of a member that serves."""
     session = doing.session
-    config = now.installed[node]
-    status = now.endpoints[node]
+    config = state.installed[node]
+    status = state.endpoints[node]
     refuse_full(path.parent, status.db_size)
     with doing.stage("save a snapshot", node, status.db_size) as sent:
         try:

@@ -60,11 +60,12 @@ class Survivor:
         )
 
 
-def read_logs(session: Session, now: ClusterState) -> Mapping[str, Survivor]:
+def read_logs(session: Session, state: ClusterState) -> Mapping[str, Survivor]:
     """Read on every host where its log ends."""
-    holding = [name for name, host in now.hosts.items() if host.data is Data.MEMBER and host.installed]
+    holding = [name for name, host in state.hosts.items() if host.data is Data.MEMBER and host.installed]
     answers = session.fleet.spread(
-        {name: session.fleet.hosts[name] for name in holding}, lambda host: _read(host, now.hosts[host.name])
+        {name: session.fleet.hosts[name] for name in holding},
+        lambda host: _read(host, state.hosts[host.name]),
     )
     for name, answer in answers.items():
         if isinstance(answer, Exception):
@@ -72,11 +73,13 @@ def read_logs(session: Session, now: ClusterState) -> Mapping[str, Survivor]:
     return {name: answer for name, answer in answers.items() if isinstance(answer, Survivor)}
 
 
-def without_odd(session: Session, now: ClusterState, logs: Mapping[str, Survivor]) -> Mapping[str, Survivor]:
+def without_odd(
+    session: Session, state: ClusterState, logs: Mapping[str, Survivor]
+) -> Mapping[str, Survivor]:
     """Keep the logs of a majority whose keys agree: they have every acknowledged write. Refused if keys are disputed."""
     # A copy of a member's directory on another host gets no second vote.
     by_member = {log.tail.member: log.node for log in sorted(logs.values(), key=lambda log: log.rank)}
-    found = compare_files(session, now, list(by_member.values()))
+    found = compare_files(session, state, list(by_member.values()))
     if found.majority:
         if found.odd:
             session.ui.tell(f"{found.summary}, and is not used")
@@ -91,7 +94,7 @@ def furthest(logs: Mapping[str, Survivor]) -> Survivor:
     return max(logs.values(), key=lambda log: (*log.rank, log.node))
 
 
-def choose(cluster: ClusterSpec, now: ClusterState, logs: Mapping[str, Survivor], node: str) -> Survivor:
+def choose(cluster: ClusterSpec, state: ClusterState, logs: Mapping[str, Survivor], node: str) -> Survivor:
     """Return the log of `node`. By default return the newest, if all logs were read and belong to one cluster."""
     if node in logs:
         return logs[node]
@@ -100,7 +103,7 @@ def choose(cluster: ClusterSpec, now: ClusterState, logs: Mapping[str, Survivor]
             f"{node} has no readable data; nothing was changed",
             f"see `status`. If its files are damaged, run `recover --salvage --node {node}`",
         )
-    refuse_unread(now, logs)
+    refuse_unread(state, logs)
     refuse_mixed(cluster, logs)
     if not logs:
         raise Refused(
@@ -116,9 +119,9 @@ def version_on(cluster: ClusterSpec, host: HostState) -> Version:
     return installed or cluster.version
 
 
-def snapshot_step(cluster: ClusterSpec, now: ClusterState, best: Survivor, into: Path) -> SnapshotFromData:
+def snapshot_step(cluster: ClusterSpec, state: ClusterState, best: Survivor, into: Path) -> SnapshotFromData:
     """Return the step that copies all data of a member into a file on this computer."""
-    host = now.hosts[best.node]
+    host = state.hosts[best.node]
     if host.installed is None:
         raise Refused(f"the etcd settings of {best.node} are unknown; nothing was changed", "see `status`")
     places = host.installed.data, host.installed.wal
@@ -126,10 +129,12 @@ def snapshot_step(cluster: ClusterSpec, now: ClusterState, best: Survivor, into:
     return SnapshotFromData(best.node, *places, programs, best.last, best.tail, into)
 
 
-def refuse_unread(now: ClusterState, found: Mapping[str, Survivor]) -> None:
+def refuse_unread(state: ClusterState, found: Mapping[str, Survivor]) -> None:
     """Refuse to choose while a member's log could not be read: it may be the newest."""
-    if unread := [name for name, host in now.hosts.items() if host.data is Data.MEMBER and name not in found]:
-        config = now.hosts[unread[0]].installed
+    if unread := [
+        name for name, host in state.hosts.items() if host.data is Data.MEMBER and name not in found
+    ]:
+        config = state.hosts[unread[0]].installed
         data = config.data if config else "DATA"
         raise Refused(
             f"the log of {', '.join(unread)} could not be read, and it may have the newest writes; nothing was changed",

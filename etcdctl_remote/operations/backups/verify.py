@@ -60,8 +60,8 @@ def verify(
     session: Session, stores: Sequence[BackupStore], folder: Path, name: str = "", *, everything: bool = False
 ) -> Verification:
     """Check and test-restore the newest backup of each store, or the named one, or all of them."""
-    now = settled(session, within=SHORT_SETTLE) if session.fleet.hosts else ClusterState({})
-    run = _Run(session, now, read_provenance(session.cluster), folder)
+    state = settled(session, within=SHORT_SETTLE) if session.fleet.hosts else ClusterState({})
+    run = _Run(session, state, read_provenance(session.cluster), folder)
     found: list[tuple[BackupStore, Manifest]] = []
     silent: list[Problem] = []
     for store in stores:

@@ -64,24 +64,28 @@ def _salvaged(session: Session, state: ClusterState, path: Path, request: Salvag
     )
 
 
-def from_best_member(session: Session, now: ClusterState, path: Path, node: str, *, with_log: bool) -> Taken:
+def from_best_member(
+    session: Session, state: ClusterState, path: Path, node: str, *, with_log: bool
+) -> Taken:
     """Save the data of `node`, or the newest that does not differ from the majority. If that fails, try the next.
 
     `with_log` needs our copy of etcd on the host.
     """
-    now = replace(now, hosts={name: now.hosts[name] for name in with_remains(now) if node in ("", name)})
-    logs = read_logs(session, now)
-    failed = dict(now.unreachable)
+    state = replace(
+        state, hosts={name: state.hosts[name] for name in with_remains(state) if node in ("", name)}
+    )
+    logs = read_logs(session, state)
+    failed = dict(state.unreachable)
     _refuse_several_clusters(logs)
-    found = compare_files(session, now, now.hosts)
+    found = compare_files(session, state, state.hosts)
 
     def rank(name: str) -> tuple[bool, tuple[int, int]]:
         return name not in found.odd, logs[name].rank if name in logs else (0, 0)
 
     damaged = set()
-    for name in sorted(now.hosts, key=rank, reverse=True):
+    for name in sorted(state.hosts, key=rank, reverse=True):
         try:
-            return _save(session, now, name, logs.get(name), path, found, with_log=with_log)
+            return _save(session, state, name, logs.get(name), path, found, with_log=with_log)
         except (Failed, Unreachable) as problem:
             failed[name] = bare(name, problem)
             if isinstance(problem, Unreadable):
@@ -90,7 +94,7 @@ def from_best_member(session: Session, now: ClusterState, path: Path, node: str,
             damaged.add(name)
             failed[name] = f"its database is damaged: {error}"
         session.ui.tell(f"the data of {name} could not be saved: {failed[name]}")
-    refusal = AllDamaged if damaged and damaged == now.hosts.keys() else Refused
+    refusal = AllDamaged if damaged and damaged == state.hosts.keys() else Refused
     raise refusal(
         f"{f'{node} cannot' if node else 'no member can'} provide a snapshot; nothing was saved",
         "`status` shows why, and what to do",
@@ -100,7 +104,7 @@ def from_best_member(session: Session, now: ClusterState, path: Path, node: str,
 
 def _save(
     session: Session,
-    now: ClusterState,
+    state: ClusterState,
     node: str,
     log: Survivor | None,
     path: Path,
@@ -109,11 +113,11 @@ def _save(
     with_log: bool,
 ) -> Taken:
     cluster = session.cluster
-    host = now.hosts[node]
-    if log and with_log and _save_with_log(session, now, log, path):
+    host = state.hosts[node]
+    if log and with_log and _save_with_log(session, state, log, path):
         extent = f"what {node} had received by {log.written:%Y-%m-%d %H:%M:%S} UTC"
     else:
-        snapshot.fetch_file(session.fleet.hosts[node], now.installed[node].data, path, lambda size: None)
+        snapshot.fetch_file(session.fleet.hosts[node], state.installed[node].data, path, lambda size: None)
         extent = f"the database file of {node}, up to revision {History.read(node, path).last}"
     why = f"there was no quorum, so it has only {extent}, and may lack acknowledged writes"
     if found.differs:
@@ -124,9 +128,9 @@ def _save(
     return Taken(node, *ids, version, snapshot.read(path), agreed)
 
 
-def _save_with_log(session: Session, now: ClusterState, log: Survivor, path: Path) -> bool:
+def _save_with_log(session: Session, state: ClusterState, log: Survivor, path: Path) -> bool:
     # `backup` takes no lock, so its copy must not be where a restore works.
-    step = replace(snapshot_step(session.cluster, now, log, path), copy="member/backup.new")
+    step = replace(snapshot_step(session.cluster, state, log, path), copy="member/backup.new")
     try:
         step.run(session.fleet.hosts[log.node], silently)
     except Unreadable:

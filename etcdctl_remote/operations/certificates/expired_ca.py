@@ -45,46 +45,49 @@ def replace_expired_ca(session: Session, consent: Consent, held: Generation) -> 
     clock = datetime.now(UTC)
     if rotation.expired(held.authorities, clock):
         held = renewed(rotation.at_once(held, cluster, clock), cluster, clock)
-    want = DesiredState(cluster, held)
-    now = apply.observe(session, want)
-    refuse_wrong_clock(now)
-    todo = with_unsigned(plan(want, now), want)
+    desired = DesiredState(cluster, held)
+    state = apply.observe(session, desired)
+    refuse_wrong_clock(state)
+    todo = with_unsigned(plan(desired, state), desired)
     if not (consent.dry_run or held.pending):
-        refuse_invalid_leaves(want, now)
+        refuse_invalid_leaves(desired, state)
 
     def run(session: Session) -> None:
-        nonlocal want, todo
+        nonlocal desired, todo
         if held.pending:
-            want = apply.signed(session, want)
-            todo = plan(want, now)
-            refuse_invalid_leaves(want, now)
-        apply.execute(session, want, now, todo)
+            desired = apply.signed(session, desired)
+            todo = plan(desired, state)
+            refuse_invalid_leaves(desired, state)
+        apply.execute(session, desired, state, todo)
 
-    if not todo or not carry_out(session, consent, todo, now, run, canary=False):
+    if not todo or not carry_out(session, consent, todo, state, run, canary=False):
         return todo
-    if left := plan(want, apply.observe(session, want)):
+    if left := plan(desired, apply.observe(session, desired)):
         raise Failed("the CA was replaced, but some steps are still left", "run the task again", left.by_host)
     done = session.certs.held()
-    if done and done.rotation and not now.unreachable:
+    if done and done.rotation and not state.unreachable:
         session.certs.save(rotation.advanced(done))
     return todo
 
 
-def interrupted(want: DesiredState, now: ClusterState) -> bool:
+def interrupted(desired: DesiredState, state: ClusterState) -> bool:
     """Whether such a replacement was interrupted: only the new CA is wanted, and there is no quorum without it."""
-    under_way = want.generation.rotation
+    under_way = desired.generation.rotation
     last = under_way is not None and under_way.state is State.TRUST_NEW
-    return last and not now.has_quorum and bool(running_with_other_cas(want, now))
+    return last and not state.has_quorum and bool(running_with_other_cas(desired, state))
 
 
-def plan(want: DesiredState, now: ClusterState) -> Plan:
+def plan(desired: DesiredState, state: ClusterState) -> Plan:
     """Write all files, then restart members with an old configuration and start those that are down."""
-    refuse_non_members(want, now)
-    specs = {name: want.spec(want.cluster.node(name), host, formed=True) for name, host in now.hosts.items()}
-    write = [step for name, spec in specs.items() for step in files(spec, now.hosts[name], ["the new CAs"])]
+    refuse_non_members(desired, state)
+    specs = {
+        name: desired.spec(desired.cluster.node(name), host, formed=True)
+        for name, host in state.hosts.items()
+    }
+    write = [step for name, spec in specs.items() for step in files(spec, state.hosts[name], ["the new CAs"])]
     begin: list[Step] = []
     for name, spec in specs.items():
-        host = now.hosts[name]
+        host = state.hosts[name]
         if not host.unit.running:
             begin.append(StartEtcd(name))
         elif stale(spec, host.unit):
@@ -95,26 +98,26 @@ def plan(want: DesiredState, now: ClusterState) -> Plan:
             "Restart all members together",
             tuple(begin),
             gate=permit(
-                *(Intent(Act.RESTART, name) for name in now.hosts),
+                *(Intent(Act.RESTART, name) for name in state.hosts),
                 accepted=(Risk.OUTAGE,),
-                also=data_stayed(want, now, tuple(now.hosts)),
+                also=data_stayed(desired, state, tuple(state.hosts)),
             ),
-            until=conditions.all_serve(tuple(now.hosts)),
+            until=conditions.all_serve(tuple(state.hosts)),
             deadline=RESTART_DEADLINE,
         ),
     )
-    kept = [SECRETS_STAY] if want.generation.shared else []
+    kept = [SECRETS_STAY] if desired.generation.shared else []
     return Plan(
-        f"replace the expired CA of {want.cluster.name}",
+        f"replace the expired CA of {desired.cluster.name}",
         tuple(stage for stage in stages if stage.steps),
         (
-            *want.generation.news,
+            *desired.generation.news,
             COST,
             *kept,
-            *(_left_out(name, why) for name, why in now.unreachable.items()),
+            *(_left_out(name, why) for name, why in state.unreachable.items()),
         ),
-        left_out=tuple(now.unreachable),
-        incomplete=bool(now.unreachable),
+        left_out=tuple(state.unreachable),
+        incomplete=bool(state.unreachable),
     )
 
 

@@ -60,14 +60,14 @@ class InitResult:
 def refuse_second(session: Session) -> None:
     """Refuse to create a CA for a cluster that has members; warn about unreachable hosts."""
     cluster = session.cluster
-    now = session.observe({node.name: (cluster.paths.identity,) for node in cluster.nodes})
-    if members := [name for name, host in now.hosts.items() if has_our_name(cluster, host) and host.marker]:
+    state = session.observe({node.name: (cluster.paths.identity,) for node in cluster.nodes})
+    if members := [name for name, host in state.hosts.items() if has_our_name(cluster, host) and host.marker]:
         raise Refused(
             f"{', '.join(members)} {'is a member' if len(members) == 1 else 'are members'} of {cluster.name} "
             "and would not trust a new CA; nothing was changed",
             lost_certificates.advise_restore(cluster),
         )
-    for name in now.unreachable:
+    for name in state.unreachable:
         session.ui.tell(
             f"{name} is unreachable. If it is a member of {cluster.name}, it will not trust the new CA; "
             f"in that case, run {lost_certificates.FROM_HOSTS} when it is back"

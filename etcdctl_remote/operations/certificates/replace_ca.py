@@ -69,20 +69,20 @@ def replace_ca(session: Session, consent: Consent, task: CaRequest) -> Plan:
         return expired_ca.replace_expired_ca(session, consent, held)
     refuse_lacking(cluster, held)
 
-    want = DesiredState(cluster, session.certs.prepare(replacing=True))
-    now = apply.observe(session, want)
-    refuse_wrong_clock(now)
-    if expired_ca.interrupted(want, now):
+    desired = DesiredState(cluster, session.certs.prepare(replacing=True))
+    state = apply.observe(session, desired)
+    refuse_wrong_clock(state)
+    if expired_ca.interrupted(desired, state):
         return expired_ca.replace_expired_ca(session, consent, held)
-    _refuse(want, now)
+    _refuse(desired, state)
 
     applications = Applications(
         cluster.name, session.certs.store().root, clock, overruled=bool(consent.confirm)
     )
-    route = applications.route(_up_to(task.pause, _remaining(want, task.which, clock)))
+    route = applications.route(_up_to(task.pause, _remaining(desired, task.which, clock)))
     new_login = route.states[0].login != held.login
-    user = node_users.missing(session, now, route.states[0], ()) if new_login else Plan("")
-    todo = _plan(cluster, route, now)
+    user = node_users.missing(session, state, route.states[0], ()) if new_login else Plan("")
+    todo = _plan(cluster, route, state)
     todo = replace(todo, stages=(*user.stages, *todo.stages))
     if route.states[0].shared != held.shared:
         todo = todo.with_notes(
@@ -106,7 +106,7 @@ def replace_ca(session: Session, consent: Consent, task: CaRequest) -> Plan:
             reached = _enter(session, renewed(rotation.advanced(reached), cluster, clock))
 
     asker = _AdvisePause(consent.asker) if route.waits else consent.asker
-    carry_out(session, replace(consent, asker=asker), todo, now, run)
+    carry_out(session, replace(consent, asker=asker), todo, state, run)
     if route.waits:
         applications.refuse_lockout(reached)
     _conclude(session, applications, reached)
@@ -117,13 +117,13 @@ def replace_ca(session: Session, consent: Consent, task: CaRequest) -> Plan:
 
 def _enter(session: Session, state: Generation) -> Generation:
     """Bring the cluster to one state, with a fresh plan; return the saved state."""
-    want = apply.signed(session, DesiredState(session.cluster, state))
-    now = apply.observe(session, want)
-    _refuse(want, now)
-    todo = _plan_state(want, now)
-    apply.check_leaves(session, want, now, todo)
-    apply.execute(session, want, now, todo)
-    _verify(session, want)
+    desired = apply.signed(session, DesiredState(session.cluster, state))
+    now = apply.observe(session, desired)
+    _refuse(desired, now)
+    todo = _plan_state(desired, now)
+    apply.check_leaves(session, desired, now, todo)
+    apply.execute(session, desired, now, todo)
+    _verify(session, desired)
     reached = require_certificates(session)
     ca_replacement.follow(session, reached)
     return reached
@@ -142,20 +142,20 @@ def _refuse_which(cluster: ClusterSpec, held: Generation, which: Collection[Whic
         )
 
 
-def _refuse(want: DesiredState, now: ClusterState) -> None:
+def _refuse(desired: DesiredState, state: ClusterState) -> None:
     """Refuse a host without the wanted etcd version, all that deploy refuses, and a cluster without a quorum."""
-    cluster = want.cluster
+    cluster = desired.cluster
     lacking = {
         name: f"etcd {cluster.version} is not installed there"
-        for name, host in now.hosts.items()
+        for name, host in state.hosts.items()
         if str(cluster.version) not in host.releases
     }
     if lacking:
         raise Refused(
             "the hosts must match the inventory before a CA is replaced", "run `deploy` first", lacking
         )
-    apply.refuse(want, now)
-    if not now.has_quorum:
+    apply.refuse(desired, state)
+    if not state.has_quorum:
         raise Refused(
             f"{cluster.name} has no quorum, so its CA cannot be replaced",
             "`health` and `logs` show why; if node certificates have expired, run `rotate-certs` first",
@@ -185,10 +185,10 @@ def _up_to(pause: Pause, states: tuple[Generation, ...]) -> tuple[Generation, ..
     )
 
 
-def _plan_state(want: DesiredState, now: ClusterState) -> Plan:
+def _plan_state(desired: DesiredState, state: ClusterState) -> Plan:
     """Plan one state, with its name in the title of each stage."""
-    todo = planner.plan(want, now)
-    name = rotation.reached(want.generation).replace("state", "State", 1)
+    todo = planner.plan(desired, state)
+    name = rotation.reached(desired.generation).replace("state", "State", 1)
     return replace(todo, stages=tuple(replace(each, title=f"{name}: {each.title}") for each in todo.stages))
 
 
@@ -197,10 +197,10 @@ def _plan(cluster: ClusterSpec, route: Transition, now: ClusterState) -> Plan:
     stages: list[Stage] = []
     notes = [*cluster.warnings]
     for state in route.states:
-        want = DesiredState(cluster, state)
-        stages += _plan_state(want, now).stages
+        desired = DesiredState(cluster, state)
+        stages += _plan_state(desired, now).stages
         notes += map(Detail, state.news)
-        now = as_deployed(want, now)
+        now = as_deployed(desired, now)
     notes.append("the order of the members may change, because the leader restarts last in each state")
     last = route.states[-1]
     end = "" if rotation.of(last).state is State.TRUST_NEW else f", up to {rotation.reached(last)}"
@@ -228,13 +228,15 @@ class _AdvisePause:
             raise
 
 
-def _verify(session: Session, want: DesiredState) -> None:
+def _verify(session: Session, desired: DesiredState) -> None:
     """Observe again: nothing may be left to do for this state, and no member shows an old leaf."""
-    apply.verify(session, want)
+    apply.verify(session, desired)
 
     def not_shown() -> dict[str, str]:
-        now = session.observe(dials=tuple(session.fleet.hosts))
-        return {name: why for name in now.hosts if (why := switch_certificates.not_shown(want, now, name))}
+        state = session.observe(dials=tuple(session.fleet.hosts))
+        return {
+            name: why for name in state.hosts if (why := switch_certificates.not_shown(desired, state, name))
+        }
 
     if wrong := look_again(not_shown, bool):
         raise Failed(

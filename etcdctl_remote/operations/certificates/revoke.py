@@ -63,13 +63,13 @@ def revoke(session: Session, consent: Consent, wanted: RevokeOptions) -> Plan:
     revocations = listed(held, targets, wanted, clock, planned=True)
     targets = where_listed(held, targets, revocations, wanted)
     later = replace(held, revocations=revocations, issued=(*held.issued, *_lines(held, revocations)))
-    want = DesiredState(cluster, later)
-    now = apply.observe(session, want, DesiredState(cluster, held))
-    apply.refuse(want, now)
+    desired = DesiredState(cluster, later)
+    state = apply.observe(session, desired, DesiredState(cluster, held))
+    apply.refuse(desired, state)
     moving.refuse_pending(session)
 
-    want = apply.with_archives(session, want, now, dry_run=consent.dry_run)
-    todo = with_unsigned(plan(want, now, held, targets), want)
+    desired = apply.with_archives(session, desired, state, dry_run=consent.dry_run)
+    todo = with_unsigned(plan(desired, state, held, targets), desired)
     sealed = not wanted.crl and any(isinstance(ca.key, Sealed) for ca in held.authorities.by_port.values())
     if todo and sealed:
         todo = replace(todo, notes=tuple(dict.fromkeys((*todo.notes, SEALED))))
@@ -78,18 +78,20 @@ def revoke(session: Session, consent: Consent, wanted: RevokeOptions) -> Plan:
         return todo.with_notes(coverage)
 
     def run(session: Session) -> None:
-        nonlocal want, todo
+        nonlocal desired, todo
         if sealed:
-            want = replace(want, generation=replace(later, revocations=listed(held, targets, wanted, clock)))
+            desired = replace(
+                desired, generation=replace(later, revocations=listed(held, targets, wanted, clock))
+            )
         if sealed or later.pending:
-            want = apply.signed(session, want)
-            todo = plan(want, now, held, targets)
-            apply.check_leaves(session, want, now, todo)
-        apply.execute_and_verify(session, want, now, todo)
+            desired = apply.signed(session, desired)
+            todo = plan(desired, state, held, targets)
+            apply.check_leaves(session, desired, state, todo)
+        apply.execute_and_verify(session, desired, state, todo)
 
     if todo:
-        apply.check(session, want, now, todo)
-        carry_out(session, consent, todo, now, run)
+        apply.check(session, desired, state, todo)
+        carry_out(session, consent, todo, state, run)
     elif wanted.crl:
         session.certs.save(later)
     prove(session, session.certs.held() or later, targets)
@@ -108,36 +110,38 @@ def _coverage(session: Session, name: str, targets: Sequence[ToRevoke]) -> str:
     )
 
 
-def plan(want: DesiredState, now: ClusterState, held: Generation, targets: Sequence[ToRevoke]) -> Plan:
+def plan(desired: DesiredState, state: ClusterState, held: Generation, targets: Sequence[ToRevoke]) -> Plan:
     """Plan as deploy does, one node after the other. `held` is the store before this revocation."""
-    if not now.formed:
-        raise Refused(f"{want.cluster.name} is not running yet; nothing was changed", "run `deploy` first")
-    if not now.has_quorum:
-        raise lost_quorum(want, now)
-    drift = planner.plan(replace(want, generation=held), now)
+    if not state.formed:
+        raise Refused(f"{desired.cluster.name} is not running yet; nothing was changed", "run `deploy` first")
+    if not state.has_quorum:
+        raise lost_quorum(desired, state)
+    drift = planner.plan(replace(desired, generation=held), state)
     unaccounted = [target.revoked.serial for target in targets if not target.accounted]
-    if drift and any(_newly_refused(want, now, serial) for serial in unaccounted):
-        switch_certificates.refuse_lost_revocations(replace(want, generation=held), now)
+    if drift and any(_newly_refused(desired, state, serial) for serial in unaccounted):
+        switch_certificates.refuse_lost_revocations(replace(desired, generation=held), state)
         raise Refused(
             "the nodes do not match the inventory and may still use the certificate, "
             "which is not in the register of applications; nothing was changed",
             "run `deploy`, then run the task again",
         )
-    title = f"revoke {', '.join(map(str, targets))} in {want.cluster.name}"
-    todo = replace(planner.plan(want, now), title=title)
+    title = f"revoke {', '.join(map(str, targets))} in {desired.cluster.name}"
+    todo = replace(planner.plan(desired, state), title=title)
     if not todo:
-        taken_in = want.generation.revocations != held.revocations
+        taken_in = desired.generation.revocations != held.revocations
         return todo.with_notes([KNOWN_THERE]) if taken_in else todo
-    todo = replace(todo, dangers=_unknown(want, now, targets))
-    notes = (*todo.dangers, *todo.notes, RESTARTS, OPEN, *_declared(want, targets))
+    todo = replace(todo, dangers=_unknown(desired, state, targets))
+    notes = (*todo.dangers, *todo.notes, RESTARTS, OPEN, *_declared(desired, targets))
     if drift:
         return replace(todo, notes=(*notes, DRIFT))
     return replace(switch_certificates.titled_for_lists(todo), notes=notes)
 
 
-def _declared(want: DesiredState, targets: Sequence[ToRevoke]) -> Iterator[str]:
+def _declared(desired: DesiredState, targets: Sequence[ToRevoke]) -> Iterator[str]:
     """Say that a client of the inventory does not stay out."""
-    for name in sorted({each.name for each in want.cluster.clients} & {one.revoked.name for one in targets}):
+    for name in sorted(
+        {each.name for each in desired.cluster.clients} & {one.revoked.name for one in targets}
+    ):
         yield (
             f"{name} is a client in the inventory, so the next `rotate-certs` or `deploy`, also from cron, LETS IT IN "
             "AGAIN with a new certificate. If only its key has leaked, run `rotate-certs` now. To keep it out, remove "
@@ -145,25 +149,25 @@ def _declared(want: DesiredState, targets: Sequence[ToRevoke]) -> Iterator[str]:
         )
 
 
-def _unknown(want: DesiredState, now: ClusterState, targets: Sequence[ToRevoke]) -> tuple[Coded, ...]:
+def _unknown(desired: DesiredState, state: ClusterState, targets: Sequence[ToRevoke]) -> tuple[Coded, ...]:
     """Warn of a serial that neither the store nor a node knows."""
     there = {
         serial
-        for host in now.hosts.values()
+        for host in state.hosts.values()
         for file in crl.FILES.values()
-        for serial in switch_certificates.refused(want, host, file)
+        for serial in switch_certificates.refused(desired, host, file)
     }
     lost = [one for one in targets if not one.known and one.revoked.serial not in there]
     return (Coded("unknown-serial", UNKNOWN),) if lost else ()
 
 
-def _newly_refused(want: DesiredState, now: ClusterState, serial: str) -> bool:
+def _newly_refused(desired: DesiredState, state: ClusterState, serial: str) -> bool:
     """Whether some node still accepts the serial on a port that will refuse it."""
-    files = [file for file, der in want.generation.revocations.files.items() if serial in crl.serials(der)]
+    files = [file for file, der in desired.generation.revocations.files.items() if serial in crl.serials(der)]
     return not files or any(
-        serial not in switch_certificates.refused(want, host, file)
+        serial not in switch_certificates.refused(desired, host, file)
         for file in files
-        for host in now.hosts.values()
+        for host in state.hosts.values()
     )
 
 

@@ -36,28 +36,30 @@ def roll_back(session: Session, consent: Consent) -> Plan:
     clock = datetime.now(UTC)
     session.require_a_host()
     held = require_certificates(session)
-    want = DesiredState(cluster, session.certs.store().former())
-    now = apply.observe(session, want)
-    refuse_wrong_clock(now)
-    if expired_ca.interrupted(want, now):
+    desired = DesiredState(cluster, session.certs.store().former())
+    state = apply.observe(session, desired)
+    refuse_wrong_clock(state)
+    if expired_ca.interrupted(desired, state):
         return expired_ca.replace_expired_ca(session, consent, held)
 
-    restarts = bool(running_with_other_cas(want, now))
-    todo = with_unsigned(planner.plan(want, now) if restarts else rotate.plan(want, now, clock), want)
+    restarts = bool(running_with_other_cas(desired, state))
+    todo = with_unsigned(
+        planner.plan(desired, state) if restarts else rotate.plan(desired, state, clock), desired
+    )
     title = f"roll back to the previous certificates of {cluster.name}"
-    todo = replace(todo, title=title, notes=(*todo.notes, *_trust_changes(held, want.generation)))
+    todo = replace(todo, title=title, notes=(*todo.notes, *_trust_changes(held, desired.generation)))
     if not consent.dry_run:
-        refuse_rejected_leaves(session, want, now, tuple(todo.hosts))
+        refuse_rejected_leaves(session, desired, state, tuple(todo.hosts))
 
     def run(session: Session) -> None:
-        apply.execute(session, want, now, todo)
+        apply.execute(session, desired, state, todo)
         if restarts:
-            apply.verify(session, want)
+            apply.verify(session, desired)
         else:
-            rotate.verify(session, want, clock)
+            rotate.verify(session, desired, clock)
 
     if todo:
-        carry_out(session, consent, todo, now, run)
+        carry_out(session, consent, todo, state, run)
     return todo
 
 

@@ -55,29 +55,29 @@ def rotate(session: Session, consent: Consent, due: Due) -> Plan:
     held = require_certificates(session)
     if rotation.expired(held.authorities, clock):
         return expired_ca.replace_expired_ca(session, consent, held)
-    want = DesiredState(cluster, session.certs.prepare(due))
-    now = apply.observe(session, want)
-    refuse_wrong_clock(now)
-    if expired_ca.interrupted(want, now):
+    desired = DesiredState(cluster, session.certs.prepare(due))
+    state = apply.observe(session, desired)
+    refuse_wrong_clock(state)
+    if expired_ca.interrupted(desired, state):
         return expired_ca.replace_expired_ca(session, consent, held)
 
-    todo = with_unsigned(plan(want, now, clock), want)
-    if not (consent.dry_run or want.generation.pending):
+    todo = with_unsigned(plan(desired, state, clock), desired)
+    if not (consent.dry_run or desired.generation.pending):
         unrecorded = started(refuse_recorded, session.fleet, todo)
-        refuse_rejected_leaves(session, want, now, tuple(todo.hosts))
+        refuse_rejected_leaves(session, desired, state, tuple(todo.hosts))
         unrecorded.result()
 
     def run(session: Session) -> None:
-        nonlocal want, todo
-        if want.generation.pending:  # the real leaves exist only after consent, so test them now
-            want = apply.signed(session, want)
-            todo = replace(todo, stages=plan(want, now, clock).stages)
-            refuse_rejected_leaves(session, want, now, tuple(todo.hosts))
-        apply.execute(session, want, now, todo)
-        verify(session, want, clock)
+        nonlocal desired, todo
+        if desired.generation.pending:  # the real leaves exist only after consent, so test them now
+            desired = apply.signed(session, desired)
+            todo = replace(todo, stages=plan(desired, state, clock).stages)
+            refuse_rejected_leaves(session, desired, state, tuple(todo.hosts))
+        apply.execute(session, desired, state, todo)
+        verify(session, desired, clock)
 
     if todo:
-        carry_out(session, consent, todo, now, run)
+        carry_out(session, consent, todo, state, run)
     elif not (todo.incomplete or todo.notes):
         first = min(held.leaves.values(), key=lambda leaf: leaf.not_after)
         said = f"no node's certificate is due; the first expires on {first.not_after:%Y-%m-%d}"
@@ -87,60 +87,60 @@ def rotate(session: Session, consent: Consent, due: Due) -> Plan:
     return todo
 
 
-def plan(want: DesiredState, now: ClusterState, clock: datetime) -> Plan:
+def plan(desired: DesiredState, state: ClusterState, clock: datetime) -> Plan:
     """Plan which members get which certificates, in which order; or refuse and say what was seen."""
-    refuse_non_members(want, now)
-    switch_certificates.refuse_lost_revocations(want, now)
-    if behind := switch_certificates.running_with_other_cas(want, now):
-        raise _other_cas(want, behind)
-    writes = _writes(want, now)
-    seen = [node.name for node in want.cluster.nodes if node.name in now.hosts]
-    serving = [name for name in seen if now.hosts[name].health.ok]
+    refuse_non_members(desired, state)
+    switch_certificates.refuse_lost_revocations(desired, state)
+    if behind := switch_certificates.running_with_other_cas(desired, state):
+        raise _other_cas(desired, behind)
+    writes = _writes(desired, state)
+    seen = [node.name for node in desired.cluster.nodes if node.name in state.hosts]
+    serving = [name for name in seen if state.hosts[name].health.ok]
     broken = [name for name in writes if name not in serving]
-    awaited = [*serving, *(name for name in broken if not _stopped(now.hosts[name]))]
-    _refuse_down(want, now, [name for name in seen if name not in awaited], writes)
+    awaited = [*serving, *(name for name in broken if not _stopped(state.hosts[name]))]
+    _refuse_down(desired, state, [name for name in seen if name not in awaited], writes)
 
-    crashed = _crashed(now, writes)
-    repaired = broken if now.has_quorum else [*broken, *crashed]
-    leader_last = sorted(serving, key=lambda name: (name == now.leader, name))
+    crashed = _crashed(state, writes)
+    repaired = broken if state.has_quorum else [*broken, *crashed]
+    leader_last = sorted(serving, key=lambda name: (name == state.leader, name))
     stages = [
-        *_repair(want, now, {name: writes.get(name, ()) for name in repaired}),
+        *_repair(desired, state, {name: writes.get(name, ()) for name in repaired}),
         *(
-            switch_certificates.switch(want, want.cluster.node(name), writes[name], awaited)
+            switch_certificates.switch(desired, desired.cluster.node(name), writes[name], awaited)
             for name in leader_last
             if name in writes
         ),
     ]
     return Plan(
-        f"rotate the certificates of {want.cluster.name}",
+        f"rotate the certificates of {desired.cluster.name}",
         tuple(stage for stage in stages if stage.steps),
-        (*_notes(want, now, broken, clock), *(_left_down(name) for name in crashed if now.has_quorum)),
-        left_out=tuple(now.unreachable),
-        incomplete=bool(now.unreachable),
+        (*_notes(desired, state, broken, clock), *(_left_down(name) for name in crashed if state.has_quorum)),
+        left_out=tuple(state.unreachable),
+        incomplete=bool(state.unreachable),
     )
 
 
-def _writes(want: DesiredState, now: ClusterState) -> dict[str, tuple[WriteFiles, ...]]:
+def _writes(desired: DesiredState, state: ClusterState) -> dict[str, tuple[WriteFiles, ...]]:
     """Return the steps that install the wanted certificates, for each host that lacks some."""
     found = {
-        node.name: switch_certificates.write_steps(want, want.spec(node, host, formed=True), host)
-        for node in want.cluster.nodes
-        if (host := now.hosts.get(node.name))
+        node.name: switch_certificates.write_steps(desired, desired.spec(node, host, formed=True), host)
+        for node in desired.cluster.nodes
+        if (host := state.hosts.get(node.name))
     }
     return {name: steps for name, steps in found.items() if steps}
 
 
-def _other_cas(want: DesiredState, behind: Collection[str]) -> Refused:
+def _other_cas(desired: DesiredState, behind: Collection[str]) -> Refused:
     """Say why members may run with other CAs than the store has."""
     names = ", ".join(behind)
-    if want.generation.rotation:
+    if desired.generation.rotation:
         return Refused(
             f"{names}: not yet restarted with the current CAs or with edited settings; "
             "a CA replacement is in progress or paused",
             "run `rotate-certs --ca` to finish the replacement, which also renews the node certificates. "
             "To renew them without continuing the replacement, run `deploy` first to restart these members",
         )
-    folder = f"certs/{want.cluster.name}"
+    folder = f"certs/{desired.cluster.name}"
     return Refused(
         f"{names}: running with other CAs than those in {folder}; nothing was changed",
         f"if {folder} is an old copy, replace it with the newer one. If a run with --back was interrupted, "
@@ -148,14 +148,18 @@ def _other_cas(want: DesiredState, behind: Collection[str]) -> Refused:
     )
 
 
-def _refuse_down(want: DesiredState, now: ClusterState, others: list[str], todo: Collection[str]) -> None:
+def _refuse_down(
+    desired: DesiredState, state: ClusterState, others: list[str], todo: Collection[str]
+) -> None:
     """Refuse to touch members while another one is unhealthy for a reason other than its certificates.
 
     Expired certificates anywhere may be the reason, even for a member whose own certificates are new.
     """
-    expired = any(renewal.expired for renewal in renewals(want.generation.issued))
-    unhealthy = {name: conditions.why_unhealthy(now, name) for name in others if now.hosts[name].unit.running}
-    if unhealthy and now.has_quorum and todo and not expired:
+    expired = any(renewal.expired for renewal in renewals(desired.generation.issued))
+    unhealthy = {
+        name: conditions.why_unhealthy(state, name) for name in others if state.hosts[name].unit.running
+    }
+    if unhealthy and state.has_quorum and todo and not expired:
         raise Refused(
             f"{', '.join(unhealthy)}: running but unhealthy, although the certificates are correct. "
             "No other member is touched until that is fixed; nothing was changed",
@@ -165,21 +169,21 @@ def _refuse_down(want: DesiredState, now: ClusterState, others: list[str], todo:
 
 
 def _repair(
-    want: DesiredState, now: ClusterState, todo: Mapping[str, tuple[WriteFiles, ...]]
+    desired: DesiredState, state: ClusterState, todo: Mapping[str, tuple[WriteFiles, ...]]
 ) -> tuple[Stage, ...]:
     """Give unhealthy members their certificates, and start those that crashed."""
-    awaited = [name for name in todo if not _stopped(now.hosts[name])]
-    dead = [name for name in awaited if not now.hosts[name].unit.running]
+    awaited = [name for name in todo if not _stopped(state.hosts[name])]
+    dead = [name for name in awaited if not state.hosts[name].unit.running]
     ready = conditions.every(
-        *(switch_certificates.shows(want, name) for name in awaited), conditions.all_serve(awaited)
+        *(switch_certificates.shows(desired, name) for name in awaited), conditions.all_serve(awaited)
     )
     write = Stage(
         "Install certificates on unhealthy members", tuple(step for steps in todo.values() for step in steps)
     )
     start = Stage(
         "Start the members that are down",
-        start_steps(want.cluster, now, dead, want.generation),
-        gate=data_stayed(want, now, dead),
+        start_steps(desired.cluster, state, dead, desired.generation),
+        gate=data_stayed(desired, state, dead),
         until=ready,
         deadline=RESTART_DEADLINE,
         dials=tuple(awaited),
@@ -189,10 +193,12 @@ def _repair(
     return (replace(write, until=ready, deadline=RESTART_DEADLINE, dials=tuple(awaited)),)
 
 
-def _crashed(now: ClusterState, todo: Collection[str]) -> tuple[str, ...]:
+def _crashed(state: ClusterState, todo: Collection[str]) -> tuple[str, ...]:
     """Name the crashed members whose certificates are correct: a rescue was interrupted before starting them."""
     return tuple(
-        name for name, host in now.hosts.items() if not (host.unit.running or _stopped(host) or name in todo)
+        name
+        for name, host in state.hosts.items()
+        if not (host.unit.running or _stopped(host) or name in todo)
     )
 
 
@@ -202,16 +208,16 @@ def _stopped(host: HostState) -> bool:
     return not host.unit.running and (meant or (host.marker is not None and host.data is not Data.MEMBER))
 
 
-def _notes(want: DesiredState, now: ClusterState, broken: list[str], clock: datetime) -> Iterator[str]:
+def _notes(desired: DesiredState, state: ClusterState, broken: list[str], clock: datetime) -> Iterator[str]:
     """Say why each certificate is renewed or repaired, and what differs from a normal run."""
-    yield from map(Fact, want.generation.news)
-    back = any(isinstance(change, Reversal) for change in want.generation.issued)
-    for name, host in now.hosts.items():
-        spec = want.spec(want.cluster.node(name), host, formed=True)
-        issued = back or any(renewal.node == name for renewal in renewals(want.generation.issued))
-        if bad := list(switch_certificates.damaged(want, spec, host)):
+    yield from map(Fact, desired.generation.news)
+    back = any(isinstance(change, Reversal) for change in desired.generation.issued)
+    for name, host in state.hosts.items():
+        spec = desired.spec(desired.cluster.node(name), host, formed=True)
+        issued = back or any(renewal.node == name for renewal in renewals(desired.generation.issued))
+        if bad := list(switch_certificates.damaged(desired, spec, host)):
             yield f"{name}: {', '.join(bad)}"
-        elif not issued and not switch_certificates.linked_to(want, spec, host):
+        elif not issued and not switch_certificates.linked_to(desired, spec, host):
             yield (
                 f"the certificates on {name} differ from the certificate store: "
                 "an earlier run was interrupted, or they were changed on the host"
@@ -223,11 +229,11 @@ def _notes(want: DesiredState, now: ClusterState, broken: list[str], clock: date
             "certificates first, before the other members"
         )
     for name in broken:
-        if _stopped(now.hosts[name]):
+        if _stopped(state.hosts[name]):
             yield f"{name} was stopped: it gets its certificates, but is not started"
-    for name, why in now.unreachable.items():
+    for name, why in state.unreachable.items():
         yield f"{name} is left out: {why}"
-    yield from _ca_notes(want.generation, clock)
+    yield from _ca_notes(desired.generation, clock)
 
 
 def _left_down(name: str) -> str:
@@ -249,16 +255,16 @@ def _ca_notes(generation: Generation, clock: datetime) -> Iterator[str]:
             yield f"the CA {ca.common_name!r} expires on {ca.not_after:%Y-%m-%d}: replace it with `rotate-certs --ca`"
 
 
-def verify(session: Session, want: DesiredState, clock: datetime) -> None:
+def verify(session: Session, desired: DesiredState, clock: datetime) -> None:
     """Observe again: nothing may be left to do, and every member that runs shows what it was given."""
 
-    def not_shown(now: ClusterState) -> dict[str, str]:
-        running = (name for name, host in now.hosts.items() if host.unit.running)
-        return {name: why for name in running if (why := switch_certificates.not_shown(want, now, name))}
+    def not_shown(state: ClusterState) -> dict[str, str]:
+        running = (name for name, host in state.hosts.items() if host.unit.running)
+        return {name: why for name in running if (why := switch_certificates.not_shown(desired, state, name))}
 
-    now = look_again(lambda: settled(session, paths(want), tuple(session.fleet.hosts)), not_shown)
-    left = plan(replace(want, generation=session.certs.prepare()), now, clock)
-    wrong = not_shown(now)
+    state = look_again(lambda: settled(session, paths(desired), tuple(session.fleet.hosts)), not_shown)
+    left = plan(replace(desired, generation=session.certs.prepare()), state, clock)
+    wrong = not_shown(state)
     if left or wrong:
         raise Failed(
             "the certificates were renewed, but the final check found differences",

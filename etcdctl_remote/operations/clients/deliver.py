@@ -64,26 +64,30 @@ def survey(session: Session, job: Job, *, ahead: bool = False) -> tuple[DesiredC
     return desired.with_logins(want, seen.accounts, renew=job.new_passwords), seen
 
 
-def forecast(session: Session, want: DesiredClients, seen: ClientState) -> Plan:
+def forecast(session: Session, desired: DesiredClients, seen: ClientState) -> Plan:
     """Plan it all, to be shown. `deliver` plans each part again when its turn comes."""
-    if seen.denied and want.auth is not None:
+    if seen.denied and desired.auth is not None:
         raise seen.denied
-    files = planner.deliveries(want, seen)
-    first = planner.access(want, seen)
-    last = planner.restrictions(want, seen, files.left_out)
-    admin = seen.admin or Admin(want.cluster.nodes[0].name, _unconnected, seen.accounts)
-    stages = (*admin.stages(_first_title(want), first), *files.stages.values(), *admin.stages(RESTRICT, last))
-    title = f"update the clients of {want.cluster.name}"
+    files = planner.deliveries(desired, seen)
+    first = planner.access(desired, seen)
+    last = planner.restrictions(desired, seen, files.left_out)
+    admin = seen.admin or Admin(desired.cluster.nodes[0].name, _unconnected, seen.accounts)
+    stages = (
+        *admin.stages(_first_title(desired), first),
+        *files.stages.values(),
+        *admin.stages(RESTRICT, last),
+    )
+    title = f"update the clients of {desired.cluster.name}"
     left_out = tuple(map(str, files.left_out))
-    todo = Plan(title, stages, tuple(notes.notes(want, seen, files)), left_out, incomplete=bool(left_out))
-    todo = todo.with_dangers(notes.dangers(want, seen))
-    if not want.auth or seen.accounts.enabled:
+    todo = Plan(title, stages, tuple(notes.notes(desired, seen, files)), left_out, incomplete=bool(left_out))
+    todo = todo.with_dangers(notes.dangers(desired, seen))
+    if not desired.auth or seen.accounts.enabled:
         return todo
     if ENABLE not in last:
         todo = todo.with_notes(["etcd's auth stays off until every client with a password has its files"])
     elif seen.admin:
-        todo = todo.then(notes.shut_out(session, want, seen, files))
-    return todo.then(patroni.warnings(session, want.cluster.version, auth=True))
+        todo = todo.then(notes.shut_out(session, desired, seen, files))
+    return todo.then(patroni.warnings(session, desired.cluster.version, auth=True))
 
 
 def deliver(session: Session, job: Job) -> dict[Place, str]:
@@ -125,20 +129,20 @@ def departed(session: Session) -> tuple[str, ...]:
     )
 
 
-def _first_title(want: DesiredClients) -> str:
-    return GRANT if want.auth else "Open etcd to all clients"
+def _first_title(desired: DesiredClients) -> str:
+    return GRANT if desired.auth else "Open etcd to all clients"
 
 
 def _deliver_files(
-    session: Session, want: DesiredClients, seen: ClientState, todo: planner.Deliveries
+    session: Session, desired: DesiredClients, seen: ClientState, todo: planner.Deliveries
 ) -> dict[Place, str]:
     """Run each client's stages until one fails; return the failures."""
     fleet, _ = session.client_hosts()
-    here = cast(Host, ThisComputer(LAPTOP, want.cluster.source.absolute().parent))
+    here = cast(Host, ThisComputer(LAPTOP, desired.cluster.source.absolute().parent))
     failed: dict[Place, str] = {}
-    for client in want.cluster.clients:
+    for client in desired.cluster.clients:
         stages = {place: stage for place, stage in todo.stages.items() if place.client == client.name}
-        if stages and (why := trial.failure(session, want, seen, client)):
+        if stages and (why := trial.failure(session, desired, seen, client)):
             failed |= dict.fromkeys(stages, f"keeps its old files, because {why}")
             continue
         there = replace(session, fleet=fleet if client.hosts else replace(fleet, hosts={LAPTOP: here}))
@@ -160,23 +164,23 @@ def _change(session: Session, seen: ClientState, title: str, changes: Iterable[C
     session.execute(Plan(title, seen.admin.stages(title, changes)))
 
 
-def _refuse_denied(session: Session, want: DesiredClients, seen: ClientState, result: str) -> None:
-    tried = {client.name: trial.failure(session, want, seen, client) for client in want.cluster.clients}
+def _refuse_denied(session: Session, desired: DesiredClients, seen: ClientState, result: str) -> None:
+    tried = {client.name: trial.failure(session, desired, seen, client) for client in desired.cluster.clients}
     if failures := {name: why for name, why in tried.items() if why}:
         raise Failed(f"{result}, because not every client has access", "fix that", failures)
 
 
 def _verify_auth(session: Session, job: Job, behind: Iterable[Place], *, enabled: bool) -> None:
     """Observe again: nothing may be left to change. If auth was just `enabled`, every client must have access."""
-    want, seen = survey(session, job)
+    desired, seen = survey(session, job)
     if enabled:
         try:
-            _refuse_denied(session, want, seen, "etcd's auth was turned off again")
+            _refuse_denied(session, desired, seen, "etcd's auth was turned off again")
         except Failed:
             _change(session, seen, "Turn auth off again", [DISABLE])
             raise
-    left = planner.restrictions(want, seen, tuple(behind))
-    left += planner.access(want, seen) if seen.accounts.enabled or not want.auth else []
+    left = planner.restrictions(desired, seen, tuple(behind))
+    left += planner.access(desired, seen) if seen.accounts.enabled or not desired.auth else []
     if seen.admin is None:
         raise seen.denied or Failed(
             "etcd's auth could not be checked, because no member serves", "see `health`"

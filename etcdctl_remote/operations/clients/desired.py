@@ -109,17 +109,17 @@ def stored(session: Session, job: Job) -> DesiredClients:
     return DesiredClients(cluster, held, auth, logins, present, due, was_on=job.rebuilds, retired=retired)
 
 
-def with_logins(want: DesiredClients, has: Accounts, *, renew: bool) -> DesiredClients:
+def with_logins(desired: DesiredClients, has: Accounts, *, renew: bool) -> DesiredClients:
     """Give each client the login that `want.auth` calls for.
 
     A new password comes with a new user, NAME@2, so that the old one works until every host has been reloaded. If
     etcd has a later user than the store, the store is an old copy: its password may have been changed for a reason.
     """
-    if want.auth is None:
-        return want
+    if desired.auth is None:
+        return desired
 
     def login(name: str) -> Login:
-        had = want.logins.get(name)
+        had = desired.logins.get(name)
         in_etcd = [_number(user) for user in has.ours if client_of(user) == name]
         latest = max((*in_etcd, _number(had.user) if had else 0))
         if had and _number(had.user) == latest and not renew:
@@ -128,16 +128,18 @@ def with_logins(want: DesiredClients, has: Accounts, *, renew: bool) -> DesiredC
         return Login(next(user for user in users if user not in has.users), shared_secrets.password())
 
     names = [
-        client.name for client in want.cluster.clients if want.auth and needs_password(want.cluster, client)
+        client.name
+        for client in desired.cluster.clients
+        if desired.auth and needs_password(desired.cluster, client)
     ]
-    others = {client.name for client in want.cluster.clients if want.auth} - {*names}
-    retired = {name: had for name, had in {**want.retired, **want.logins}.items() if name in others}
-    return replace(want, logins={name: login(name) for name in names}, retired=retired)
+    others = {client.name for client in desired.cluster.clients if desired.auth} - {*names}
+    retired = {name: had for name, had in {**desired.retired, **desired.logins}.items() if name in others}
+    return replace(desired, logins={name: login(name) for name in names}, retired=retired)
 
 
-def superseded(want: DesiredClients, has: Accounts, user: str) -> bool:
+def superseded(desired: DesiredClients, has: Accounts, user: str) -> bool:
     """Whether a change of passwords has left this user behind: its client has a later one, which works."""
-    login = want.logins.get(client_of(user)) if want.cluster.auth else None
+    login = desired.logins.get(client_of(user)) if desired.cluster.auth else None
     return login is not None and login in has.logins and _number(user) < _number(login.user)
 
 
@@ -150,15 +152,15 @@ def _number(user: str) -> int:
     return int(untrusted.matching(re.compile("[0-9]{1,9}"), user.partition("@")[2]) or 1)
 
 
-def saved(session: Session, want: DesiredClients) -> DesiredClients:
+def saved(session: Session, desired: DesiredClients) -> DesiredClients:
     """Issue the certificates that are due, and save them and the passwords: no host gets what the store lacks."""
     store = session.certs.store()
-    held = want.held
-    kept = {**want.logins, **{name + RETIRED: login for name, login in want.retired.items()}}
-    if want.auth is not None and kept != passwords.read(store):
+    held = desired.held
+    kept = {**desired.logins, **{name + RETIRED: login for name, login in desired.retired.items()}}
+    if desired.auth is not None and kept != passwords.read(store):
         passwords.write(store, kept)
-    if held is None or client_certificates.signers(held).client.key_lost or not want.due:
-        return want
-    due = [client for client in want.cluster.clients if client.name in want.due]
-    client_certificates.issue(store, want.cluster, held, due, datetime.now(UTC))
-    return replace(want, certificates=client_certificates.newest(store), due={})
+    if held is None or client_certificates.signers(held).client.key_lost or not desired.due:
+        return desired
+    due = [client for client in desired.cluster.clients if client.name in desired.due]
+    client_certificates.issue(store, desired.cluster, held, due, datetime.now(UTC))
+    return replace(desired, certificates=client_certificates.newest(store), due={})

@@ -103,10 +103,10 @@ class EndpointChange:
         touched |= {intent.target for intent in map(disturbance, stage.steps) if intent}
         for name in sorted(self.going & touched):
             self.going.remove(name)
-            now = settled(self.session)
-            if name in now.serving and len(now.serving) > 1:
-                _deliver_first(self.session, now, name)
-                _await_patroni(self.session, now, name)
+            state = settled(self.session)
+            if name in state.serving and len(state.serving) > 1:
+                _deliver_first(self.session, state, name)
+                _await_patroni(self.session, state, name)
 
 
 def refuse_pending(session: Session) -> None:
@@ -185,8 +185,8 @@ def _rebuilt(session: Session, before: Mapping[str, str], after: Mapping[str, st
         yield Coded("locks-out", f"{_NONE_STAYS}. {RESTART}")
 
 
-def _deliver_first(session: Session, now: ClusterState, name: str) -> None:
-    others = [url for other, url in _endpoints(session).items() if other != name and other in now.serving]
+def _deliver_first(session: Session, state: ClusterState, name: str) -> None:
+    others = [url for other, url in _endpoints(session).items() if other != name and other in state.serving]
     if not (stranded := _stranded(session, others)):
         return
     behind = deliver(announced(confirmed(session, Plan("")), *STEPS), Job())
@@ -213,10 +213,10 @@ def unknown_for(own: float, others: Collection[float], refresh: int) -> float:
     return 0 if max(others) + TOGETHER >= own else max(0, refresh - max(others))
 
 
-def _await_patroni(session: Session, now: ClusterState, name: str) -> None:
-    unit = now.hosts[name].unit
+def _await_patroni(session: Session, state: ClusterState, name: str) -> None:
+    unit = state.hosts[name].unit
     port = session.observer.running(name).ports.client
-    others = [now.hosts[other].unit.age or 0 for other in now.serving if other != name]
+    others = [state.hosts[other].unit.age or 0 for other in state.serving if other != name]
     if not (seconds := unknown_for(unit.age or float("inf"), others, _refresh(session))):
         return
     used = time.monotonic()

@@ -22,20 +22,20 @@ from .planner import Deliveries
 from .state import ClientState, Place, places_of
 
 
-def notes(want: DesiredClients, seen: ClientState, todo: Deliveries) -> Iterator[str]:
+def notes(desired: DesiredClients, seen: ClientState, todo: Deliveries) -> Iterator[str]:
     """Say which clients are affected and why, what they must do themselves, and which users are not ours."""
-    for name, reason in want.due.items():
+    for name, reason in desired.due.items():
         yield Fact(f"certificate for the client {name} ({reason})")
-    for client in want.cluster.clients:
+    for client in desired.cluster.clients:
         changed = [seen.places[place] for place in places_of(client) if place in todo.stages]
-        (endpoints,) = (file for file in want.files(client).files if file.path.endswith(f"/{ENDPOINTS}"))
+        (endpoints,) = (file for file in desired.files(client).files if file.path.endswith(f"/{ENDPOINTS}"))
         if any(not has.current for has in changed):
             yield Fact(
                 f"{client.name} gets its first files in {client.to}/{CURRENT}: point it to them, and restart it yourself"
             )
         if any(has.current and not has.has(endpoints) for has in changed):
-            yield Fact(f"{client.name} gets the new endpoints {','.join(want.endpoints.values())}")
-        if client.name in want.retired and any(PASSWORD in has.files for has in changed):
+            yield Fact(f"{client.name} gets the new endpoints {','.join(desired.endpoints.values())}")
+        if client.name in desired.retired and any(PASSWORD in has.files for has in changed):
             yield (
                 f"{client.name} is known by its certificate from now on: its files `username` and `password` are "
                 "removed, and its password ends once all its hosts are reloaded"
@@ -43,9 +43,9 @@ def notes(want: DesiredClients, seen: ClientState, todo: Deliveries) -> Iterator
         if any(has.current for has in changed) and not client.reload and client.kind != "prometheus":
             yield f"{client.name} has no `reload`: if it reads its files only when it starts, restart it afterwards"
     yield from (deleted_mount(place) for place, has in seen.places.items() if has.deleted_mount)
-    yield from _lost_access(want, seen.accounts)
+    yield from _lost_access(desired, seen.accounts)
     yield from (f"{place} is left out: {why}" for place, why in todo.left_out.items())
-    wanted = {each.user for each in want.accounts} if want.auth else seen.accounts.users
+    wanted = {each.user for each in desired.accounts} if desired.auth else seen.accounts.users
     if others := sorted(seen.accounts.users.keys() - {*wanted, *seen.accounts.ours}):
         yield Fact(
             f"users that etcdctl-remote did not create stay as they are: {untrusted.line(', '.join(others))}"
@@ -59,24 +59,24 @@ def deleted_mount(place: Place) -> str:
     )
 
 
-def _lost_access(want: DesiredClients, has: Accounts) -> Iterator[str]:
+def _lost_access(desired: DesiredClients, has: Accounts) -> Iterator[str]:
     """Name the prefixes that a client's role has now, and will not have. A typo in the inventory looks like that."""
-    wanted = {each.role: {one.key for one in each.permissions} for each in want.accounts}
-    for role, permissions in sorted(has.roles.items()) if want.auth and has.enabled else ():
+    wanted = {each.role: {one.key for one in each.permissions} for each in desired.accounts}
+    for role, permissions in sorted(has.roles.items()) if desired.auth and has.enabled else ():
         if lost := sorted(one.prefix for one in permissions if one.key not in wanted.get(role, ())):
             client = role.removeprefix(ROLE_PREFIX)
             yield untrusted.line(f"the client {client} LOSES its access to {', '.join(lost)}")
 
 
-def dangers(want: DesiredClients, seen: ClientState) -> Iterator[Coded]:
+def dangers(desired: DesiredClients, seen: ClientState) -> Iterator[Coded]:
     """Warn of a password that ends without a reload, and of a client's name that is another's user already."""
     has = seen.accounts
-    yield from _unknown_clients(want, has)
-    for client in want.cluster.clients if want.auth else ():
-        if (account := want.account(client)) is None:
+    yield from _unknown_clients(desired, has)
+    for client in desired.cluster.clients if desired.auth else ():
+        if (account := desired.account(client)) is None:
             continue
         replaced = any(client_of(user) == client.name and user != account.user for user in has.ours)
-        replaced |= want.retired.get(client.name) in has.logins and not want.was_on
+        replaced |= desired.retired.get(client.name) in has.logins and not desired.was_on
         if replaced and has.enabled and not client.reload:
             yield Coded(
                 "locks-out", f"{client.name} has no `reload`: it is locked out until it reads its new login"
@@ -86,10 +86,10 @@ def dangers(want: DesiredClients, seen: ClientState) -> Iterator[Coded]:
             yield Coded("existing-user", f"{said}; if that is another application's user, rename the client")
 
 
-def _unknown_clients(want: DesiredClients, has: Accounts) -> Iterator[Coded]:
+def _unknown_clients(desired: DesiredClients, has: Accounts) -> Iterator[Coded]:
     """Warn before a client loses its access that this folder never had, even if the hosts have no record of it."""
-    known = {*want.certificates, *(client.name for client in want.cluster.clients)}
-    for name in sorted({*map(client_of, has.ours)} - known) if want.auth and has.enabled else ():
+    known = {*desired.certificates, *(client.name for client in desired.cluster.clients)}
+    for name in sorted({*map(client_of, has.ours)} - known) if desired.auth and has.enabled else ():
         if name != ROOT and not name.startswith(auth.user("")):
             said = (
                 f"the client {untrusted.line(name)} loses its access, but this certificate store never had it"
@@ -97,9 +97,9 @@ def _unknown_clients(want: DesiredClients, has: Accounts) -> Iterator[Coded]:
             yield Coded("inventory-outdated", f"{said}: another folder may have added it")
 
 
-def shut_out(session: Session, want: DesiredClients, seen: ClientState, todo: Deliveries) -> Plan:
+def shut_out(session: Session, desired: DesiredClients, seen: ClientState, todo: Deliveries) -> Plan:
     """Name the addresses that are connected now, and that enabling auth would shut out."""
-    clients = {client.name: client for client in want.cluster.clients}
+    clients = {client.name: client for client in desired.cluster.clients}
     found = Plan("")
     for address in _connected(session, seen):
         there = [
@@ -108,7 +108,7 @@ def shut_out(session: Session, want: DesiredClients, seen: ClientState, todo: De
             if address in has.addresses or (not clients[place.client].hosts and is_this_computer(address))
         ]
         reasons = [
-            why for place in there if (why := _unprepared(want, seen, todo, clients[place.client], place))
+            why for place in there if (why := _unprepared(desired, seen, todo, clients[place.client], place))
         ]
         if there and not reasons:
             names = ", ".join(map(str, there))
@@ -116,19 +116,19 @@ def shut_out(session: Session, want: DesiredClients, seen: ClientState, todo: De
                 [f"{address} is taken to be {names}: other programs on that host are shut out"]
             )
         else:
-            why = "; ".join(reasons) or _undeclared(want)
+            why = "; ".join(reasons) or _undeclared(desired)
             found = found.with_dangers(
                 [Coded("locks-out", f"{address} is connected, and auth may shut it out: {why}")]
             )
     return found
 
 
-def _undeclared(want: DesiredClients) -> str:
+def _undeclared(desired: DesiredClients) -> str:
     """The files of a client without `hosts` may have been copied to any host."""
     guesses = [
         f"if it is {client.name}, "
-        + ("it needs the current files" if want.account(client) else "auth does not affect it")
-        for client in want.cluster.clients
+        + ("it needs the current files" if desired.account(client) else "auth does not affect it")
+        for client in desired.cluster.clients
         if not client.hosts
     ]
     if not guesses:
@@ -151,12 +151,12 @@ def _connected(session: Session, seen: ClientState) -> list[str]:
 
 
 def _unprepared(
-    want: DesiredClients, seen: ClientState, todo: Deliveries, client: ClientSpec, place: Place
+    desired: DesiredClients, seen: ClientState, todo: Deliveries, client: ClientSpec, place: Place
 ) -> str:
-    if want.account(client) and not seen.places[place].current:
+    if desired.account(client) and not seen.places[place].current:
         return (
             f"{place} does not use our files yet, so first run `deploy` without `auth`, and point it to them"
         )
-    if client.name in want.logins and place in todo.stages and not client.reload:
+    if client.name in desired.logins and place in todo.stages and not client.reload:
         return f"{place} has no `reload` that makes it read its password"
     return ""

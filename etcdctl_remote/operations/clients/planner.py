@@ -37,66 +37,68 @@ class Deliveries:
         return {**dict.fromkeys(self.stages, "does not have its new files yet"), **self.left_out}
 
 
-def access(want: DesiredClients, seen: ClientState) -> list[Change]:
+def access(desired: DesiredClients, seen: ClientState) -> list[Change]:
     """Plan the changes in etcd that lock no client out."""
-    if want.auth:
-        return list(granting(want.accounts, seen.accounts))
-    return [DISABLE] if want.auth is False and seen.accounts.enabled else []
+    if desired.auth:
+        return list(granting(desired.accounts, seen.accounts))
+    return [DISABLE] if desired.auth is False and seen.accounts.enabled else []
 
 
-def deliveries(want: DesiredClients, seen: ClientState) -> Deliveries:
+def deliveries(desired: DesiredClients, seen: ClientState) -> Deliveries:
     """Plan one stage for each place, so that a client is reloaded on one host at a time."""
     stages = {}
     left_out = dict(seen.problems)
-    for client in want.cluster.clients:
-        files = want.files(client)
+    for client in desired.cluster.clients:
+        files = desired.files(client)
         for place in (place for place in places_of(client) if place in seen.places):
-            if reason := _would_lock_out(want, seen, client, seen.places[place]):
+            if reason := _would_lock_out(desired, seen, client, seen.places[place]):
                 left_out[place] = reason
             elif steps := tuple(_steps(client, place.host, files, seen.places[place])):
                 stages[place] = Stage(f"Give {client.name} its files on {place.host}", steps)
     return Deliveries(stages, left_out)
 
 
-def restrictions(want: DesiredClients, seen: ClientState, behind: Collection[Place]) -> list[Change]:
+def restrictions(desired: DesiredClients, seen: ClientState, behind: Collection[Place]) -> list[Change]:
     """Plan to delete what is no longer wanted, and to enable auth. Both wait for the clients that are `behind`."""
     has = seen.accounts
     waiting = {place.client for place in behind}
     ended = [
-        ending(login) for name, login in want.retired.items() if login in has.logins and name not in waiting
+        ending(login)
+        for name, login in desired.retired.items()
+        if login in has.logins and name not in waiting
     ]
-    if want.auth is None:
-        kept = {*_logins_in_use(want, seen), *map(auth.user, want.nodes)} | {
-            each.user for each in want.node_accounts
+    if desired.auth is None:
+        kept = {*_logins_in_use(desired, seen), *map(auth.user, desired.nodes)} | {
+            each.user for each in desired.node_accounts
         }
         former = [user for user in has.ours if user.startswith(auth.user("")) and user not in kept]
-        old = [user for user in has.ours if client_of(user) not in waiting and superseded(want, has, user)]
+        old = [user for user in has.ours if client_of(user) not in waiting and superseded(desired, has, user)]
         return [*ended, *removing([*former, *old], has)]
-    if want.auth is False:
+    if desired.auth is False:
         return list(removing(has.ours, has, ()))
     unwanted = [user for user in has.ours if client_of(user) not in waiting]
-    users = {each.user for each in want.accounts}
-    roles = {each.role for each in want.accounts}
-    changes = [*ended, *removing({*unwanted} - users - {*_logins_in_use(want, seen)}, has, {*roles, MARK})]
-    unprepared = waiting & want.logins.keys() and not want.was_on
+    users = {each.user for each in desired.accounts}
+    roles = {each.role for each in desired.accounts}
+    changes = [*ended, *removing({*unwanted} - users - {*_logins_in_use(desired, seen)}, has, {*roles, MARK})]
+    unprepared = waiting & desired.logins.keys() and not desired.was_on
     return changes if has.enabled or unprepared else [*changes, ENABLE]
 
 
-def _logins_in_use(want: DesiredClients, seen: ClientState) -> Iterator[str]:
+def _logins_in_use(desired: DesiredClients, seen: ClientState) -> Iterator[str]:
     """Name the earlier users of our own tasks, while a host may still log in as one."""
-    held = want.held
+    held = desired.held
     if not (held and held.login) or (held.rotation and held.rotation.state is State.TRUST_BOTH):
         yield from filter(shared_secrets.USERS.fullmatch, seen.accounts.ours)
 
 
-def _would_lock_out(want: DesiredClients, seen: ClientState, client: ClientSpec, has: Delivered) -> str:
+def _would_lock_out(desired: DesiredClients, seen: ClientState, client: ClientSpec, has: Delivered) -> str:
     """Say why the files from this certificate store would not work; empty if they will."""
-    key_lost = want.held and signers(want.held).client.key_lost and not want.new_ca
-    if client.name in want.due and key_lost:
+    key_lost = desired.held and signers(desired.held).client.key_lost and not desired.new_ca
+    if client.name in desired.due and key_lost:
         return "it needs a certificate, but the CA's key is not on this computer; run `rotate-certs --ca` to get a new CA"
-    if want.auth is not None or not needs_password(want.cluster, client):
+    if desired.auth is not None or not needs_password(desired.cluster, client):
         return ""
-    login = want.logins.get(client.name)
+    login = desired.logins.get(client.name)
     on = seen.accounts.enabled
     if login and on and login not in seen.accounts.logins:
         return "etcd does not accept its password from the certificate store; run `deploy` with `auth: true`"

@@ -56,12 +56,12 @@ def places_of(client: ClientSpec) -> list[Place]:
 
 def observe(session: Session, logins: Collection[Login]) -> ClientState:
     """Observe it all, and try these logins."""
-    now = settled(session)
-    asks = session.cluster.auth is not None or now.denied or tokens.seen_on(session)
+    state = settled(session)
+    asks = session.cluster.auth is not None or state.denied or tokens.seen_on(session)
     try:
-        return ClientState(now, *directories(session), admin.find(session, now, logins) if asks else None)
+        return ClientState(state, *directories(session), admin.find(session, state, logins) if asks else None)
     except NoRootAccess as problem:
-        return ClientState(now, *directories(session), denied=problem)
+        return ClientState(state, *directories(session), denied=problem)
 
 
 def directories(session: Session) -> tuple[dict[Place, Delivered], dict[Place, str]]:

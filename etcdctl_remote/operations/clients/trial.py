@@ -16,13 +16,13 @@ from .desired import DesiredClients
 from .state import ClientState
 
 
-def failure(session: Session, want: DesiredClients, seen: ClientState, client: ClientSpec) -> str:
+def failure(session: Session, desired: DesiredClients, seen: ClientState, client: ClientSpec) -> str:
     """Say why no member serves this client; empty if one does, or if none serves at all.
 
     While auth is off, etcd checks only the certificate. Without `want.auth`, a user is not ours to judge.
     """
-    caller = admin.Caller(want.certificates[client.name].credential, want.logins.get(client.name))
-    account = want.account(client) if want.auth else None
+    caller = admin.Caller(desired.certificates[client.name].credential, desired.logins.get(client.name))
+    account = desired.account(client) if desired.auth else None
     why = ""
     for node in seen.now.serving:
         try:

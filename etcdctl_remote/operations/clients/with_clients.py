@@ -41,15 +41,16 @@ def with_clients(operation: Operation, job: Job) -> Operation:
 
 def new_passwords(session: Session, consent: Consent) -> Plan:
     """The operation of `rotate-certs --passwords`: all its work is the clients' part."""
-    want, seen = survey(session, Job(sets_auth=True))
-    if not (want.auth and seen.accounts.enabled):
+    desired, seen = survey(session, Job(sets_auth=True))
+    if not (desired.auth and seen.accounts.enabled):
         raise Refused(
-            f"the clients of {want.cluster.name} have no passwords in use; nothing was changed",
+            f"the clients of {desired.cluster.name} have no passwords in use; nothing was changed",
             "set `auth: true` in the inventory and run `deploy`; if that is done, see `health`",
         )
     note = "each client gets a new user with its new password; the old user is deleted once all its hosts are reloaded"
     return Plan(
-        f"change the passwords of the clients of {want.cluster.name}", notes=(note,) if want.logins else ()
+        f"change the passwords of the clients of {desired.cluster.name}",
+        notes=(note,) if desired.logins else (),
     )
 
 

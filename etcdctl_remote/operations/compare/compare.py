@@ -16,23 +16,23 @@ from .databases import Databases
 from .hashes import by_hashes
 
 
-def compare(session: Session, now: ClusterState) -> Comparison:
+def compare(session: Session, state: ClusterState) -> Comparison:
     """Compare every member that has data, running or not, and find the first keys that differ."""
-    found = compare_hashes(session, now)
-    stopped = _stopped(now)
+    found = compare_hashes(session, state)
+    stopped = _stopped(state)
     if found.differs or stopped or not found.serving.isdisjoint(found.skipped):
         with work_folder() as folder:
-            return Databases(session, now, folder, {}).complete(found, stopped)
+            return Databases(session, state, folder, {}).complete(found, stopped)
     return found
 
 
-def compare_serving(session: Session, now: ClusterState) -> Comparison:
+def compare_serving(session: Session, state: ClusterState) -> Comparison:
     """Compare only the members that serve, and download no database if their hashes are enough."""
-    found = compare_hashes(session, now)
+    found = compare_hashes(session, state)
     if found.serving.isdisjoint(found.skipped):
         return found
     with work_folder() as folder:
-        return Databases(session, now, folder, {}).complete(found, ())
+        return Databases(session, state, folder, {}).complete(found, ())
 
 
 def compare_for_backup(session: Session, state: ClusterState, node: str, snapshot: Path) -> Comparison:
@@ -53,48 +53,50 @@ def compare_for_backup(session: Session, state: ClusterState, node: str, snapsho
     return comparison
 
 
-def compare_files(session: Session, now: ClusterState, names: Collection[str]) -> Comparison:
+def compare_files(session: Session, state: ClusterState, names: Collection[str]) -> Comparison:
     """Compare the database files in the data directories of these nodes, whatever etcd runs there."""
-    found = Comparison(session.cluster.name, now.size(len(session.cluster.nodes)))
+    found = Comparison(session.cluster.name, state.size(len(session.cluster.nodes)))
     if len(names) < 2:
         return found
-    files = ClusterState({name: HostState(name, installed=now.installed[name]) for name in names})
+    files = ClusterState({name: HostState(name, installed=state.installed[name]) for name in names})
     with work_folder() as folder:
         return Databases(session, files, folder, {}).complete(found, sorted(names))
 
 
-def compare_hashes(session: Session, now: ClusterState) -> Comparison:
+def compare_hashes(session: Session, state: ClusterState) -> Comparison:
     """Compare the members that serve by their hashes alone. A dry run can do no more: a snapshot needs a directory."""
     cluster = session.cluster
-    serving = frozenset(name for name in _voters(now) if name in now.serving and name in now.endpoints)
-    nodes = nodes_by_id(cluster, now)
-    members = [nodes[each.id].name if each.id in nodes else gate_name(now, each) for each in now.members]
+    serving = frozenset(name for name in _voters(state) if name in state.serving and name in state.endpoints)
+    nodes = nodes_by_id(cluster, state)
+    members = [nodes[each.id].name if each.id in nodes else gate_name(state, each) for each in state.members]
     others = (name for name in members or (node.name for node in cluster.nodes) if name not in serving)
-    skipped = {name: now.unreachable.get(name) or _why_not_asked(now.hosts.get(name)) for name in others}
+    skipped = {name: state.unreachable.get(name) or _why_not_asked(state.hosts.get(name)) for name in others}
     found = Comparison(
         cluster.name,
-        now.size(len(cluster.nodes)),
-        now.leader,
+        state.size(len(cluster.nodes)),
+        state.leader,
         skipped=skipped,
         serving=serving,
-        wording=wording_of(cluster, now),
+        wording=wording_of(cluster, state),
     )
     if len(serving) > 1:
-        return by_hashes(session, now, found)
+        return by_hashes(session, state, found)
     return replace(found, groups=tuple((name,) for name in serving))
 
 
-def _voters(now: ClusterState) -> list[str]:
+def _voters(state: ClusterState) -> list[str]:
     """Name the hosts that have a voter's data. A removed member has no vote, and a copy of a member no second one."""
-    if not now.voters:
-        return sorted(now.installed)
-    hosts = sorted((now.hosts[name] for name in now.installed), key=lambda host: host.health.serves_reads)
+    if not state.voters:
+        return sorted(state.installed)
+    hosts = sorted((state.hosts[name] for name in state.installed), key=lambda host: host.health.serves_reads)
     by_id = {host.member_id or host.holds: host.node for host in hosts}
-    return sorted(by_id[voter.id] for voter in now.voters if voter.id in by_id)
+    return sorted(by_id[voter.id] for voter in state.voters if voter.id in by_id)
 
 
-def _stopped(now: ClusterState) -> list[str]:
-    return [name for name in _voters(now) if name not in now.serving and now.hosts[name].data is Data.MEMBER]
+def _stopped(state: ClusterState) -> list[str]:
+    return [
+        name for name in _voters(state) if name not in state.serving and state.hosts[name].data is Data.MEMBER
+    ]
 
 
 def _why_not_asked(host: HostState | None) -> str:

@@ -34,17 +34,17 @@ class Hash:
     value: int
 
 
-def by_hashes(session: Session, now: ClusterState, found: Comparison) -> Comparison:
+def by_hashes(session: Session, state: ClusterState, found: Comparison) -> Comparison:
     """Group the serving members by their hashes. One that gives no comparable hash is skipped."""
     # The furthest member chooses the revision. One that has lost writes never reaches it, so it cannot pass.
-    names = sorted(found.serving, key=lambda name: (-now.endpoints[name].revision, name))
-    obstacles = {name: why for name in names if (why := prepare_hash(session.fleet.hosts[name], now))}
+    names = sorted(found.serving, key=lambda name: (-state.endpoints[name].revision, name))
+    obstacles = {name: why for name in names if (why := prepare_hash(session.fleet.hosts[name], state))}
     names = [name for name in names if name not in obstacles]
     if len(names) == 1:
         obstacles[names.pop()] = "no other member can compute a hash"
     deadline = clock() + OVERRUN * len(names)
     for _ in range(ROUNDS):
-        hashes, failed, spared = _ask_each(session, now, names)
+        hashes, failed, spared = _ask_each(session, state, names)
         obstacles |= spared
         if spared or not failed or clock() > deadline:
             break
@@ -64,7 +64,7 @@ def by_hashes(session: Session, now: ClusterState, found: Comparison) -> Compari
 
 
 def _ask_each(
-    session: Session, now: ClusterState, names: list[str]
+    session: Session, state: ClusterState, names: list[str]
 ) -> tuple[dict[str, Hash], dict[str, str], dict[str, str]]:
     """Return the hashes that are comparable with the first, what other members said, and why the rest was spared."""
     hashes: dict[str, Hash] = {}
@@ -75,7 +75,7 @@ def _ask_each(
         # For the revision of a compaction, etcd repeats the hash that it saved then, and would hide later damage.
         revision = first.revision if first and first.revision > first.compacted else NEWEST
         try:
-            answer = hashed(session.fleet.hosts[name], now.installed[name], revision)
+            answer = hashed(session.fleet.hosts[name], state.installed[name], revision)
         except (Failed, Unreachable) as problem:
             failed[name] = bare(name, problem)
         else:

@@ -12,13 +12,13 @@ from ...observed.member.member_state import Member
 from ...observed.state import ClusterState
 
 
-def refuse_list_mismatch(cluster: ClusterSpec, now: ClusterState) -> None:
+def refuse_list_mismatch(cluster: ClusterSpec, state: ClusterState) -> None:
     """Refuse if members have different member lists.
 
     3.6 reads the list from a place that older patches of 3.5 did not keep up to date. A removed member may be back
     there, and a promoted one may be a learner again (etcd-io/etcd#19557, #20793).
     """
-    lists = {name: _listed(host.members) for name, host in now.serving.items() if host.members}
+    lists = {name: _listed(host.members) for name, host in state.serving.items() if host.members}
     counts = Counter(lists.values())
     if len(counts) < 2:
         return
@@ -26,7 +26,7 @@ def refuse_list_mismatch(cluster: ClusterSpec, now: ClusterState) -> None:
     if 2 * count > len(lists):
         odd = (name for name in lists if lists[name] != common)
         commands = ", then ".join(
-            wording_of(cluster, now).say(Remedy.REPLACE, name, cluster.name) for name in odd
+            wording_of(cluster, state).say(Remedy.REPLACE, name, cluster.name) for name in odd
         )
         fix = f"run {commands} to copy the data from the other members"
     else:

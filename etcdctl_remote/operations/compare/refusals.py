@@ -10,10 +10,10 @@ from .comparison import Comparison, advise
 
 
 def refuse_different(
-    session: Session, now: ClusterState, leaving: str = "", *, dry_run: bool = False
+    session: Session, state: ClusterState, leaving: str = "", *, dry_run: bool = False
 ) -> Comparison:
     """Refuse unless the serving members are seen to agree, or the `leaving` member is an odd one."""
-    found = compare_hashes(session, now) if dry_run else compare_serving(session, now)
+    found = compare_hashes(session, state) if dry_run else compare_serving(session, state)
     sound_leader = found.leader in found.majority or found.odd == (leaving,)
     if found.differs and not (leaving in found.odd and sound_leader):
         raise refusal(found)

@@ -32,15 +32,15 @@ def _no_answer(each: Problem) -> bool:
     return isinstance(each, Unreachable) and not isinstance(each, HostKeyRefused | LoginFailed)
 
 
-def _hints(session: Session, now: ClusterState, away: list[str]) -> Iterator[str]:
+def _hints(session: Session, state: ClusterState, away: list[str]) -> Iterator[str]:
     cluster = session.cluster
     # Without the CA keys a new node gets no certificates, and creating new CAs needs all hosts.
-    found = () if lost_certificates.keyless(session) else vacancies(cluster, now)
+    found = () if lost_certificates.keyless(session) else vacancies(cluster, state)
     instead = {place.lost: place.command for place in found}
     for name in away:
         if name in instead:
             yield f"if {name} is lost permanently, run {instead[name]}"
-        elif now.has_quorum and member_of(cluster, now, cluster.node(name)):
+        elif state.has_quorum and member_of(cluster, state, cluster.node(name)):
             yield (
                 f"if {name} is lost permanently, run `remove-node --name {name}`, or add a new node to the inventory "
                 f"and run `replace-node --name {name} --with NEW`"

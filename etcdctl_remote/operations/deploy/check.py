@@ -50,25 +50,25 @@ def check(session: Session) -> tuple[Finding, ...]:
     causes = [
         Finding(name, "member", Grade.FAIL, why) for name, why in wrong_certificates(seen, on_disk).items()
     ]
-    now = seen.observer.with_unusable(seen.observer.examined(settled(seen, within=SHORT_SETTLE)), on_disk)
+    state = seen.observer.with_unusable(seen.observer.examined(settled(seen, within=SHORT_SETTLE)), on_disk)
     return (
         *said,
         *lost,
         *causes,
         *(each for each in found if not ((causes or session.access.behind) and each.tls)),
-        *_members(seen.cluster, now),
+        *_members(seen.cluster, state),
         *client_findings(session),
     )
 
 
-def _members(cluster: ClusterSpec, now: ClusterState) -> Iterator[Finding]:
+def _members(cluster: ClusterSpec, state: ClusterState) -> Iterator[Finding]:
     """Report what `status` finds on the host of an installed member. A failure that a deploy prevents is a warning."""
-    for name in now.hosts:
-        if copy := describe_clone(now, name) or describe_other_data(now, now.hosts[name]):
+    for name in state.hosts:
+        if copy := describe_clone(state, name) or describe_other_data(state, state.hosts[name]):
             yield Finding(name, "member", Grade.FAIL, f"this host {copy}")
-        elif found := find_cause(cluster, now, name):
-            result = Grade.WARN if found.by_deploy and not now.hosts[name].overrides else Grade.FAIL
-            yield Finding(name, "member", result, f"{name} {describe_cause(cluster, now, name)}")
+        elif found := find_cause(cluster, state, name):
+            result = Grade.WARN if found.by_deploy and not state.hosts[name].overrides else Grade.FAIL
+            yield Finding(name, "member", result, f"{name} {describe_cause(cluster, state, name)}")
 
 
 def _line(host: str, problem: Problem) -> str:

@@ -32,52 +32,54 @@ from .former_backups import backups_note
 
 def deploy(session: Session, consent: Consent) -> Plan:
     """Deploy, and return the plan that was carried out (or would be, in a dry run)."""
-    want = DesiredState(
+    desired = DesiredState(
         resolved(session.cluster), session.certs.prepare(), defer_replacements=True, enables_tls=True
     )
-    packages = started(package_warnings, want.cluster, session.fleet)
-    now = apply.observe(session, want)
+    packages = started(package_warnings, desired.cluster, session.fleet)
+    state = apply.observe(session, desired)
 
-    apply.refuse(enable_tls.first_state(want, now), now)
+    apply.refuse(enable_tls.first_state(desired, state), state)
 
-    want = apply.with_archives(session, want, now, dry_run=consent.dry_run)
-    todo = _plan(session, want, now, packages.result())
+    desired = apply.with_archives(session, desired, state, dry_run=consent.dry_run)
+    todo = _plan(session, desired, state, packages.result())
     if consent.dry_run:
         return todo
     if not todo:
-        session.certs.remember(want.generation, now)  # the run that started the cluster may have been killed
+        session.certs.remember(
+            desired.generation, state
+        )  # the run that started the cluster may have been killed
         return todo
 
     def run(session: Session) -> None:
-        signed = apply.signed(session, want)  # the CA's key is decrypted only after a yes
-        first = enable_tls.first_state(signed, now)
-        as_shown = first is signed and not want.generation.pending
-        steps = todo if as_shown else planner.plan(first, now)
-        if want.generation.pending:  # the plan had placeholders
-            apply.check_leaves(session, first, now, steps)
-        apply.execute_and_verify(session, first, now, steps)
+        signed = apply.signed(session, desired)  # the CA's key is decrypted only after a yes
+        first = enable_tls.first_state(signed, state)
+        as_shown = first is signed and not desired.generation.pending
+        steps = todo if as_shown else planner.plan(first, state)
+        if desired.generation.pending:  # the plan had placeholders
+            apply.check_leaves(session, first, state, steps)
+        apply.execute_and_verify(session, first, state, steps)
         if first is not signed:
             enable_tls.second_restart(session, replace(signed, generation=session.certs.prepare()))
 
-    apply.check(session, enable_tls.first_state(want, now), now, todo)
+    apply.check(session, enable_tls.first_state(desired, state), state, todo)
     if not consent.confirm:
-        enable_tls.refuse_plain_clients(session, want, now)
-    carry_out(session, consent, todo, now, run)
+        enable_tls.refuse_plain_clients(session, desired, state)
+    carry_out(session, consent, todo, state, run)
     return todo
 
 
-def _former_cluster(session: Session, want: DesiredState, now: ClusterState) -> str:
+def _former_cluster(session: Session, desired: DesiredState, state: ClusterState) -> str:
     """Say how the data of an earlier cluster comes back. Only a store with old CAs can have had one destroyed."""
-    destroyed = "" if want.generation.new_authorities else destroyed_note(session, now)
-    return destroyed or backups_note(want.cluster)
+    destroyed = "" if desired.generation.new_authorities else destroyed_note(session, state)
+    return destroyed or backups_note(desired.cluster)
 
 
-def _plan(session: Session, want: DesiredState, now: ClusterState, packages: Iterable[str]) -> Plan:
+def _plan(session: Session, desired: DesiredState, state: ClusterState, packages: Iterable[str]) -> Plan:
     """Plan, with notes on distribution packages, unsigned certificates, backups of a former cluster, and http."""
-    first = enable_tls.first_state(want, now)
-    todo = enable_tls.with_second_restart(planner.plan(first, now), first, want, now)
-    todo = with_unsigned(todo.with_notes(packages), want)
-    todo = todo.with_notes(open_metrics(want, now))
-    if todo and not now.formed and (former := _former_cluster(session, want, now)):
+    first = enable_tls.first_state(desired, state)
+    todo = enable_tls.with_second_restart(planner.plan(first, state), first, desired, state)
+    todo = with_unsigned(todo.with_notes(packages), desired)
+    todo = todo.with_notes(open_metrics(desired, state))
+    if todo and not state.formed and (former := _former_cluster(session, desired, state)):
         return todo.with_notes([former])
-    return enable_tls.with_notes(todo, want, now)
+    return enable_tls.with_notes(todo, desired, state)

@@ -40,14 +40,14 @@ def destroy(session: Session, consent: Consent, *, delete_data: bool, outdated: 
     cluster = session.cluster
     held = require_certificates(session)
 
-    def planned(now: ClusterState) -> Plan:
-        dates = dict.fromkeys(now.hosts, f"{datetime.now(UTC):%Y%m%dT%H%M%S}") | half_moved(session, now)
-        return plan(cluster, now, dates, token=held.token, delete_data=delete_data)
+    def planned(state: ClusterState) -> Plan:
+        dates = dict.fromkeys(state.hosts, f"{datetime.now(UTC):%Y%m%dT%H%M%S}") | half_moved(session, state)
+        return plan(cluster, state, dates, token=held.token, delete_data=delete_data)
 
-    now = session.observe(installed(cluster))
-    refuse_other_store(cluster, held, now)
-    todo = planned(now)
-    unlisted = unlisted_members(cluster, now) if todo else {}
+    state = session.observe(installed(cluster))
+    refuse_other_store(cluster, held, state)
+    todo = planned(state)
+    unlisted = unlisted_members(cluster, state) if todo else {}
     if not outdated:
         refuse_unlisted(unlisted, "If their hosts are lost for good, add --outdated")
     todo = with_unlisted(todo, unlisted, STAYS)
@@ -61,7 +61,7 @@ def destroy(session: Session, consent: Consent, *, delete_data: bool, outdated: 
             Coded("destroys", f"this permanently stops {cluster.name} and removes it from all its hosts"),
         ),
     )
-    if not carry_out(session, consent, todo, now, canary=False):
+    if not carry_out(session, consent, todo, state, canary=False):
         return todo
     if left := planned(session.observe(installed(cluster))):
         raise Failed("not everything was removed", "run the task again to remove the rest", left.by_host)
@@ -79,17 +79,17 @@ def _forgotten(cluster: ClusterSpec, held: Generation) -> str:
 
 
 def plan(
-    cluster: ClusterSpec, now: ClusterState, dates: Mapping[str, str], *, token: str, delete_data: bool
+    cluster: ClusterSpec, state: ClusterState, dates: Mapping[str, str], *, token: str, delete_data: bool
 ) -> Plan:
     """Stop all members first. Then remove the data, and last the files that say which cluster a host belongs to.
 
     `dates` has, by node, the date under which its data is moved aside.
     """
-    refuse_unreachable(now)
-    mine = {name: host for name, host in sorted(now.hosts.items()) if may_change(cluster, host, token)}
+    refuse_unreachable(state)
+    mine = {name: host for name, host in sorted(state.hosts.items()) if may_change(cluster, host, token)}
     foreign = {
         name: f"has an etcd that is not part of this {cluster.name} cluster ({host.unit.fragment or cluster.paths.data})"
-        for name, host in now.hosts.items()
+        for name, host in state.hosts.items()
         if name not in mine and (host.unit.running or host.data in (Data.MEMBER, Data.NO_LOG))
     }
     refuse_foreign(foreign)
@@ -101,7 +101,7 @@ def plan(
     )
     up = [name for name, host in mine.items() if not host.unit.idle]
     stages = (
-        *stop_all_stages(cluster, up, now),
+        *stop_all_stages(cluster, up, state),
         Stage("Remove what was installed", take, gate=conditions.none_runs(tuple(mine))),
     )
     note = (

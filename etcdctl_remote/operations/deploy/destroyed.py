@@ -39,9 +39,11 @@ def moved_data(session: Session) -> Moved:
     return answered(found, "look for data")[0]
 
 
-def half_moved(session: Session, now: ClusterState) -> dict[str, str]:
+def half_moved(session: Session, state: ClusterState) -> dict[str, str]:
     """Return, by node, the date of data that lies aside while its log is in place. The undo needs both under one date."""
-    split = [host for host in now.hosts.values() if host.wal is Data.MEMBER and host.data is not Data.MEMBER]
+    split = [
+        host for host in state.hosts.values() if host.wal is Data.MEMBER and host.data is not Data.MEMBER
+    ]
     moved = moved_data(session) if split else {}
     return {
         host.node: date
@@ -51,20 +53,20 @@ def half_moved(session: Session, now: ClusterState) -> dict[str, str]:
     }
 
 
-def destroys(cluster: ClusterSpec, now: ClusterState, moved: Moved) -> Iterator[Destroyed]:
+def destroys(cluster: ClusterSpec, state: ClusterState, moved: Moved) -> Iterator[Destroyed]:
     """List the destroys that have left data for a quorum, newest first.
 
     Data aside may also be that of a replaced member. So it counts only with the date of a majority, or if the host is
     marked as that member: after an interrupted run, the data in place no longer shows its date.
     """
-    markers = {name: host.marker for name, host in now.hosts.items() if host.marker}
+    markers = {name: host.marker for name, host in state.hosts.items() if host.marker}
     majority = quorum(len(cluster.nodes))
     dated = {(date, whose.cluster_id) for found in moved.values() for date, whose in found.items()}
     for date, id in sorted(dated, reverse=True):
         marked = {
             name: f"{each.member_id:x}" for name, each in markers.items() if each.cluster_id == int(id, 16)
         }
-        in_place = tuple(name for name in marked if now.hosts[name].data is Data.MEMBER)
+        in_place = tuple(name for name in marked if state.hosts[name].data is Data.MEMBER)
         shared = sum(date in found for found in moved.values()) >= majority
         aside = {
             name: (own, whose)
@@ -77,9 +79,9 @@ def destroys(cluster: ClusterSpec, now: ClusterState, moved: Moved) -> Iterator[
             yield Destroyed(date, int(id, 16), aside, in_place)
 
 
-def destroyed_note(session: Session, now: ClusterState) -> str:
+def destroyed_note(session: Session, state: ClusterState) -> str:
     """Name the undo if blank hosts have the data of a destroyed cluster; else empty."""
-    last = next(destroys(session.cluster, now, moved_data(session)), None)
+    last = next(destroys(session.cluster, state, moved_data(session)), None)
     if last is None:
         return ""
     return (

@@ -27,47 +27,47 @@ from ..rollout.desired_state import DesiredState, as_deployed
 from ..session.session import Session
 
 
-def first_state(want: DesiredState, now: ClusterState) -> DesiredState:
-    """Return the state that has to be reached first: `want` itself, unless peers are about to get TLS."""
-    tls = want.cluster.tls
-    urls = [url for member in now.members for url in member.peer_urls]
+def first_state(desired: DesiredState, state: ClusterState) -> DesiredState:
+    """Return the state that has to be reached first: `desired` itself, unless peers are about to get TLS."""
+    tls = desired.cluster.tls
+    urls = [url for member in state.members for url in member.peer_urls]
     if tls.peers == "on" and urls and all(url.startswith("http://") for url in urls):
-        return replace(want, cluster=replace(want.cluster, tls=replace(tls, peers="ready")))
-    return want
+        return replace(desired, cluster=replace(desired.cluster, tls=replace(tls, peers="ready")))
+    return desired
 
 
-def with_second_restart(todo: Plan, first: DesiredState, want: DesiredState, now: ClusterState) -> Plan:
+def with_second_restart(todo: Plan, first: DesiredState, desired: DesiredState, state: ClusterState) -> Plan:
     """Add the restarts that move the peers to https, as if the `first` state were reached."""
-    if first.cluster == want.cluster:
+    if first.cluster == desired.cluster:
         return todo
-    later = planner.plan(want, as_deployed(first, now)).stages
+    later = planner.plan(desired, as_deployed(first, state)).stages
     stages = (replace(stage, title=f"Peers to https: {stage.title}") for stage in later)
     return todo.then(
         Plan("", tuple(stages), ("TLS between members cannot be turned off again, and ends `adopt --undo`",))
     )
 
 
-def second_restart(session: Session, want: DesiredState) -> None:
+def second_restart(session: Session, desired: DesiredState) -> None:
     """Move the peers to https, by a fresh plan."""
-    now = apply.observe(session, want)
-    apply.execute_and_verify(session, want, now, planner.plan(want, now))
+    state = apply.observe(session, desired)
+    apply.execute_and_verify(session, desired, state, planner.plan(desired, state))
 
 
-def ending_http(want: DesiredState, now: ClusterState) -> list[str]:
+def ending_http(desired: DesiredState, state: ClusterState) -> list[str]:
     """Name the members that serve http to clients now, and will not afterwards."""
-    modes = {name: host.unit.tls for name, host in now.hosts.items()}
+    modes = {name: host.unit.tls for name, host in state.hosts.items()}
     return [
         name
         for name, tls in modes.items()
-        if tls and tls.clients != "on" and want.cluster.tls.clients == "on"
+        if tls and tls.clients != "on" and desired.cluster.tls.clients == "on"
     ]
 
 
-def with_notes(todo: Plan, want: DesiredState, now: ClusterState) -> Plan:
+def with_notes(todo: Plan, desired: DesiredState, state: ClusterState) -> Plan:
     """Say what changes for clients. A step back from TLS needs the cluster's name: the inventory may be an old copy."""
     order = get_args(ClientTls)
-    wanted = want.cluster.tls.clients
-    runs = [tls.clients for host in now.hosts.values() if (tls := host.unit.tls)]
+    wanted = desired.cluster.tls.clients
+    runs = [tls.clients for host in state.hosts.values() if (tls := host.unit.tls)]
     if any(order.index(mode) > order.index(wanted) for mode in runs):
         what = (
             "serve only http, so clients with https are locked out"
@@ -76,20 +76,20 @@ def with_notes(todo: Plan, want: DesiredState, now: ClusterState) -> Plan:
         )
         danger = Coded("no-tls", f"`tls.clients: {wanted}` is a step back: the client port will {what}")
         return todo.with_dangers([danger])
-    if ending_http(want, now):
+    if ending_http(desired, state):
         return todo.with_notes(["the client port stops serving http: clients without TLS are locked out"])
     return todo
 
 
-def refuse_plain_clients(session: Session, want: DesiredState, now: ClusterState) -> None:
+def refuse_plain_clients(session: Session, desired: DesiredState, state: ClusterState) -> None:
     """Refuse to end http while clients are seen to use it."""
-    cluster = want.cluster
-    names = ending_http(want, now)
+    cluster = desired.cluster
+    names = ending_http(desired, state)
     if not names:
         return
 
     def on(host: Host) -> Seen:
-        seen = now.hosts[host.name]
+        seen = state.hosts[host.name]
         port = ports_of(seen, cluster.ports).client
         stay = client_urls(cluster, cluster.node(host.name))
         kept = {

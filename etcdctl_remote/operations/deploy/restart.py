@@ -47,26 +47,26 @@ def restart(session: Session, consent: Consent, nodes: Sequence[str]) -> Plan:
     return todo
 
 
-def plan(installation: Installation, now: ClusterState, nodes: Sequence[str]) -> Plan:
+def plan(installation: Installation, state: ClusterState, nodes: Sequence[str]) -> Plan:
     """Plan the restart of each member that can be reached."""
     cluster = installation.cluster
     wanted = [node.name for node in cluster.nodes if not nodes or node.name in nodes]
-    reached = [name for name in wanted if name in now.hosts]
-    refuse_obstacles(now, reached)
-    installation.refuse_unrestartable(now, reached)
-    refuse_unfit(cluster, now, reached)
-    refuse_too_few(cluster, now)
-    todo = order(reached, now)
+    reached = [name for name in wanted if name in state.hosts]
+    refuse_obstacles(state, reached)
+    installation.refuse_unrestartable(state, reached)
+    refuse_unfit(cluster, state, reached)
+    refuse_too_few(cluster, state)
+    todo = order(reached, state)
     stages = list(installation.trial_stages(todo))
     for name in todo:
-        stayed = data_stayed(None, now, [name])
-        step = installation.restart_step(now, name)
-        stages += restart_stages(name, now, (), stayed, _restarted(now.hosts[name]), todo, step)
-    lost = [name for name in wanted if name not in now.hosts]
+        stayed = data_stayed(None, state, [name])
+        step = installation.restart_step(state, name)
+        stages += restart_stages(name, state, (), stayed, _restarted(state.hosts[name]), todo, step)
+    lost = [name for name in wanted if name not in state.hosts]
     return Plan(
         f"restart {', '.join(todo) or 'no member'} of {cluster.name}",
         tuple(stage for stage in stages if stage.steps),
-        (*_notes(now), *(f"{name} is left out: {now.unreachable[name]}" for name in lost)),
+        (*_notes(state), *(f"{name} is left out: {state.unreachable[name]}" for name in lost)),
         left_out=tuple(lost),
         incomplete=bool(lost),
     )
@@ -77,16 +77,18 @@ def _restarted(before: HostState) -> Gate:
     return conditions.restarted(before.node, lambda unit: unit.pid == before.unit.pid)
 
 
-def _notes(now: ClusterState) -> Iterable[str]:
-    if waiting := [name for name, host in now.hosts.items() if host.unit.running and host.unit.needs_reload]:
+def _notes(state: ClusterState) -> Iterable[str]:
+    if waiting := [
+        name for name, host in state.hosts.items() if host.unit.running and host.unit.needs_reload
+    ]:
         yield f"{', '.join(waiting)}: systemd has not reloaded the changed unit; `plan` shows the pending changes"
 
 
 def refuse_unfit(
-    cluster: ClusterSpec, now: ClusterState, nodes: Collection[str], *, stopped: bool = False
+    cluster: ClusterSpec, state: ClusterState, nodes: Collection[str], *, stopped: bool = False
 ) -> None:
     """Refuse members that would not come back, and those that do not run unless they may be `stopped`."""
-    wrong = {name: why for name in nodes if (why := _unfit(cluster, now.hosts[name], stopped))}
+    wrong = {name: why for name in nodes if (why := _unfit(cluster, state.hosts[name], stopped))}
     if wrong:
         raise Refused(
             "not every member can be restarted; nothing was changed",
@@ -95,11 +97,11 @@ def refuse_unfit(
         )
 
 
-def refuse_too_few(cluster: ClusterSpec, now: ClusterState) -> None:
+def refuse_too_few(cluster: ClusterSpec, state: ClusterState) -> None:
     """Refuse if too many members are stopped for a quorum: a restarted member would never become healthy."""
-    voters = now.size(len(cluster.nodes))
-    stopped = [name for name, host in sorted(now.hosts.items()) if not host.unit.running]
-    if not now.has_quorum and voters - len(stopped) < quorum(voters):
+    voters = state.size(len(cluster.nodes))
+    stopped = [name for name, host in sorted(state.hosts.items()) if not host.unit.running]
+    if not state.has_quorum and voters - len(stopped) < quorum(voters):
         raise Refused(
             f"{cluster.name} has no quorum while etcd is stopped on {', '.join(stopped)}; nothing was changed",
             "run `start` to start the stopped members",
@@ -114,8 +116,8 @@ def _unfit(cluster: ClusterSpec, host: HostState, stopped: bool) -> str:
     return "" if host.unit.running or stopped else "etcd is not running: run `start`"
 
 
-def _verify(todo: Plan, before: ClusterState, now: ClusterState) -> None:
+def _verify(todo: Plan, before: ClusterState, state: ClusterState) -> None:
     """Fail unless every member of the plan has a new process and is healthy."""
     serve = conditions.every(*(_restarted(before.hosts[name]) for name in todo.hosts))
-    if reason := serve(now):
+    if reason := serve(state):
         raise Failed(f"the restarts ran, but {reason}", "check `health` and `logs`, then run the task again")

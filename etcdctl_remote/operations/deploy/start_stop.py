@@ -85,34 +85,36 @@ def _seen(session: Session, *, settle: bool = False) -> tuple[ClusterState, Gene
     nodes = session.cluster.nodes
     layout = session.cluster.paths
     paths = {node.name: (layout.identity, layout.restore_note) for node in nodes}
-    now = session.observer.examined(settled(session, paths)) if settle else session.observe(paths)
-    refuse_other_store(session.cluster, held, now)
-    return session.observer.with_unusable(now), held
+    state = session.observer.examined(settled(session, paths)) if settle else session.observe(paths)
+    refuse_other_store(session.cluster, held, state)
+    return session.observer.with_unusable(state), held
 
 
-def plan_start(cluster: ClusterSpec, now: ClusterState, held: Generation | None = None) -> Plan:
+def plan_start(cluster: ClusterSpec, state: ClusterState, held: Generation | None = None) -> Plan:
     """Start every member that can start. A majority is enough, so an unreachable host must not block this.
 
     A member without its data is never started: it could bootstrap a new cluster, or rejoin without its log.
     """
-    if not now.hosts:
-        refuse_unreachable(now)
+    if not state.hosts:
+        refuse_unreachable(state)
     token = held.token if held else None
-    unsafe = {name: why for name, host in now.hosts.items() if (why := _unsafe(cluster, now, host, token))}
-    able = sorted(now.hosts.keys() - unsafe.keys())
-    left_out = {**unsafe, **now.unreachable}
-    voting = {name for name in unsafe if _still_votes(cluster, now.hosts[name], token)}
-    _refuse_too_few(cluster, now, len(able) + len(voting), left_out)
-    _refuse_moved(cluster, now)
-    down = [name for name in able if not now.hosts[name].unit.running]
-    steps = start_steps(cluster, now, down, held)
+    unsafe = {
+        name: why for name, host in state.hosts.items() if (why := _unsafe(cluster, state, host, token))
+    }
+    able = sorted(state.hosts.keys() - unsafe.keys())
+    left_out = {**unsafe, **state.unreachable}
+    voting = {name for name in unsafe if _still_votes(cluster, state.hosts[name], token)}
+    _refuse_too_few(cluster, state, len(able) + len(voting), left_out)
+    _refuse_moved(cluster, state)
+    down = [name for name in able if not state.hosts[name].unit.running]
+    steps = start_steps(cluster, state, down, held)
     missing = tuple(sorted(left_out.keys() - voting))
     stage = Stage("Start all members", steps, until=conditions.all_serve(able), deadline=DEADLINE)
-    notes = [_left_out(name, why, now, runs=name in voting) for name, why in sorted(left_out.items())]
-    notes += [f"{name} {why}" for name in down if (why := describe_cause(cluster, now, name))]
-    unhealthy = [] if down else [why for name, why in unhealthy_notes(cluster, now).items() if name in able]
+    notes = [_left_out(name, why, state, runs=name in voting) for name, why in sorted(left_out.items())]
+    notes += [f"{name} {why}" for name in down if (why := describe_cause(cluster, state, name))]
+    unhealthy = [] if down else [why for name, why in unhealthy_notes(cluster, state).items() if name in able]
     incomplete = bool(unhealthy) or any(
-        name in (*unsafe, *now.theirs) or _busy(left_out[name]) for name in missing
+        name in (*unsafe, *state.theirs) or _busy(left_out[name]) for name in missing
     )
     title = f"start {cluster.name}"
     stages = (stage,) if down else ()
@@ -123,34 +125,34 @@ def _still_votes(cluster: ClusterSpec, host: HostState, token: str | None) -> bo
     return data_loss.runs_without_data(cluster, host) and may_change(cluster, host, token)
 
 
-def _refuse_too_few(cluster: ClusterSpec, now: ClusterState, count: int, left_out: dict[str, str]) -> None:
+def _refuse_too_few(cluster: ClusterSpec, state: ClusterState, count: int, left_out: dict[str, str]) -> None:
     """Refuse if the `count` members that could run are no quorum."""
-    size = now.size(len(cluster.nodes))
+    size = state.size(len(cluster.nodes))
     hint = "follow the advice for each host above"
     if not count:
-        hint = "run `deploy`" if len(data_loss.never_deployed(now)) == len(now.hosts) else hint
+        hint = "run `deploy`" if len(data_loss.never_deployed(state)) == len(state.hosts) else hint
         raise Refused(f"no node of {cluster.name} has a member to start", hint, left_out)
-    if now.has_quorum or count >= quorum(size):
+    if state.has_quorum or count >= quorum(size):
         return
-    if unseen := " and ".join(now.unreachable):
+    if unseen := " and ".join(state.unreachable):
         instead = wording_of(cluster).say(Remedy.GIVE_UP_HOST)
         hint = f"make {unseen} reachable. If a host is lost permanently, {instead}, then run `recover`"
-    elif not data_loss.quorum_has_data(cluster, now):
+    elif not data_loss.quorum_has_data(cluster, state):
         hint = (
-            f"if the missing data is not on a disk that you can mount, {data_loss.advise_recovery(cluster, now)}. See "
+            f"if the missing data is not on a disk that you can mount, {data_loss.advise_recovery(cluster, state)}. See "
             f'{page("docs/troubleshooting.md")}, "Most members lost their data"'
         )
     said = f"only {count} of {size} members of {cluster.name} could run, which is not a quorum"
     raise Refused(said, hint, left_out)
 
 
-def _refuse_moved(cluster: ClusterSpec, now: ClusterState) -> None:
+def _refuse_moved(cluster: ClusterSpec, state: ClusterState) -> None:
     """Refuse if members run without a quorum at addresses that are no longer in the inventory."""
-    moved = {name: now.hosts[name] for name in data_loss.moved(cluster, now)}
-    if data_loss.majority_readdressed(cluster, now) and all(h.unit.active in UP for h in moved.values()):
+    moved = {name: state.hosts[name] for name in data_loss.moved(cluster, state)}
+    if data_loss.majority_readdressed(cluster, state) and all(h.unit.active in UP for h in moved.values()):
         raise Refused(
             f"the members of {cluster.name} still use their old addresses and have no quorum; nothing was changed",
-            data_loss.advise_start(cluster, now),
+            data_loss.advise_start(cluster, state),
             {name: f"its unit has the peer URL {data_loss.peer_of(host)}" for name, host in moved.items()},
         )
 
@@ -160,21 +162,21 @@ def _busy(why: str) -> bool:
     return code_of(why) == Refused.code
 
 
-def _left_out(name: str, why: str, now: ClusterState, *, runs: bool) -> str:
+def _left_out(name: str, why: str, state: ClusterState, *, runs: bool) -> str:
     """Say why a node is not started, and what to do."""
     if runs:
         return f"{name} is running, but {why}; it will not come back after a restart"
     if _busy(why):
         why += "; run `start` again when that has ended"
-    elif name in now.unreachable and name not in now.theirs:
+    elif name in state.unreachable and name not in state.theirs:
         why += "; it may or may not be running. Make the host reachable, then run `start` again"
     return f"{name} is not started: {why}"
 
 
-def _unsafe(cluster: ClusterSpec, now: ClusterState, host: HostState, token: str | None) -> str:
+def _unsafe(cluster: ClusterSpec, state: ClusterState, host: HostState, token: str | None) -> str:
     """Say why a member must not be started. Other obstacles do not count: an attempt is harmless, and explains them."""
-    listed = any(member.name == host.node and member.started for member in now.members)
-    if clone := describe_clone(now, host.node):
+    listed = any(member.name == host.node and member.started for member in state.members)
+    if clone := describe_clone(state, host.node):
         return clone
     if host.unit.enabled == "masked":
         return describe_masked(host)
@@ -184,65 +186,65 @@ def _unsafe(cluster: ClusterSpec, now: ClusterState, host: HostState, token: str
         return fix
     if what := data_loss.describe_missing(cluster, host):
         if host.marker is None and listed:
-            fix = wording_of(cluster, now).say(Remedy.REPLACE, host.node)
+            fix = wording_of(cluster, state).say(Remedy.REPLACE, host.node)
             return f"{what}, but it is in the member list: run {fix}"
         if host.marker is None and allows(cluster, "deploy"):
             return f"etcd {'was never ready' if host.installed else 'is not installed'} there, and {what}: run `deploy`"
-        if now.size(len(cluster.nodes)) == 1:
-            return f"{what}. {data_loss.NEVER_START} {data_loss.advise_recovery(cluster, now)}"
+        if state.size(len(cluster.nodes)) == 1:
+            return f"{what}. {data_loss.NEVER_START} {data_loss.advise_recovery(cluster, state)}"
         return f"{what}: a member without its data must be replaced, never started ({data_loss.GUIDE})"
     if host.data is not Data.MEMBER:
         return f"its data directory {data_loss.HOLDS[host.data]}: check the directory, then run `start` again"
     if damaged_database(host) and not host.health.serves_reads:
-        return str(find_cause(cluster, now, host.node))
+        return str(find_cause(cluster, state, host.node))
     if host.missing and not host.unit.running:
         return f"it would not start: {missing_files(host)}"
     if host.installed is None:
         return "the host has data, but this cluster's etcd is not installed: `deploy` installs it, or shows what to do"
     if not may_change(cluster, host, token):
         return f"the etcd installed there does not belong to {cluster.name}"
-    return describe_other_data(now, host)
+    return describe_other_data(state, host)
 
 
-def plan_stop(cluster: ClusterSpec, now: ClusterState, held: Generation | None = None) -> Plan:
+def plan_stop(cluster: ClusterSpec, state: ClusterState, held: Generation | None = None) -> Plan:
     """Stop all members. No order can keep the quorum, because all of them stop."""
     token = held.token if held else None
-    refuse_unreachable(now)
-    up = {name: host for name, host in sorted(now.hosts.items()) if not host.unit.idle}
+    refuse_unreachable(state)
+    up = {name: host for name, host in sorted(state.hosts.items()) if not host.unit.idle}
     foreign = {
         name: f"runs an etcd that does not belong to {cluster.name} ({host.unit.fragment})"
         for name, host in up.items()
         if not may_change(cluster, host, token)
     }
     refuse_foreign(foreign)
-    unlisted = unlisted_members(cluster, now)
-    if now.has_quorum:  # without one, a lost member cannot be removed
+    unlisted = unlisted_members(cluster, state)
+    if state.has_quorum:  # without one, a lost member cannot be removed
         refuse_unlisted(unlisted, "If a host is lost for good, run `remove-node --name NAME` first")
-    _refuse_without_data(cluster, now)
-    refuse_obstacles(now, (name for name, host in up.items() if obstacles_to_stop(host)), anyway=BY_HAND)
+    _refuse_without_data(cluster, state)
+    refuse_obstacles(state, (name for name, host in up.items() if obstacles_to_stop(host)), anyway=BY_HAND)
     note = (
         f"every client of {cluster.name} stops working: a Kubernetes control plane becomes read-only or "
         "unavailable, and Patroni demotes its primary unless you run `patronictl pause --wait` first. No data is lost, "
         "and `start` starts the cluster again"
     )
-    plan = Plan(f"stop {cluster.name}", tuple(stop_all_stages(cluster, up, now)), (note,) if up else ())
+    plan = Plan(f"stop {cluster.name}", tuple(stop_all_stages(cluster, up, state)), (note,) if up else ())
     return with_unlisted(plan, unlisted, "it may still run. Add it to `nodes`, then run `stop` again")
 
 
-def _refuse_without_data(cluster: ClusterSpec, now: ClusterState) -> None:
+def _refuse_without_data(cluster: ClusterSpec, state: ClusterState) -> None:
     """Refuse to stop a member whose data was removed while it ran: it would not start again."""
     found = {
         name: data_loss.describe_missing(cluster, host)
-        for name, host in now.hosts.items()
+        for name, host in state.hosts.items()
         if data_loss.runs_without_data(cluster, host)
     }
     if not found:
         return
-    size = now.size(len(cluster.nodes))
-    left = sum(host.data is Data.MEMBER and name not in found for name, host in now.hosts.items())
+    size = state.size(len(cluster.nodes))
+    left = sum(host.data is Data.MEMBER and name not in found for name, host in state.hosts.items())
     lost = f", which leaves {left} of {size} members and no quorum" if left < quorum(size) else ""
     raise Refused(
         f"{', '.join(sorted(found))} would not start again after a stop{lost}; nothing was changed",
-        f"run {data_loss.rescue_commands(cluster, now, min(found))}. {BY_HAND}",
+        f"run {data_loss.rescue_commands(cluster, state, min(found))}. {BY_HAND}",
         {name: f"is running, but {what}" for name, what in found.items()},
     )

@@ -41,17 +41,17 @@ def undo_destroy(session: Session, consent: Consent, date: str = "") -> Plan:
     """Undo the last destroy, or that of `date`; return the plan that was carried out."""
     cluster = resolved(session.cluster)
     held = require_certificates(session)
-    now = session.observe()
-    refuse_unreachable(now)
-    found = list(destroys(cluster, now, moved_data(session)))
-    chosen = _chosen(cluster, now, found, date)
+    state = session.observe()
+    refuse_unreachable(state)
+    found = list(destroys(cluster, state, moved_data(session)))
+    chosen = _chosen(cluster, state, found, date)
     if not chosen.aside:
         return _with_lost(cluster, chosen, _deploy(session, consent, chosen.nodes))
     former = session.certs.store().before_destroy(held, chosen.cluster_id)
     notes = (*_store_notes(held, former), *_other_dates(found, chosen))
-    todo = _with_lost(cluster, chosen, plan(cluster, now, chosen).with_notes(notes))
+    todo = _with_lost(cluster, chosen, plan(cluster, state, chosen).with_notes(notes))
     todo = todo.then(_old_keys(session, found, chosen))
-    apply.archives(session, cluster.version, now, consent.dry_run)
+    apply.archives(session, cluster.version, state, consent.dry_run)
 
     def run(session: Session) -> None:
         session.guards.begin()
@@ -60,16 +60,16 @@ def undo_destroy(session: Session, consent: Consent, date: str = "") -> Plan:
         agreed = replace(consent, yes=True, show=lambda plan: None, extend=lambda plan: plan)
         _deploy(session, agreed, chosen.nodes)
 
-    carry_out(session, consent, todo, now, run, canary=False)
+    carry_out(session, consent, todo, state, run, canary=False)
     return todo
 
 
-def _chosen(cluster: ClusterSpec, now: ClusterState, found: list[Destroyed], date: str) -> Destroyed:
+def _chosen(cluster: ClusterSpec, state: ClusterState, found: list[Destroyed], date: str) -> Destroyed:
     """Markers on the hosts decide which cluster is meant. Without a unit, they are those of an interrupted undo."""
-    marked = [host for host in now.hosts.values() if host.marker]
+    marked = [host for host in state.hosts.values() if host.marker]
     ids = {host.marker.cluster_id for host in marked if host.marker}
     other = next((each.date for each in found if each.cluster_id not in ids), "")
-    if now.has_quorum or (other and marked and all(host.installed for host in marked)):
+    if state.has_quorum or (other and marked and all(host.installed for host in marked)):
         hint = (
             f"for the cluster from before, run `backup` and `destroy`, then `destroy --undo --date {other}`"
         )
@@ -91,9 +91,9 @@ def _nothing_found(cluster: ClusterSpec, dates: list[str], date: str) -> Refused
     return Refused(f"no majority of the hosts has data from {which} that can be put back", hint)
 
 
-def plan(cluster: ClusterSpec, now: ClusterState, destroyed: Destroyed) -> Plan:
+def plan(cluster: ClusterSpec, state: ClusterState, destroyed: Destroyed) -> Plan:
     """Move the data back. The deploy that follows can only be planned then."""
-    hosts = (now.hosts[name] for name in destroyed.aside)
+    hosts = (state.hosts[name] for name in destroyed.aside)
     if taken := [host.node for host in hosts if not (host.unit.idle and host.data.blank)]:
         raise unchanged(
             NotOurs(f"another etcd uses {cluster.paths.data} on {', '.join(taken)}", "see `status`")
@@ -174,9 +174,9 @@ def _deploy(session: Session, consent: Consent, nodes: set[str]) -> Plan:
     held = session.certs.prepare(moving=True)
     execute = apply.execute_and_verify if len(nodes) == len(cluster.nodes) else apply.execute
     session = session.among(nodes)
-    want = DesiredState(session.cluster, held if consent.dry_run else session.certs.signed(held))
-    now = apply.observe(session, want)
-    want = apply.with_archives(session, want, now, dry_run=consent.dry_run)
-    todo = planner.plan(want, now)
-    carry_out(session, consent, todo, now, lambda ready: execute(ready, want, now, todo), canary=False)
+    desired = DesiredState(session.cluster, held if consent.dry_run else session.certs.signed(held))
+    state = apply.observe(session, desired)
+    desired = apply.with_archives(session, desired, state, dry_run=consent.dry_run)
+    todo = planner.plan(desired, state)
+    carry_out(session, consent, todo, state, lambda ready: execute(ready, desired, state, todo), canary=False)
     return todo

@@ -31,9 +31,9 @@ SYMPTOMS = (NO_QUORUM, NO_RESPONSE)
 """Any other cause that lasts may explain these."""
 
 
-def with_outages(cluster: ClusterSpec, now: ClusterState, slow: Sequence[FoundCause]) -> list[FoundCause]:
+def with_outages(cluster: ClusterSpec, state: ClusterState, slow: Sequence[FoundCause]) -> list[FoundCause]:
     """Add them to the causes of slowness: outages first, and mere symptoms after the causes that last."""
-    found = list(_outages(cluster, now))
+    found = list(_outages(cluster, state))
     return [
         *(each for each in found if each.rule not in SYMPTOMS),
         *(each for each in slow if each.sign.at is None),
@@ -50,21 +50,21 @@ def with_stop_signals(found: Sequence[FoundCause], told: Mapping[str, ToldToStop
     ]
 
 
-def _outages(cluster: ClusterSpec, now: ClusterState) -> Iterator[FoundCause]:
-    members = rows(cluster, now, {})
+def _outages(cluster: ClusterSpec, state: ClusterState) -> Iterator[FoundCause]:
+    members = rows(cluster, state, {})
     for row in members:
-        joined = listed(now, row) or not now.members or (row.node in now.installed)
-        if row.node and joined and (found := _outage(now, row)):
+        joined = listed(state, row) or not state.members or (row.node in state.installed)
+        if row.node and joined and (found := _outage(state, row)):
             cause, seen = found
-            start = wording_of(cluster, now).say(Remedy.START, row.node)
+            start = wording_of(cluster, state).say(Remedy.START, row.node)
             advice = f"; if it was only stopped, {start}" if cause is STOPPED else ""
             yield FoundCause(cause, row.node, Sign(seen, f"`status` says why, and what to do{advice}"))
-    for alarm in standing(now, members):
+    for alarm in standing(state, members):
         yield FoundCause(ALARM, alarm.who, Sign(f"{alarm.kind} is active", alarm.fix))
 
 
-def _outage(now: ClusterState, row: StatusRow) -> tuple[CauseKind, str] | None:
-    host = now.hosts.get(row.name)
+def _outage(state: ClusterState, row: StatusRow) -> tuple[CauseKind, str] | None:
+    host = state.hosts.get(row.name)
     if row.role == "outside":
         return FIRST_IDENTITY, row.error
     if host is None:

@@ -124,11 +124,11 @@ class OurInstallation(Installation):
         return installing(self.desired, self.desired.spec_as(spec, host, membership), host)
 
 
-def _certificate_notes(session: Session, want: DesiredState) -> Iterator[str]:
+def _certificate_notes(session: Session, desired: DesiredState) -> Iterator[str]:
     """Warn of a new CA, and of a move to hosts that the certificates do not know."""
-    name = want.cluster.name
+    name = desired.cluster.name
     held = session.certs.held()
-    if want.generation.new_authorities:
+    if desired.generation.new_authorities:
         yield (
             f"there are no certificates of {name} on this computer or next to this backup: a new CA will be created, and "
             "every client will need a new certificate. If an older backup has the certificates (*.pki.age), do not "
@@ -136,7 +136,7 @@ def _certificate_notes(session: Session, want: DesiredState) -> Iterator[str]:
         )
     try:
         if held and not session.access.proven:
-            refuse_other_nodes(held, want.cluster)
+            refuse_other_nodes(held, desired.cluster)
     except Refused:
         yield (
             f"none of these hosts was in {name} before: keep the old members off for good, or you will have two live "

@@ -38,77 +38,83 @@ from .join import Joiner, join, unaddable
 def add_node(session: Session, consent: Consent, named: Sequence[str]) -> Plan:
     """Add the named nodes; without names, all nodes of the inventory that are not voters yet."""
     new_hosts.refuse_unreachable(session, named)
-    want = new_hosts.desired(session, named)
-    now = apply.observe(session, want, links=True)
-    names = named or missing(want, now)
+    desired = new_hosts.desired(session, named)
+    state = apply.observe(session, desired, links=True)
+    names = named or missing(desired, state)
 
-    membership.refuse_no_quorum(want.cluster, now)
-    refuse_misplaced(want.cluster, now)
-    _refuse_instead_of_lost(want, now, names)
-    new_hosts.refuse_unfit_nodes(want, now, names)
+    membership.refuse_no_quorum(desired.cluster, state)
+    refuse_misplaced(desired.cluster, state)
+    _refuse_instead_of_lost(desired, state, names)
+    new_hosts.refuse_unfit_nodes(desired, state, names)
 
-    want = apply.with_archives(session, want, new_hosts.only(now, names), dry_run=consent.dry_run)
+    desired = apply.with_archives(session, desired, new_hosts.only(state, names), dry_run=consent.dry_run)
     todo = with_package_warnings(
-        with_unsigned(plan(want, now, names), want), want.cluster, session.fleet, names
+        with_unsigned(plan(desired, state, names), desired), desired.cluster, session.fleet, names
     )
     if not named:
-        todo = with_unreachable(todo, session.cluster, now)
+        todo = with_unreachable(todo, session.cluster, state)
     if todo:
-        refuse_different(session, now, dry_run=consent.dry_run)
-        todo = node_users.first(session, now, want.generation, names, todo)
+        refuse_different(session, state, dry_run=consent.dry_run)
+        todo = node_users.first(session, state, desired.generation, names, todo)
     if not todo or consent.dry_run:
         return todo
 
     def run(session: Session) -> None:
-        nonlocal want
-        want = new_hosts.issue_certificates(session, want)
-        session.execute(node_users.first(session, now, want.generation, names, plan(want, now, names)))
+        nonlocal desired
+        desired = new_hosts.issue_certificates(session, desired)
+        session.execute(
+            node_users.first(session, state, desired.generation, names, plan(desired, state, names))
+        )
 
-    new_hosts.preflight(session, want, now, todo, new_hosts.Turnover(names))
-    carry_out(session, consent, todo, now, run)
+    new_hosts.preflight(session, desired, state, todo, new_hosts.Turnover(names))
+    carry_out(session, consent, todo, state, run)
 
-    now = apply.observe(session, want)
-    membership.verify_done(plan(want, now, names), "not every node has become a member")
-    pending_change.clear(session, now, names)
+    state = apply.observe(session, desired)
+    membership.verify_done(plan(desired, state, names), "not every node has become a member")
+    pending_change.clear(session, state, names)
     return todo
 
 
-def missing(want: DesiredState, now: ClusterState) -> list[str]:
+def missing(desired: DesiredState, state: ClusterState) -> list[str]:
     """Name the reachable nodes that are not members, are learners, or were added and never started."""
-    return [node.name for node in want.cluster.nodes if node.name in now.hosts and _missing(want, now, node)]
+    return [
+        node.name
+        for node in desired.cluster.nodes
+        if node.name in state.hosts and _missing(desired, state, node)
+    ]
 
 
-def _missing(want: DesiredState, now: ClusterState, node: NodeSpec) -> bool:
+def _missing(desired: DesiredState, state: ClusterState, node: NodeSpec) -> bool:
     """A founding member that never started does not count as missing: `deploy` starts it."""
-    member = member_of(want.cluster, now, node)
+    member = member_of(desired.cluster, state, node)
     if member is None or member.learner:
         return True
-    return not member.started and member.id != want.bootstrap_ids(node)[1]
+    return not member.started and member.id != desired.bootstrap_ids(node)[1]
 
 
-def _refuse_instead_of_lost(want: DesiredState, now: ClusterState, names: Sequence[str]) -> None:
+def _refuse_instead_of_lost(desired: DesiredState, state: ClusterState, names: Sequence[str]) -> None:
     """Refuse while a lost voter keeps etcd from adding a member, and name the replacement that works."""
-    new = [name for name in names if member_of(want.cluster, now, want.cluster.node(name)) is None]
-    commands = [place.command for place in vacancies(want.cluster, now) if place.new in new]
-    if commands and (reason := unaddable(want.cluster, want.cluster.node(new[0]), now)):
+    new = [name for name in names if member_of(desired.cluster, state, desired.cluster.node(name)) is None]
+    commands = [place.command for place in vacancies(desired.cluster, state) if place.new in new]
+    if commands and (reason := unaddable(desired.cluster, desired.cluster.node(new[0]), state)):
         raise Refused(
             f"{new[0]} cannot be added: {reason}; nothing was changed",
             f"if that host is lost for good, run {', then '.join(commands)}; otherwise bring it back first",
         )
 
 
-def plan(want: DesiredState, now: ClusterState, names: Sequence[str]) -> Plan:
+def plan(desired: DesiredState, state: ClusterState, names: Sequence[str]) -> Plan:
     """Let one node join after the other; then write the new member list into all units."""
-    cluster = want.cluster
-    members = now.members
+    cluster = desired.cluster
+    members = state.members
     stages: list[Stage] = []
     joined: dict[str, HostState] = {}
     for name in names:
-        joiner = Joiner(want, cluster.node(name), now.hosts[name], members)
-        stages += join(joiner, now)
+        joiner = Joiner(desired, cluster.node(name), state.hosts[name], members)
+        stages += join(joiner, state)
         members = joiner.members_after
         joined[name] = joiner.host_after
-    stages.append(initial_cluster.updating(cluster, now, members, joined))
+    stages.append(initial_cluster.updating(cluster, state, members, joined))
     voters = sum(not member.learner for member in members)
     return Plan(
         f"add {', '.join(names) or 'nodes'} to {cluster.name}",
@@ -123,12 +129,12 @@ def _notes(voters: int) -> Iterator[str]:
         yield f"{voters} voters tolerate no more failures than {voters - 1}: an odd number is better"
 
 
-def with_unreachable(todo: Plan, cluster: ClusterSpec, now: ClusterState) -> Plan:
+def with_unreachable(todo: Plan, cluster: ClusterSpec, state: ClusterState) -> Plan:
     """Report the nodes that should be added and cannot be reached; the task then ends with exit 1."""
     lost = [
         node.name
         for node in cluster.nodes
-        if node.name in now.unreachable and member_of(cluster, now, node) is None
+        if node.name in state.unreachable and member_of(cluster, state, node) is None
     ]
-    notes = (f"{name} is left out: {now.unreachable[name]}" for name in lost)
+    notes = (f"{name} is left out: {state.unreachable[name]}" for name in lost)
     return replace(todo, notes=(*todo.notes, *notes), left_out=tuple(lost), incomplete=bool(lost))

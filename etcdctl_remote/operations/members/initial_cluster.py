@@ -37,16 +37,16 @@ def value(cluster: ClusterSpec, members: Sequence[Member]) -> str:
 
 
 def updating(
-    cluster: ClusterSpec, now: ClusterState, members: Sequence[Member], joined: Mapping[str, HostState]
+    cluster: ClusterSpec, state: ClusterState, members: Sequence[Member], joined: Mapping[str, HostState]
 ) -> Stage:
     """Plan to write `initial-cluster` into the units of these members, and of the hosts that have `joined` by then.
 
     On disk only: etcd does not read it as long as it has its data.
     """
-    nodes = nodes_by_id(cluster, now)
+    nodes = nodes_by_id(cluster, state)
     wanted = value(cluster, members)
     staying = {nodes[member.id].name for member in members if member.id in nodes}
-    hosts = {name: host for name, host in now.hosts.items() if name in staying and host.installed}
+    hosts = {name: host for name, host in state.hosts.items() if name in staying and host.installed}
     steps: list[Step] = []
     for name, host in sorted({**hosts, **joined}.items()):
         unit = None if host.old_unit else host.paths.get(Layout.UNIT)

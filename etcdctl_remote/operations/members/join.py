@@ -81,20 +81,20 @@ class Joiner:
         return self.want.spec_as(self.node, self.host, joining)
 
 
-def join(joiner: Joiner, now: ClusterState) -> Iterator[Stage]:
+def join(joiner: Joiner, state: ClusterState) -> Iterator[Stage]:
     """Yield the remaining stages of: install, add as a learner, start, wait until it has caught up, promote."""
     name = joiner.node.name
     member = joiner.member
     if member and member.started and not member.learner:
         return
     if not joiner.started:
-        yield from _set_aside(joiner, now)
-        yield from _install_and_add(joiner, now)
+        yield from _set_aside(joiner, state)
+        yield from _install_and_add(joiner, state)
     else:
         yield from _record_ids(joiner)
     yield catching_up(StartEtcd(name), _listed(joiner))
     if member is None or member.learner:
-        yield from promoting(now, name, joiner.url)
+        yield from promoting(state, name, joiner.url)
 
 
 def catching_up(start: StartEtcd, gate: Gate) -> Stage:
@@ -114,37 +114,37 @@ def _record_ids(joiner: Joiner) -> Iterator[Stage]:
         yield Stage(f"Record the ids of {name}", (WriteFiles(name, f"write {path}", (file,)),))
 
 
-def _set_aside(joiner: Joiner, now: ClusterState) -> Iterator[Stage]:
+def _set_aside(joiner: Joiner, state: ClusterState) -> Iterator[Stage]:
     """Move aside what an interrupted first start of this node has left.
 
     A host that was rebooted after the install starts etcd before it is in the member list, and etcd keeps failing.
     """
     cluster = joiner.want.cluster
     name = joiner.node.name
-    alone = replace(now, hosts={name: joiner.host})
+    alone = replace(state, hosts={name: joiner.host})
     stopping = failing(alone, [name]) if joiner.member else started_without_log(alone)
     yield from (
         stage for stage in set_aside_stages(cluster, alone, stopping, _without_log(name)) if stage.steps
     )
 
 
-def _install_and_add(joiner: Joiner, now: ClusterState) -> Iterator[Stage]:
+def _install_and_add(joiner: Joiner, state: ClusterState) -> Iterator[Stage]:
     """Install etcd and add the learner. For a voter that was added by hand, only record its id."""
     name = joiner.node.name
     spec = joiner.spec()
-    install = (*installing(joiner.want, spec, joiner.host), installed(joiner.want, now, spec))
+    install = (*installing(joiner.want, spec, joiner.host), installed(joiner.want, state, spec))
     by_hand = joiner.member is not None and not joiner.member.learner
     gate = _blank(name) if by_hand else conditions.every(_blank(name), _addable(joiner))
     yield Stage(f"Install on {name}", install, gate=gate)
     title = f"Set up {name} as the voter that was already added" if by_hand else f"Add {name} as a learner"
-    yield Stage(title, (replace(_add(joiner, now), listed=by_hand),), gate=gate)
+    yield Stage(title, (replace(_add(joiner, state), listed=by_hand),), gate=gate)
 
 
-def _add(joiner: Joiner, now: ClusterState) -> JoinAsLearner:
+def _add(joiner: Joiner, state: ClusterState) -> JoinAsLearner:
     """Build the step that adds the node, using its own etcdctl against the healthy voters."""
     cluster = joiner.want.cluster
-    nodes = membership.nodes_by_id(cluster, now)
-    serve = [node for member in now.voters if (node := nodes.get(member.id)) and node.name in now.serving]
+    nodes = membership.nodes_by_id(cluster, state)
+    serve = [node for member in state.voters if (node := nodes.get(member.id)) and node.name in state.serving]
     endpoints = ",".join(cluster.endpoint(node.advertised) for node in serve)
     etcdctl = cluster.paths.argv(endpoints)
     return JoinAsLearner(joiner.node.name, joiner.url, cluster.name, cluster.paths.identity, etcdctl)
@@ -153,10 +153,10 @@ def _add(joiner: Joiner, now: ClusterState) -> JoinAsLearner:
 def _without_log(name: str) -> Gate:
     """The host's etcd has not written a log yet."""
 
-    def gate(now: ClusterState) -> str | None:
-        host = now.hosts.get(name)
+    def gate(state: ClusterState) -> str | None:
+        host = state.hosts.get(name)
         if host is None:
-            return f"{name}: {now.why_unseen(name)}"
+            return f"{name}: {state.why_unseen(name)}"
         return f"{name} has started since the plan was made" if host.data is Data.MEMBER else None
 
     return gate
@@ -165,10 +165,10 @@ def _without_log(name: str) -> Gate:
 def _blank(name: str) -> Gate:
     """No etcd runs on the host, and its data directory holds no log."""
 
-    def gate(now: ClusterState) -> str | None:
-        host = now.hosts.get(name)
+    def gate(state: ClusterState) -> str | None:
+        host = state.hosts.get(name)
         if host is None:
-            return f"{name}: {now.why_unseen(name)}"
+            return f"{name}: {state.why_unseen(name)}"
         if host.unit.running:
             return f"{name}: an etcd is already running there"
         if not (host.data.blank or host.data is Data.NO_LOG):
@@ -184,14 +184,14 @@ def _addable(joiner: Joiner) -> Gate:
     return lambda now: unaddable(joiner.want.cluster, joiner.node, now, advice)
 
 
-def unaddable(cluster: ClusterSpec, node: NodeSpec, now: ClusterState, advice: str = "") -> str | None:
+def unaddable(cluster: ClusterSpec, node: NodeSpec, state: ClusterState, advice: str = "") -> str | None:
     """Say why etcd would not add a node; `advice` is appended if too few voters are healthy."""
-    if not now.has_quorum:
+    if not state.has_quorum:
         return "the cluster has no quorum (no member answers a linearizable read)"
-    if len(now.cluster_ids) > 1:
-        return f"{len(now.cluster_ids)} different clusters respond"
-    peer = own_peer_url(cluster, now, node)
-    if blocking := [m for m in now.members if (m.learner or m.odd) and peer not in m.peer_urls]:
+    if len(state.cluster_ids) > 1:
+        return f"{len(state.cluster_ids)} different clusters respond"
+    peer = own_peer_url(cluster, state, node)
+    if blocking := [m for m in state.members if (m.learner or m.odd) and peer not in m.peer_urls]:
         other = blocking[0].name or f"{blocking[0].id:x}"
         if blocking[0].learner:
             return f"{other} is a learner: `promote` it, or run `remove-node --name {other}`, before you add {node.name}"
@@ -199,15 +199,15 @@ def unaddable(cluster: ClusterSpec, node: NodeSpec, now: ClusterState, advice: s
             f"{other} has an unusable peer URL in the member list, and a new member needs all peer URLs: "
             f"run `remove-node --name {other}` before you add {node.name}"
         )
-    few = None if at(now.members, peer) else _too_few(now)
+    few = None if at(state.members, peer) else _too_few(state)
     return few and few + advice
 
 
-def _too_few(now: ClusterState) -> str | None:
+def _too_few(state: ClusterState) -> str | None:
     """Say why too few voters are healthy. etcd needs the quorum of one more member; before 3.5.30 and 3.6.11, all."""
-    voters = now.voters
-    away = membership.silent_voters(now)
-    strict = any(_wants_all(host.endpoint.version) for host in now.hosts.values() if host.endpoint)
+    voters = state.voters
+    away = membership.silent_voters(state)
+    strict = any(_wants_all(host.endpoint.version) for host in state.hosts.values() if host.endpoint)
     need = len(voters) if strict or len(voters) == 1 else quorum(len(voters) + 1)
     if len(voters) - len(away) >= need:
         return None
@@ -227,10 +227,10 @@ def _wants_all(version: str) -> bool:
 def _listed(joiner: Joiner) -> Gate:
     """The node is in the member list: otherwise its etcd would find no cluster to join."""
 
-    def gate(now: ClusterState) -> str | None:
+    def gate(state: ClusterState) -> str | None:
         if joiner.host.data is Data.MEMBER and joiner.member:
             return None
-        found = at(now.members, joiner.url)
+        found = at(state.members, joiner.url)
         return None if found else f"{joiner.node.name} is not in the member list at {joiner.url}"
 
     return gate
@@ -247,33 +247,33 @@ class CatchUp:
     first: dict[str, tuple[float, int]] = field(default_factory=dict)
     """The time and the count of the first observation, for bytes and for entries."""
 
-    def __call__(self, now: ClusterState) -> str | None:
-        host = now.hosts.get(self.node)
+    def __call__(self, state: ClusterState) -> str | None:
+        host = state.hosts.get(self.node)
         if host is None or not host.unit.running:
-            return conditions.name_unhealthy(now, self.node)
+            return conditions.name_unhealthy(state, self.node)
         if host.endpoint is None:
-            return self._received(now, host.received) or conditions.name_unhealthy(now, self.node)
-        furthest = now.furthest
+            return self._received(state, host.received) or conditions.name_unhealthy(state, self.node)
+        furthest = state.furthest
         applied = host.endpoint.raft_applied
         if host.health.serves_reads or (furthest - applied <= LAG and applied >= NEAR * furthest):
             return None
-        pace = self._pace("entries", now, applied, furthest, lambda rate: f"{rate:.0f}")
+        pace = self._pace("entries", state, applied, furthest, lambda rate: f"{rate:.0f}")
         return f"{self.node} has applied {applied} of {furthest} entries{pace}"
 
-    def _received(self, now: ClusterState, there: int) -> str:
+    def _received(self, state: ClusterState, there: int) -> str:
         """Say how much of the database has arrived; empty while none has."""
-        whole = now.largest_database
+        whole = state.largest_database
         if not there:
             return ""
         if there >= whole:
             return f"{self.node} has received the database ({size(there)}) and is loading it"
-        pace = self._pace("bytes", now, there, whole, size)
+        pace = self._pace("bytes", state, there, whole, size)
         return f"{self.node} has received {size(there)} of the database's {size(whole)}{pace}"
 
     def _pace(
-        self, what: str, now: ClusterState, there: int, whole: int, show: Callable[[float], str]
+        self, what: str, state: ClusterState, there: int, whole: int, show: Callable[[float], str]
     ) -> str:
         """Report the speed since the first observation, and the time left; empty while there is no progress."""
-        since, before = self.first.setdefault(what, (now.taken_at, there))
-        rate = (there - before) / max(now.taken_at - since, 0.001)
+        since, before = self.first.setdefault(what, (state.taken_at, there))
+        rate = (there - before) / max(state.taken_at - since, 0.001)
         return f", {show(rate)} per second, about {(whole - there) / rate:.0f} s left" if rate > 0 else ""

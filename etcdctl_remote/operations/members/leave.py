@@ -64,31 +64,31 @@ class Leaver:
         return tuple(member for member in members if own is None or member.id != own.id)
 
 
-def from_list(leaver: Leaver, now: ClusterState, gate: Permit) -> Iterator[Stage]:
+def from_list(leaver: Leaver, state: ClusterState, gate: Permit) -> Iterator[Stage]:
     """Transfer leadership and remove the member; a majority of the others confirms it."""
     target = leaver.target
     member = target.member
     node = target.node.name if target.node else ""
     if member is None:
         return
-    if node in now.hosts and not member.learner:
-        yield from led_by_another(node, now, "is removed")
-    voter, _ = membership.voter_to_ask(now, but=[node])
+    if node in state.hosts and not member.learner:
+        yield from led_by_another(node, state, "is removed")
+    voter, _ = membership.voter_to_ask(state, but=[node])
     also = filter(None, (gate.also, None if member.learner else conditions.up_long_enough))
     yield Stage(
         f"Remove {target.name} from the member list",
-        (RemoveMember(voter, target.name, member.id, now.installed[voter].client),),
+        (RemoveMember(voter, target.name, member.id, state.installed[voter].client),),
         gate=replace(gate, also=conditions.every(*also)),
         until=membership.absent(member, node),
         deadline=membership.CONFIRMED,
     )
 
 
-def from_host(leaver: Leaver, now: ClusterState) -> Iterator[Stage]:
+def from_host(leaver: Leaver, state: ClusterState) -> Iterator[Stage]:
     """Move the data aside and remove what deploy installed, if the host can be reached and is ours."""
     cluster = leaver.cluster
     node = leaver.target.node
-    host = now.hosts.get(node.name) if node else None
+    host = state.hosts.get(node.name) if node else None
     if host and leaver.owns(host):
         steps = uninstall_steps(cluster, host, leaver.stamp, delete_data=False)
         yield from once_stopped(leaver, host, f"Uninstall {cluster.name} from {host.node}", steps)
@@ -111,26 +111,26 @@ def stopping(leaver: Leaver, stop: StopEtcd) -> Stage:
 def _unlisted(member: Member | None, node: str) -> Gate:
     """The member list has neither this member nor any that the node's host claims to be."""
 
-    def gate(now: ClusterState) -> str | None:
-        if member and (reason := membership.absent(member, node)(now)):
+    def gate(state: ClusterState) -> str | None:
+        if member and (reason := membership.absent(member, node)(state)):
             return reason
-        if not now.members:
+        if not state.members:
             return "no member reports the member list"
-        claimed = membership.claimed_ids(now.hosts.get(node))
-        listed = any(each.id in claimed for each in now.members)
+        claimed = membership.claimed_ids(state.hosts.get(node))
+        listed = any(each.id in claimed for each in state.members)
         return f"{node} is a member of the cluster" if listed else None
 
     return gate
 
 
-def from_inventory(session: Session, now: ClusterState, node: NodeSpec) -> None:
+def from_inventory(session: Session, state: ClusterState, node: NodeSpec) -> None:
     """Remove a node from the certificate store, so that its certificates can be revoked, and from the inventory.
 
     Failed unless a majority confirms that no member could be this node.
     """
     name = node.name
     source = session.cluster.source
-    if reason := membership.confirmed(now, partial(listed_as, session.cluster, now, node), but=name):
+    if reason := membership.confirmed(state, partial(listed_as, session.cluster, state, node), but=name):
         raise Failed(f"{name} stays in {source.name}: {reason}", "see `members`, then run the task again")
     held = session.certs.held()
     if held and any(owner == name for owner, _ in held.credentials):
@@ -143,40 +143,40 @@ def from_inventory(session: Session, now: ClusterState, node: NodeSpec) -> None:
 
 
 def listed_as(
-    cluster: ClusterSpec, now: ClusterState, node: NodeSpec, members: Sequence[Member]
+    cluster: ClusterSpec, state: ClusterState, node: NodeSpec, members: Sequence[Member]
 ) -> str | None:
     """Name the member of a list that may be this node: by its name, its address, or what its host claims."""
     url = peer_url(cluster, node)
-    claimed = membership.claimed_ids(now.hosts.get(node.name))
+    claimed = membership.claimed_ids(state.hosts.get(node.name))
     found = [m for m in members if m.name == node.name or url in m.peer_urls or m.id in claimed]
     if found:
         return f"member {found[0].id:x} at {' '.join(found[0].peer_urls)} is still in the member list"
     return None
 
 
-def alarm_notes(target: Target, now: ClusterState) -> Iterator[str]:
+def alarm_notes(target: Target, state: ClusterState) -> Iterator[str]:
     """Warn that etcd keeps the alarms of a member that is removed."""
-    if target.member and (alarms := rows.raised(now).get(target.member.id)):
+    if target.member and (alarms := rows.raised(state).get(target.member.id)):
         yield (
             f"etcd keeps the alarm {' and '.join(alarms)} of {target.name}: the cluster accepts no writes until "
             "you run `alarms.resolve` afterwards"
         )
 
 
-def member_notes(target: Target, now: ClusterState) -> Iterator[str]:
+def member_notes(target: Target, state: ClusterState) -> Iterator[str]:
     """Say what outlasts the member: its alarms, and a process that cannot be stopped."""
-    yield from alarm_notes(target, now)
+    yield from alarm_notes(target, state)
     member_id = target.member.id if target.member else None
-    if target.node is None or target.node.name not in now.unreachable:
+    if target.node is None or target.node.name not in state.unreachable:
         return
     name = target.node.name
     yield (
         f"{name} is unreachable, so its etcd and its data stay on the host. If it comes back, "
         "the other members will reject it: run `sudo systemctl disable --now etcd` there"
     )
-    if any(host.endpoint and host.endpoint.leader == member_id for host in now.hosts.values()):
+    if any(host.endpoint and host.endpoint.leader == member_id for host in state.hosts.values()):
         yield f"{name} is the leader and cannot be asked to transfer leadership: writes will pause for an election"
-    if linked := [n for n, host in now.hosts.items() if host.wire and member_id in (host.wire.links or ())]:
+    if linked := [n for n, host in state.hosts.items() if host.wire and member_id in (host.wire.links or ())]:
         yield (
             f"{name} may still be running and voting: {', '.join(linked)} reported a link to it. The report can be out of "
             f"date: a member that joined while {name} was the leader reports that link until it restarts, "

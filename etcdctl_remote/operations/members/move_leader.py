@@ -23,17 +23,17 @@ from ..session.session import Session
 def move_leader(session: Session, consent: Consent, to: str = "") -> Plan:
     """Move leadership to `to`, or to the follower that has applied the most."""
     cluster = session.cluster
-    now = observe_members(session)
-    todo = membership.with_risks(plan(cluster, now, to))
+    state = observe_members(session)
+    todo = membership.with_risks(plan(cluster, state, to))
     if todo:
-        carry_out(session, consent, todo, now)
+        carry_out(session, consent, todo, state)
     return todo
 
 
-def plan(cluster: ClusterSpec, now: ClusterState, to: str) -> Plan:
+def plan(cluster: ClusterSpec, state: ClusterState, to: str) -> Plan:
     """Ask the leader itself: no other member can transfer leadership."""
-    membership.refuse_no_quorum(cluster, now)
-    leader = now.leader
+    membership.refuse_no_quorum(cluster, state)
+    leader = state.leader
     title = f"move the leader of {cluster.name}"
     if leader is None:
         raise Refused(
@@ -42,35 +42,35 @@ def plan(cluster: ClusterSpec, now: ClusterState, to: str) -> Plan:
         )
     if to == leader:
         return Plan(title, notes=(Fact(f"{to} is already the leader"),))
-    successor = _successor(cluster, now, to, leader)
-    config = now.hosts[leader].installed
+    successor = _successor(cluster, state, to, leader)
+    config = state.hosts[leader].installed
     if config is None:
         raise Refused(
             f"{leader} is the leader, but its etcd was not installed by etcdctl-remote; nothing was changed",
             "see `status`",
         )
-    name = cluster.node(to).name if to else membership.gate_name(now, successor)
+    name = cluster.node(to).name if to else membership.gate_name(state, successor)
     stage = Stage(
         f"Transfer leadership to {name}",
         (MoveLeader(leader, name, successor.id, config.client, stops=False),),
-        gate=planned(Intent(Act.MOVE_LEADER, leader), now=now, also=_fit_to_lead(successor)),
+        gate=planned(Intent(Act.MOVE_LEADER, leader), state=state, also=_fit_to_lead(successor)),
         until=_leads(name),
         deadline=HAND_OVER,
     )
     return Plan(title, (stage,))
 
 
-def _successor(cluster: ClusterSpec, now: ClusterState, to: str, leader: str) -> Member:
+def _successor(cluster: ClusterSpec, state: ClusterState, to: str, leader: str) -> Member:
     """Choose the new leader: a voter that counts for the quorum, or will once the gate has waited."""
-    soon = without_recent_boots(now)
+    soon = without_recent_boots(state)
     if to:
-        found = member_of(cluster, now, cluster.node(to))
+        found = member_of(cluster, state, cluster.node(to))
         if found is None or found.learner:
             raise UsageError(
                 f"{to} is {'a learner' if found else 'not a member'}, so it cannot become the leader; nothing was changed",
                 f"run `promote --name {to}` first" if found else f"run `add-node --name {to}` first",
             )
-        if to not in now.serving:
+        if to not in state.serving:
             raise Refused(
                 f"{to} is unhealthy, so it cannot become the leader; nothing was changed",
                 f"see `logs --node {to}`",
@@ -81,42 +81,46 @@ def _successor(cluster: ClusterSpec, now: ClusterState, to: str, leader: str) ->
                 "fix that, or name another member",
             )
         return found
-    able = {name: -now.apart(name) for name, host in now.serving.items() if host.endpoint and name != leader}
-    followers = [m for m in now.voters if now.node_of(m) in able and _why_not_counted(m, soon) is None]
+    able = {
+        name: -state.apart(name) for name, host in state.serving.items() if host.endpoint and name != leader
+    }
+    followers = [m for m in state.voters if state.node_of(m) in able and _why_not_counted(m, soon) is None]
     if not followers:
         why = "; ".join(
-            reason for m in now.voters if now.node_of(m) != leader and (reason := _why_not_counted(m, soon))
+            reason
+            for m in state.voters
+            if state.node_of(m) != leader and (reason := _why_not_counted(m, soon))
         )
         raise Refused(
             f"{leader} is the leader, and no other voter is ready to take over{f': {why}' if why else ''}; "
             "nothing was changed",
             "see `status`",
         )
-    counted = [member for member in followers if _why_not_counted(member, now) is None]
-    return max(counted or followers, key=lambda member: (able[now.node_of(member) or ""], member.name))
+    counted = [member for member in followers if _why_not_counted(member, state) is None]
+    return max(counted or followers, key=lambda member: (able[state.node_of(member) or ""], member.name))
 
 
 def _fit_to_lead(member: Member) -> Gate:
     """The member counts for the quorum: it responds, is not behind, and its host is not shutting down."""
 
-    def gate(now: ClusterState) -> str | None:
-        reason = _why_not_counted(member, now)
-        if reason and not _why_not_counted(member, without_recent_boots(now)):
+    def gate(state: ClusterState) -> str | None:
+        reason = _why_not_counted(member, state)
+        if reason and not _why_not_counted(member, without_recent_boots(state)):
             return Transient(reason, JUST_BOOTED)
         return reason
 
     return gate
 
 
-def _why_not_counted(member: Member, now: ClusterState) -> str | None:
-    found = dict(zip((m.id for m in now.members), quorum_view(now).members, strict=True)).get(member.id)
+def _why_not_counted(member: Member, state: ClusterState) -> str | None:
+    found = dict(zip((m.id for m in state.members), quorum_view(state).members, strict=True)).get(member.id)
     if found is None:
         return f"member {member.id:x} is not in the member list"
     return None if found.counts_for_quorum else found.why or f"{found.name} is unhealthy"
 
 
 def _leads(name: str) -> Gate:
-    def gate(now: ClusterState) -> str | None:
-        return None if now.leader == name else f"the leader is {now.leader or 'unknown'}, expected {name}"
+    def gate(state: ClusterState) -> str | None:
+        return None if state.leader == name else f"the leader is {state.leader or 'unknown'}, expected {name}"
 
     return gate

@@ -54,27 +54,27 @@ def desired(session: Session, names: Sequence[str]) -> DesiredState:
     return DesiredState(replace(session.cluster, nodes=nodes), generation)
 
 
-def refuse_unfit_nodes(want: DesiredState, now: ClusterState, names: Sequence[str]) -> None:
+def refuse_unfit_nodes(desired: DesiredState, state: ClusterState, names: Sequence[str]) -> None:
     """Refuse nodes whose address is another member's, or whose hosts hold data or run an etcd."""
     for name in names:
-        _refuse_address(want, now, want.cluster.node(name))
-    refuse_unfit_hosts(want, now, names)
-    refuse_other_secrets(want, now)
+        _refuse_address(desired, state, desired.cluster.node(name))
+    refuse_unfit_hosts(desired, state, names)
+    refuse_other_secrets(desired, state)
 
 
-def _refuse_address(want: DesiredState, now: ClusterState, node: NodeSpec) -> None:
+def _refuse_address(desired: DesiredState, state: ClusterState, node: NodeSpec) -> None:
     """Refuse a node that is a member at another address, and an address that another member has."""
-    peer = want.cluster.peer_url(node)
-    host = now.hosts.get(node.name)
-    found = at(now.members, peer)
-    own = member_of(want.cluster, now, node)
+    peer = desired.cluster.peer_url(node)
+    host = state.hosts.get(node.name)
+    found = at(state.members, peer)
+    own = member_of(desired.cluster, state, node)
     if own and found is None:
         raise Refused(
             f"{node.name} is member {own.id:x} at {' '.join(own.peer_urls)}, but the inventory gives it {peer}; "
             "nothing was changed",
             f"its host does not have that member's data: run `replace-node --name {node.name}`"
             if host and host.data is not Data.MEMBER
-            else advise_peer_url(want.cluster, node, own),
+            else advise_peer_url(desired.cluster, node, own),
         )
     if found and found.started and found.name != node.name and found.id not in membership.claimed_ids(host):
         raise Refused(
@@ -84,13 +84,13 @@ def _refuse_address(want: DesiredState, now: ClusterState, node: NodeSpec) -> No
         )
 
 
-def only(now: ClusterState, names: Collection[str]) -> ClusterState:
+def only(state: ClusterState, names: Collection[str]) -> ClusterState:
     """Return the observation of these hosts alone: the others need no release archive."""
-    return replace(now, hosts={name: now.hosts[name] for name in names})
+    return replace(state, hosts={name: state.hosts[name] for name in names})
 
 
 def preflight(
-    session: Session, want: DesiredState, now: ClusterState, todo: Plan, turnover: Turnover
+    session: Session, desired: DesiredState, state: ClusterState, todo: Plan, turnover: Turnover
 ) -> None:
     """Check the hosts, the network between them and the members, and the settings.
 
@@ -98,28 +98,28 @@ def preflight(
     members in other directories than the inventory's a reason to refuse a replacement: they are replaced next.
     """
     # During an adoption, a member under its old unit would look like a foreign process on our ports.
-    checked = session.among([name for name, host in now.hosts.items() if not host.old_unit]).fleet
+    checked = session.among([name for name, host in state.hosts.items() if not host.old_unit]).fleet
     cluster = replace(
-        want.cluster, nodes=tuple(node for node in want.cluster.nodes if node.name in checked.hosts)
+        desired.cluster, nodes=tuple(node for node in desired.cluster.nodes if node.name in checked.hosts)
     )
-    elsewhere = [name for name, host in now.serving.items() if not in_place(cluster, host)]
-    added = {step.host: now.largest_database for step in todo.steps if isinstance(step, JoinAsLearner)}
+    elsewhere = [name for name, host in state.serving.items() if not in_place(cluster, host)]
+    added = {step.host: state.largest_database for step in todo.steps if isinstance(step, JoinAsLearner)}
     # A host with an old unit has been a member until now, so it needs no checks to join again.
     if checked.hosts.keys() >= set(turnover.joining):
         checks.refuse_failing(
             cluster,
-            want.generation,
+            desired.generation,
             checked,
             checks.Scope(units=unit.customised(cluster, turnover.joining), joining=added),
             cleared=(*turnover.leaving, *elsewhere) if turnover.leaving else (),
             leaving=set(turnover.leaving) - set(turnover.joining),
         )
-    refuse_unstartable(session, want, now, turnover.joining)
+    refuse_unstartable(session, desired, state, turnover.joining)
 
 
-def issue_certificates(session: Session, want: DesiredState) -> DesiredState:
+def issue_certificates(session: Session, desired: DesiredState) -> DesiredState:
     """Have the prepared certificates signed, and save them: only after the plan was agreed to."""
-    generation = session.certs.signed(want.generation)
+    generation = session.certs.signed(desired.generation)
     if generation.issued:
         session.certs.save(generation)
-    return replace(want, generation=session.certs.prepare(Due(timedelta(0))))
+    return replace(desired, generation=session.certs.prepare(Due(timedelta(0))))

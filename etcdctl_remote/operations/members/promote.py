@@ -29,26 +29,26 @@ DEADLINE = 120.0
 
 def promote(session: Session, consent: Consent, name: str = "") -> Plan:
     """Promote the named learner, or all learners."""
-    now = observe_members(session, require_certificates(session))
-    todo = membership.with_risks(plan(session.cluster, now, name))
+    state = observe_members(session, require_certificates(session))
+    todo = membership.with_risks(plan(session.cluster, state, name))
     if todo:
-        refuse_different(session, now, dry_run=consent.dry_run)
-        carry_out(session, consent, todo, now)
+        refuse_different(session, state, dry_run=consent.dry_run)
+        carry_out(session, consent, todo, state)
     return todo
 
 
-def plan(cluster: ClusterSpec, now: ClusterState, name: str) -> Plan:
+def plan(cluster: ClusterSpec, state: ClusterState, name: str) -> Plan:
     """Promote only learners. For a node that is already a voter, only the units' member lists may need an update."""
-    membership.refuse_no_quorum(cluster, now)
+    membership.refuse_no_quorum(cluster, state)
     nodes = [cluster.node(name)] if name else list(cluster.nodes)
     title = f"promote in {cluster.name}"
     notes = list[str]()
     stages: list[Stage] = []
     for node in nodes:
-        member = member_of(cluster, now, node)
+        member = member_of(cluster, state, node)
         if member and member.learner:
-            _refuse_unstarted(now, node.name, member)
-            stages += promoting(now, node.name, member.peer_urls[0])
+            _refuse_unstarted(state, node.name, member)
+            stages += promoting(state, node.name, member.peer_urls[0])
         elif name and member is None:
             raise UsageError(
                 f"{name} is not a member; nothing was changed", f"add it with `add-node --name {name}`"
@@ -57,11 +57,12 @@ def plan(cluster: ClusterSpec, now: ClusterState, name: str) -> Plan:
             notes.append(Fact(f"{name} is already a voter"))
     if not stages and not name:
         notes.append(Fact("there is no learner"))
-    stages.append(initial_cluster.updating(cluster, now, now.members, {}))
+    stages.append(initial_cluster.updating(cluster, state, state.members, {}))
     todo = tuple(stage for stage in stages if stage.steps)
-    lost = [node.name for node in cluster.nodes if node.name in now.unreachable]
+    lost = [node.name for node in cluster.nodes if node.name in state.unreachable]
     notes += [
-        f"{each} is left out, so its unit keeps the old member list: {now.unreachable[each]}" for each in lost
+        f"{each} is left out, so its unit keeps the old member list: {state.unreachable[each]}"
+        for each in lost
     ]
     return Plan(title, todo, tuple(notes), left_out=tuple(lost), incomplete=bool(lost))
 
@@ -69,16 +70,16 @@ def plan(cluster: ClusterSpec, now: ClusterState, name: str) -> Plan:
 def _votes(name: str) -> Gate:
     """The member itself reports that it is no longer a learner."""
 
-    def gate(now: ClusterState) -> str | None:
-        host = now.hosts.get(name)
+    def gate(state: ClusterState) -> str | None:
+        host = state.hosts.get(name)
         return f"{name} still reports that it is a learner" if host and host.health.learning else None
 
     return gate
 
 
-def _refuse_unstarted(now: ClusterState, name: str, member: Member) -> None:
+def _refuse_unstarted(state: ClusterState, name: str, member: Member) -> None:
     """Refuse a learner that never started. etcd would only say that it is not in sync."""
-    host = now.hosts.get(name)
+    host = state.hosts.get(name)
     if not member.started and not (host and host.unit.running):
         raise Refused(
             f"{name} was added and never started; nothing was changed",
@@ -86,13 +87,13 @@ def _refuse_unstarted(now: ClusterState, name: str, member: Member) -> None:
         )
 
 
-def promoting(now: ClusterState, name: str, url: str) -> Iterator[Stage]:
+def promoting(state: ClusterState, name: str, url: str) -> Iterator[Stage]:
     """Ask a voter to promote it. Done once a majority lists it as a voter, and it is healthy."""
-    via, _ = membership.voter_to_ask(now, but=[name])
+    via, _ = membership.voter_to_ask(state, but=[name])
     yield Stage(
         f"Promote {name} to a voter",
-        (PromoteMember(via, name, url, now.installed[via].client),),
-        gate=planned(Intent(Act.PROMOTE, name), now=now),
+        (PromoteMember(via, name, url, state.installed[via].client),),
+        gate=planned(Intent(Act.PROMOTE, name), state=state),
         until=conditions.every(
             membership.voter_at(url, name),
             _votes(name),

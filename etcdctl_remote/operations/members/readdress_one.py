@@ -30,17 +30,17 @@ def readdress_one(session: Session, consent: Consent, name: str, address: str) -
     """Move a member to an address that the inventory does not have yet."""
     cluster = resolved(session.cluster)
     editing.refuse_uneditable(editing.set_address, cluster.source, name, address)
-    now = apply.observe(session, DesiredState(cluster, session.certs.prepare()))
+    state = apply.observe(session, DesiredState(cluster, session.certs.prepare()))
 
     node = cluster.node(name)
     there = moved(cluster, name, address)
-    membership.refuse_no_quorum(cluster, now)
-    refuse_unreachable(now)
-    refuse_non_voter(there, now, name)
+    membership.refuse_no_quorum(cluster, state)
+    refuse_unreachable(state)
+    refuse_non_voter(there, state, name)
     _refuse_absent(session, name, address, node.bind)
     ssh_address.refuse_out_of_reach(session, node, node.bind, address)
 
-    move = readdress_rolling.survey(replace(session, cluster=there), now, frozenset({name}))
+    move = readdress_rolling.survey(replace(session, cluster=there), state, frozenset({name}))
     notes = (
         f"the new address is written to {cluster.source.name} first; the host needs both addresses until the move is done",
         *move.notes,
@@ -62,9 +62,9 @@ def moved(cluster: ClusterSpec, name: str, address: str) -> ClusterSpec:
     return replace(cluster, nodes=nodes)
 
 
-def refuse_non_voter(cluster: ClusterSpec, now: ClusterState, name: str) -> None:
+def refuse_non_voter(cluster: ClusterSpec, state: ClusterState, name: str) -> None:
     """Refuse a node that is not a member, and a learner: some versions make it a voter when its URL changes."""
-    member = member_of(cluster, now, cluster.node(name))
+    member = member_of(cluster, state, cluster.node(name))
     if member is None or member.learner:
         what = "a learner" if member else "not a member"
         hint = f"run `promote --name {name}` first" if member else f"add it with `add-node --name {name}`"

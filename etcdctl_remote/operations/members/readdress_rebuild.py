@@ -67,12 +67,12 @@ def readdress_rebuild(session: Session, consent: Consent, folder: Path) -> Plan:
     return todo
 
 
-def _refuse_minority(cluster: ClusterSpec, now: ClusterState, best: Survivor) -> None:
+def _refuse_minority(cluster: ClusterSpec, state: ClusterState, best: Survivor) -> None:
     """Refuse a move with less than a majority of the data: writes may be lost, which `recover` asks about.
 
     The unit of a host that was unreachable while members joined lists too few, so the longest list counts.
     """
-    having = [host for host in now.hosts.values() if host.data is Data.MEMBER]
+    having = [host for host in state.hosts.values() if host.data is Data.MEMBER]
     size = max((len(host.installed.listed) for host in having if host.installed), default=0) or len(
         cluster.nodes
     )

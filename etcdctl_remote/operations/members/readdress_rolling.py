@@ -51,35 +51,35 @@ from .target import refuse_ambiguous
 def readdress_rolling(session: Session, consent: Consent, folder: Path, name: str) -> Plan:
     """Move the named member, or all members, to their addresses in the inventory."""
     cluster = resolved(session.cluster)
-    want = DesiredState(cluster, session.certs.prepare())
-    now = apply.observe(session, want)
-    begun = unfinished(cluster, now)
+    desired = DesiredState(cluster, session.certs.prepare())
+    state = apply.observe(session, desired)
+    begun = unfinished(cluster, state)
     cut_off = begun is not None and begun.task == MOVE
-    session = session.among(_members(cluster, now))
-    if cut_off or (majority_readdressed(cluster, now) and not name):
+    session = session.among(_members(cluster, state))
+    if cut_off or (majority_readdressed(cluster, state) and not name):
         return readdress_rebuild(session, consent, folder)
-    if not now.has_quorum and rebinding(cluster, now) and not (name or moved(cluster, now)):
+    if not state.has_quorum and rebinding(cluster, state) and not (name or moved(cluster, state)):
         return deploy(session, consent)  # the member list has names, and stays as it is
-    membership.refuse_no_quorum(cluster, now)
-    refuse_unreachable(now)
-    refuse_wiped(want, now)
-    going = frozenset(each for each in _misplaced(session.cluster, now) if name in ("", each))
+    membership.refuse_no_quorum(cluster, state)
+    refuse_unreachable(state)
+    refuse_wiped(desired, state)
+    going = frozenset(each for each in _misplaced(session.cluster, state) if name in ("", each))
     if not going:
-        _refuse_outdated(session, now, name)
+        _refuse_outdated(session, state, name)
         who = name or "every member"
         return Plan(
             f"move {who}", notes=(Fact(f"{who} already has the address given in {cluster.source.name}"),)
         )
-    return one_by_one(session, consent, survey(session, now, going))
+    return one_by_one(session, consent, survey(session, state, going))
 
 
-def _refuse_outdated(session: Session, now: ClusterState, name: str) -> None:
+def _refuse_outdated(session: Session, state: ClusterState, name: str) -> None:
     """Refuse if a member cannot serve because its host has lost the address that the inventory still gives it."""
     unwell = [
         node
         for node in session.cluster.nodes
         if name in ("", node.name)
-        if lost_address(now.hosts[node.name]) or not now.hosts[node.name].health.ok
+        if lost_address(state.hosts[node.name]) or not state.hosts[node.name].health.ok
     ]
     if lost := {node.name: node.bind for node in unwell if lacks_address(session, node.name, node.bind)}:
         raise Refused(
@@ -101,12 +101,12 @@ def lacks_address(session: Session, name: str, address: str) -> bool:
     return session.fleet.hosts[name].run(command).text.split() == ["absent"]
 
 
-def _members(cluster: ClusterSpec, now: ClusterState) -> set[str]:
+def _members(cluster: ClusterSpec, state: ClusterState) -> set[str]:
     """Name the nodes that are members. Other nodes can join afterwards."""
-    if now.has_quorum:
-        return {node.name for node in cluster.nodes if member_of(cluster, now, node)}
-    listed = {pair.partition("=")[0] for config in now.installed.values() for pair in config.listed}
-    return listed | {name for name, host in now.hosts.items() if host.data is Data.MEMBER}
+    if state.has_quorum:
+        return {node.name for node in cluster.nodes if member_of(cluster, state, node)}
+    listed = {pair.partition("=")[0] for config in state.installed.values() for pair in config.listed}
+    return listed | {name for name, host in state.hosts.items() if host.data is Data.MEMBER}
 
 
 @dataclass(frozen=True)
@@ -123,16 +123,16 @@ class Move:
     notes: tuple[str, ...]
 
 
-def survey(session: Session, now: ClusterState, going: frozenset[str]) -> Move:
+def survey(session: Session, state: ClusterState, going: frozenset[str]) -> Move:
     """Work out the move of these members to their addresses in the session's cluster."""
     cluster = session.cluster
     held = session.certs.held()
-    for other in sorted(_misplaced(cluster, now) - going):
-        cluster = staying(cluster, now, other, held)
-    refuse_taken(cluster, now, going)
+    for other in sorted(_misplaced(cluster, state) - going):
+        cluster = staying(cluster, state, other, held)
+    refuse_taken(cluster, state, going)
     sources = source_addresses(session, cluster)
     after = _with_names(cluster, sources)
-    during = _with_names(after, {name: _former_addresses(after, now, name, held) for name in going})
+    during = _with_names(after, {name: _former_addresses(after, state, name, held) for name in going})
     return Move(going, after, during, frozenset(sources), tuple(_source_notes(after, sources)))
 
 
@@ -143,66 +143,66 @@ def one_by_one(session: Session, consent: Consent, move: Move) -> Plan:
     for edit in edits:
         editing.refuse_uneditable(editing.set_address, *edit)
     moving = replace(session, cluster=move.during)
-    want = DesiredState(move.during, moving.certs.prepare(), {}, move.going)
-    now = apply.observe(moving, want)
-    apply.refuse(want, now)
+    desired = DesiredState(move.during, moving.certs.prepare(), {}, move.going)
+    state = apply.observe(moving, desired)
+    apply.refuse(desired, state)
 
-    want = apply.with_archives(moving, want, now, dry_run=consent.dry_run)
-    todo = _plan(moving, want, now, move)
+    desired = apply.with_archives(moving, desired, state, dry_run=consent.dry_run)
+    todo = _plan(moving, desired, state, move)
 
     def run(session: Session) -> None:
-        signed, agreed = _signed_plan(session, want, now, risks(todo))
+        signed, agreed = _signed_plan(session, desired, state, risks(todo))
         # The inventory first: after an interruption, every task then advises the `readdress` that finishes the move.
         for edit in edits:
             editing.set_address(*edit)
-        apply.execute_and_verify(session, signed, now, agreed)
+        apply.execute_and_verify(session, signed, state, agreed)
         if move.during != move.after:
             _drop_former_addresses(announced(replace(session, cluster=move.after), WriteFiles))
 
     if todo and not consent.dry_run:
-        apply.check(moving, want, now, todo)
-    carry_out(moving, consent, todo, now, run)
+        apply.check(moving, desired, state, todo)
+    carry_out(moving, consent, todo, state, run)
     return todo
 
 
-def _plan(session: Session, want: DesiredState, now: ClusterState, move: Move) -> Plan:
-    todo = with_unsigned(planner.plan(want, now), want)
+def _plan(session: Session, desired: DesiredState, state: ClusterState, move: Move) -> Plan:
+    todo = with_unsigned(planner.plan(desired, state), desired)
     if todo:
         todo = membership.with_risks(todo.with_notes(move.notes))
     if todo and move.during != move.after:
         todo = todo.with_notes([Fact("then the moved members get certificates without their old addresses")])
-    moves = ", ".join(f"{name} to {want.cluster.node(name).advertised}" for name in sorted(move.going))
-    return with_package_warnings(replace(todo, title=f"move {moves}"), want.cluster, session.fleet)
+    moves = ", ".join(f"{name} to {desired.cluster.node(name).advertised}" for name in sorted(move.going))
+    return with_package_warnings(replace(todo, title=f"move {moves}"), desired.cluster, session.fleet)
 
 
 def _signed_plan(
-    session: Session, want: DesiredState, now: ClusterState, agreed: Collection[Risk]
+    session: Session, desired: DesiredState, state: ClusterState, agreed: Collection[Risk]
 ) -> tuple[DesiredState, Plan]:
     """Have the certificates signed and tested, and plan with them. It may refuse; it changes no host."""
-    signed = apply.signed(session, want)
-    todo = within(planner.plan(signed, now), agreed)
-    if want.generation.pending:
-        apply.check_leaves(session, signed, now, todo)
+    signed = apply.signed(session, desired)
+    todo = within(planner.plan(signed, state), agreed)
+    if desired.generation.pending:
+        apply.check_leaves(session, signed, state, todo)
     return signed, todo
 
 
 def _drop_former_addresses(session: Session) -> None:
     """Switch to certificates that name only the new addresses; that takes no restart."""
-    want = DesiredState(session.cluster, session.certs.prepare())
-    now = apply.observe(session, want)
-    apply.check(session, want, now, planner.plan(want, now))
-    signed, todo = _signed_plan(session, want, now, ROUTINE)
-    apply.execute_and_verify(session, signed, now, todo)
+    desired = DesiredState(session.cluster, session.certs.prepare())
+    state = apply.observe(session, desired)
+    apply.check(session, desired, state, planner.plan(desired, state))
+    signed, todo = _signed_plan(session, desired, state, ROUTINE)
+    apply.execute_and_verify(session, signed, state, todo)
 
 
-def refuse_taken(cluster: ClusterSpec, now: ClusterState, going: Collection[str]) -> None:
+def refuse_taken(cluster: ClusterSpec, state: ClusterState, going: Collection[str]) -> None:
     """Refuse the address of a member that stays, and a node whose member is ambiguous."""
-    nodes = membership.nodes_by_id(cluster, now)
+    nodes = membership.nodes_by_id(cluster, state)
     for name in sorted(going):
         node = cluster.node(name)
-        refuse_ambiguous(cluster, now, node, member_of(cluster, now, node))
+        refuse_ambiguous(cluster, state, node, member_of(cluster, state, node))
         url = cluster.peer_url(node)
-        holder = at(now.members, url)
+        holder = at(state.members, url)
         owner = nodes[holder.id].name if holder and holder.id in nodes else ""
         if holder and owner not in going:
             raise Refused(
@@ -211,13 +211,13 @@ def refuse_taken(cluster: ClusterSpec, now: ClusterState, going: Collection[str]
             )
 
 
-def _misplaced(cluster: ClusterSpec, now: ClusterState) -> set[str]:
+def _misplaced(cluster: ClusterSpec, state: ClusterState) -> set[str]:
     """Name the members whose listed or running peer URL, or whose bound address, differs from the inventory's."""
-    found = set(rebinding(cluster, now))
+    found = set(rebinding(cluster, state))
     for node in cluster.nodes:
-        running = as_running(cluster, now.hosts[node.name])
+        running = as_running(cluster, state.hosts[node.name])
         url = cluster.peer_url(node)
-        member = member_of(cluster, now, node)
+        member = member_of(cluster, state, node)
         if (member and url not in member.peer_urls) or url != running.peer_url(running.node(node.name)):
             found.add(node.name)
     return found
@@ -258,18 +258,18 @@ def _certified(held: Generation | None, name: str) -> frozenset[str]:
 
 
 def _former_addresses(
-    cluster: ClusterSpec, now: ClusterState, name: str, held: Generation | None
+    cluster: ClusterSpec, state: ClusterState, name: str, held: Generation | None
 ) -> tuple[str, ...]:
     """Return the addresses at which peers reach a member until it restarts, and that its new certificates would lack."""
-    there = as_running(cluster, now.hosts[name]).node(name)
+    there = as_running(cluster, state.hosts[name]).node(name)
     node = cluster.node(name)
     found = {there.bind, there.advertised.lower()} & _certified(held, name)
     return tuple(sorted(found - {each.lower() for each in (node.bind, node.advertised, *node.names)}))
 
 
-def staying(cluster: ClusterSpec, now: ClusterState, name: str, held: Generation | None) -> ClusterSpec:
+def staying(cluster: ClusterSpec, state: ClusterState, name: str, held: Generation | None) -> ClusterSpec:
     """Return the cluster with a member at its running address; Refused if its certificate does not name that."""
-    there = as_running(cluster, now.hosts[name])
+    there = as_running(cluster, state.hosts[name])
     node = there.node(name)
     if unnamed := {node.bind, node.advertised.lower()} - _certified(held, name):
         said = untrusted.line(", ".join(sorted(unnamed)), 200)

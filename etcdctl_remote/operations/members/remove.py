@@ -50,28 +50,28 @@ def remove_node(session: Session, consent: Consent, name: str) -> Plan:
         return remove_dead(session, consent, name)
     cluster = session.cluster
     held = require_certificates(session)
-    now = observe_members(session, held)
-    if is_unknown(cluster, now, name) and was_node(session.certs.store().root, name):
+    state = observe_members(session, held)
+    if is_unknown(cluster, state, name) and was_node(session.certs.store().root, name):
         done = _removed_already(cluster, held, name)
         if not consent.dry_run:
-            pending_change.clear(session, now, [name])
+            pending_change.clear(session, state, [name])
         return done
 
-    leaver = Leaver(cluster, held, find(cluster, now, name), datetime.now(UTC))
+    leaver = Leaver(cluster, held, find(cluster, state, name), datetime.now(UTC))
     editing.refuse_uneditable(editing.drop_node, cluster.source, name)
 
-    todo = membership.with_risks(plan(leaver, now))
+    todo = membership.with_risks(plan(leaver, state))
     if (member := leaver.target.member) and member.started and not member.learner:
-        refuse_different(session, now, name, dry_run=consent.dry_run)
-    if not (carry_out(session, consent, todo, now) if todo else consent.given(todo)):
+        refuse_different(session, state, name, dry_run=consent.dry_run)
+    if not (carry_out(session, consent, todo, state) if todo else consent.given(todo)):
         return todo
 
     if node := leaver.target.node:
-        now = observe_members(session, held)
-        remains = replace(leaver, target=Target(name, node, member_of(cluster, now, node)))
-        membership.verify_done(plan(remains, now), "the member is not completely removed")
-        leave.from_inventory(session, now, node)
-        pending_change.clear(session, now, [name])
+        state = observe_members(session, held)
+        remains = replace(leaver, target=Target(name, node, member_of(cluster, state, node)))
+        membership.verify_done(plan(remains, state), "the member is not completely removed")
+        leave.from_inventory(session, state, node)
+        pending_change.clear(session, state, [name])
     return todo
 
 
@@ -88,20 +88,20 @@ def _removed_already(cluster: ClusterSpec, held: Generation, name: str) -> Plan:
     return Plan(f"remove {name} from {cluster.name}", notes=(done,))
 
 
-def plan(leaver: Leaver, now: ClusterState) -> Plan:
+def plan(leaver: Leaver, state: ClusterState) -> Plan:
     """Remove the member from the list, clear its host, and write the new list into the other units."""
     cluster = leaver.cluster
     target = leaver.target
-    membership.refuse_no_quorum(cluster, now)
-    _refuse_only_voter(leaver, now)
-    left = leaver.others(now.members)
+    membership.refuse_no_quorum(cluster, state)
+    _refuse_only_voter(leaver, state)
+    left = leaver.others(state.members)
     stages = (
-        *_recording(target, now),
-        *leave.from_list(leaver, now, planned(leaver.removal, now=now)),
-        *leave.from_host(leaver, now),
-        initial_cluster.updating(cluster, now, left, {}),
+        *_recording(target, state),
+        *leave.from_list(leaver, state, planned(leaver.removal, state=state)),
+        *leave.from_host(leaver, state),
+        initial_cluster.updating(cluster, state, left, {}),
     )
-    notes = (*_notes(left), *leave.member_notes(target, now), *kept_log_files(cluster, [target.name]))
+    notes = (*_notes(left), *leave.member_notes(target, state), *kept_log_files(cluster, [target.name]))
     return Plan(
         f"remove {target.name} from {cluster.name}",
         tuple(stage for stage in stages if stage.steps),
@@ -109,20 +109,20 @@ def plan(leaver: Leaver, now: ClusterState) -> Plan:
     )
 
 
-def _refuse_only_voter(leaver: Leaver, now: ClusterState) -> None:
-    if not leaver.others(now.voters):
+def _refuse_only_voter(leaver: Leaver, state: ClusterState) -> None:
+    if not leaver.others(state.voters):
         raise UsageError(
             f"{leaver.target.name} is the only voter of {leaver.cluster.name}; nothing was changed",
             "to remove the whole cluster, use `destroy`; to move it, first add another node with `add-node`",
         )
 
 
-def _recording(target: Target, now: ClusterState) -> Iterator[Stage]:
+def _recording(target: Target, state: ClusterState) -> Iterator[Stage]:
     """Record the removal on a voter that stays: the node's own host may be dead, or its disk full."""
     if target.node and target.member:
-        voter, _ = membership.voter_to_ask(now, but=[target.node.name])
+        voter, _ = membership.voter_to_ask(state, but=[target.node.name])
         note = PendingChange(voter, Task.REMOVE, target.node.name, target.member.id)
-        yield pending_change.recording(note, now)
+        yield pending_change.recording(note, state)
 
 
 def _notes(left: Sequence[Member]) -> Iterator[str]:

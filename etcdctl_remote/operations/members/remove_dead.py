@@ -33,55 +33,57 @@ from .target import find
 def remove_dead(session: Session, consent: Consent, name: str) -> Plan:
     """Remove a member by its name or id, and then its node from the inventory."""
     cluster = session.cluster
-    now = observe_members(session)
-    target = find(cluster, now, name)
+    state = observe_members(session)
+    target = find(cluster, state, name)
     editing.refuse_uneditable(editing.drop_node, cluster.source, name)
-    if alive := _dead(target.name)(now):
+    if alive := _dead(target.name)(state):
         raise unchanged(
             Refused(
                 f"{alive}, and only a dead member of an attached cluster is removed",
                 f"remove it with {OWNER}",
             )
         )
-    todo = membership.with_risks(plan(Leaver(cluster, None, target, datetime.now(UTC)), now))
+    todo = membership.with_risks(plan(Leaver(cluster, None, target, datetime.now(UTC)), state))
     if target.member and target.member.started and not target.member.learner:
-        refuse_different(session, now, name, dry_run=consent.dry_run)
-    if carry_out(session, consent, todo, now) and target.node:
+        refuse_different(session, state, name, dry_run=consent.dry_run)
+    if carry_out(session, consent, todo, state) and target.node:
         leave.from_inventory(session, observe_members(session), target.node)
     return todo
 
 
-def plan(leaver: Leaver, now: ClusterState) -> Plan:
+def plan(leaver: Leaver, state: ClusterState) -> Plan:
     """Ask a voter to remove it; a majority confirms that."""
     target = leaver.target
     title = f"remove {target.name} from {leaver.cluster.name}"
     node = target.node.name if target.node else ""
     if target.member is None:
         return Plan(title, notes=(Fact(f"{target.name} is not in the member list"),))
-    stages = tuple(leave.from_list(leaver, now, planned(leaver.removal, now=now, also=_dead(target.name))))
+    stages = tuple(
+        leave.from_list(leaver, state, planned(leaver.removal, state=state, also=_dead(target.name)))
+    )
     note = f"the host of {target.name} stays as it is, but its data can never join again. Add a new member with {OWNER}"
-    if node in now.hosts and not by_hand(now.hosts[node]):
+    if node in state.hosts and not by_hand(state.hosts[node]):
         note += f", or put {node} back into the inventory and run `replace-node --name {node}`"
-    return Plan(title, stages, (note, *leave.alarm_notes(target, now))).with_dangers(_dangers(now, node))
+    return Plan(title, stages, (note, *leave.alarm_notes(target, state))).with_dangers(_dangers(state, node))
 
 
-def _dangers(now: ClusterState, node: str) -> Iterator[Coded]:
-    if node in now.hosts and now.hosts[node].data is Data.MEMBER:
-        start = now.installed[node].runner.advise_start(node)
+def _dangers(state: ClusterState, node: str) -> Iterator[Coded]:
+    if node in state.hosts and state.hosts[node].data is Data.MEMBER:
+        start = state.installed[node].runner.advise_start(node)
         yield Coded(
             "not-running", f"{node} still has its data, and may only be stopped. To keep it instead: {start}"
         )
 
 
 def _dead(name: str) -> Gate:
-    def gate(now: ClusterState) -> str | None:
-        member = quorum_view(now).find(name)
+    def gate(state: ClusterState) -> str | None:
+        member = quorum_view(state).find(name)
         if member is None:
             return None
-        if member.live or member.votes or (name in now.hosts and now.hosts[name].unit.running):
+        if member.live or member.votes or (name in state.hosts and state.hosts[name].unit.running):
             return f"{name} is running"
-        links_seen = any(host.wire and host.wire.links is not None for host in now.serving.values())
-        if member.started and name not in now.hosts and not links_seen:
+        links_seen = any(host.wire and host.wire.links is not None for host in state.serving.values())
+        if member.started and name not in state.hosts and not links_seen:
             return f"{name} may be running: no member reports its links"
         return None
 

@@ -50,81 +50,83 @@ from .replaced_member import Replacement
 
 def replace_node(session: Session, consent: Consent, old: str, new: str) -> Plan:
     """Replace the member `old` by a new one on the node `new`, which may be the same."""
-    hosts, now = observe_hosts(session, old, new)
-    membership.refuse_no_quorum(hosts.cluster, now)
+    hosts, state = observe_hosts(session, old, new)
+    membership.refuse_no_quorum(hosts.cluster, state)
     leaver = Leaver(
-        hosts.cluster, hosts.held, replaced_member.find_old(session, now, old, new), datetime.now(UTC)
+        hosts.cluster, hosts.held, replaced_member.find_old(session, state, old, new), datetime.now(UTC)
     )
-    change = replaced_member.identify(hosts.is_joining, now, leaver, hosts.cluster.node(new))
+    change = replaced_member.identify(hosts.is_joining, state, leaver, hosts.cluster.node(new))
     leaving = change.name if change.going else ""
-    compared = refuse_different(session, now, leaving, dry_run=consent.dry_run)
+    compared = refuse_different(session, state, leaving, dry_run=consent.dry_run)
     unreadable = leaving in compared.serving and leaving in compared.skipped and not consent.dry_run
     change = replace(change, odd=unreadable or leaving in compared.odd)
-    refuse(hosts, now, change)
+    refuse(hosts, state, change)
 
-    hosts = hosts.with_release(session, new_hosts.only(now, [new]), dry_run=consent.dry_run)
-    todo = hosts.completed(session, now, change, membership.with_risks(plan(hosts, now, change)))
+    hosts = hosts.with_release(session, new_hosts.only(state, [new]), dry_run=consent.dry_run)
+    todo = hosts.completed(session, state, change, membership.with_risks(plan(hosts, state, change)))
 
     def run(session: Session) -> None:
-        hosts.execute(session, now, change, lambda ready: plan(ready, now, change))
+        hosts.execute(session, state, change, lambda ready: plan(ready, state, change))
 
     if todo and not consent.dry_run:
-        hosts.preflight(session, now, todo, new_hosts.Turnover([new], [old]))
-    if todo and carry_out(session, consent, todo, now, run):
-        now = settled(session, dict.fromkeys(session.fleet.hosts, (Layout.PENDING_CHANGE,)))
+        hosts.preflight(session, state, todo, new_hosts.Turnover([new], [old]))
+    if todo and carry_out(session, consent, todo, state, run):
+        state = settled(session, dict.fromkeys(session.fleet.hosts, (Layout.PENDING_CHANGE,)))
     if consent.dry_run:
         return todo
 
-    _verify(change, now)
-    if any(status.alarms for status in now.endpoints.values()):
+    _verify(change, state)
+    if any(status.alarms for status in state.endpoints.values()):
         session.ui.tell("an alarm is still active, so the cluster accepts no writes: run `alarms.resolve`")
     if leaver.target.node and not change.same_host:
-        leave.from_inventory(session, now, leaver.target.node)
-    pending_change.clear(session, now, [old, new])
+        leave.from_inventory(session, state, leaver.target.node)
+    pending_change.clear(session, state, [old, new])
     return todo
 
 
-def _joins_first(change: Replacement, now: ClusterState) -> bool:
+def _joins_first(change: Replacement, state: ClusterState) -> bool:
     """Whether the new member can join before the old one is removed: on another host, while all voters are healthy."""
-    return change.going is not None and not (change.same_host or change.odd or membership.silent_voters(now))
+    return change.going is not None and not (
+        change.same_host or change.odd or membership.silent_voters(state)
+    )
 
 
 # -- refusals ----------------------------------------------------------------------------------
 
 
-def refuse(hosts: MemberHosts, now: ClusterState, change: Replacement) -> None:
+def refuse(hosts: MemberHosts, state: ClusterState, change: Replacement) -> None:
     """Refuse a replacement that is not needed, or would end with one voter fewer."""
-    hosts.refuse_unfit(now, change)
+    hosts.refuse_unfit(state, change)
     if change.going is None:
         return
     cluster = hosts.cluster
     old = change.old.target.name
     new = change.new.name
-    if not change.old.others(now.voters):
+    if not change.old.others(state.voters):
         fix = f"first add another node with `add-node`, then run `remove-node --name {old}`"
-        if old in now.hosts and runs_without_data(cluster, now.hosts[old]):
-            fix = f"run {rescue_commands(cluster, now, old)}"
+        if old in state.hosts and runs_without_data(cluster, state.hosts[old]):
+            fix = f"run {rescue_commands(cluster, state, old)}"
         raise Refused(f"{old} is the only voter of {cluster.name}; nothing was changed", fix)
-    if not (change.same_host or change.resumed) and replaced_member.votes(cluster, now, change.new):
+    if not (change.same_host or change.resumed) and replaced_member.votes(cluster, state, change.new):
         raise Refused(
             f"{new} is already a voter, so {old} would be removed without a replacement; nothing was changed",
             f"name a node that is not a member yet; to remove {old} anyway, run `remove-node --name {old}`",
         )
-    after = replaced_member.once_removed(change, now)
-    if not _joins_first(change, now) and (reason := unaddable(cluster, change.new, after)):
+    after = replaced_member.once_removed(change, state)
+    if not _joins_first(change, state) and (reason := unaddable(cluster, change.new, after)):
         raise Refused(
             f"etcd would not add {new} once the old member {old} is removed: {reason}; nothing was changed",
             _bring_back(cluster, after),
         )
 
 
-def _bring_back(cluster: ClusterSpec, now: ClusterState) -> str:
+def _bring_back(cluster: ClusterSpec, state: ClusterState) -> str:
     """Say what brings back the voters without which etcd adds no member."""
-    down = membership.silent_voters(now)
+    down = membership.silent_voters(state)
     if not down:
         return "fix that first"
-    away = [name for name in down if name in now.unreachable]
-    back = f"make {' and '.join(away)} reachable" if away else advise_start(cluster, now)
+    away = [name for name in down if name in state.unreachable]
+    back = f"make {' and '.join(away)} reachable" if away else advise_start(cluster, state)
     gone = " and ".join(f"`remove-node --name {name}`" for name in down)
     return f"bring {' and '.join(down)} back first: {back}. If the loss is permanent, run {gone}, then run the task again"
 
@@ -132,34 +134,34 @@ def _bring_back(cluster: ClusterSpec, now: ClusterState) -> str:
 # -- the plan ----------------------------------------------------------------------------------
 
 
-def plan(hosts: MemberHosts, now: ClusterState, change: Replacement) -> Plan:
+def plan(hosts: MemberHosts, state: ClusterState, change: Replacement) -> Plan:
     """Remove and join, in the order that keeps the most voters."""
     cluster = hosts.cluster
     old = change.old
     new = change.new
-    clearing = hosts.clearing(now, change)
-    if _joins_first(change, now):
-        members = now.members
-        removal = leave.from_list(old, now, _permit_after_join(change, now))
-        stages = [*hosts.joining(now, change, members), *removal, *clearing]
+    clearing = hosts.clearing(state, change)
+    if _joins_first(change, state):
+        members = state.members
+        removal = leave.from_list(old, state, _permit_after_join(change, state))
+        stages = [*hosts.joining(state, change, members), *removal, *clearing]
     else:
-        members = old.others(now.members)
-        removal = leave.from_list(old, now, planned(old.removal, now=now))
+        members = old.others(state.members)
+        removal = leave.from_list(old, state, planned(old.removal, state=state))
         stages = [
             *removal,
             *clearing,
-            *hosts.joining(once_handed_over(old.target.name, now), change, members),
+            *hosts.joining(once_handed_over(old.target.name, state), change, members),
         ]
-    stages += hosts.afterwards(now, change, members)
+    stages += hosts.afterwards(state, change, members)
     stages = [stage for stage in stages if stage.steps]
     if stages and not change.resumed:
         note = PendingChange(new.name, Task.REPLACE, change.name, change.going.id if change.going else 0)
-        stages.insert(0, pending_change.recording(note, now))
-    if not _joins_first(change, now):
-        stages = [*hosts.trials(now, change), *_release_first(stages)]
+        stages.insert(0, pending_change.recording(note, state))
+    if not _joins_first(change, state):
+        stages = [*hosts.trials(state, change), *_release_first(stages)]
     by = "" if change.same_host else f" by {new.name}"
-    dangers = (*coded("healthy-voter", _dangers(change, now)), *hosts.dangers(now, change))
-    notes = (*cluster.warnings, *_notes(change, now), *dangers)
+    dangers = (*coded("healthy-voter", _dangers(change, state)), *hosts.dangers(state, change))
+    notes = (*cluster.warnings, *_notes(change, state), *dangers)
     return Plan(f"replace {change.name}{by} in {cluster.name}", tuple(stages), notes, dangers=dangers)
 
 
@@ -174,32 +176,32 @@ def _release_first(stages: list[Stage]) -> list[Stage]:
     return [stage for stage in (Stage("Install etcd's binaries", release), *rest) if stage.steps]
 
 
-def _permit_after_join(change: Replacement, now: ClusterState) -> Permit:
+def _permit_after_join(change: Replacement, state: ClusterState) -> Permit:
     """Make the gate for the removal, with the risks that it will have once the new member votes."""
-    before = quorum_view(without_recent_boots(now))
+    before = quorum_view(without_recent_boots(state))
     others = (each for each in before.members if each.name != change.new.name)
     after = replace(before, members=(*others, MemberView(change.new.name)))
     return permit(change.old.removal, accepted=judge(Act.REMOVE, [change.old.target.name], after).risks)
 
 
-def _notes(change: Replacement, now: ClusterState) -> Iterator[str]:
-    if _joins_first(change, now):
+def _notes(change: Replacement, state: ClusterState) -> Iterator[str]:
+    if _joins_first(change, state):
         yield "the new member joins before the old one is removed, so the number of voters never drops"
     elif change.going:
         yield "the old member is removed first: the cluster has one voter fewer until the new one is promoted"
-    elif change.same_host and change.resumed and replaced_member.votes(change.old.cluster, now, change.new):
+    elif change.same_host and change.resumed and replaced_member.votes(change.old.cluster, state, change.new):
         yield (
             "an interrupted run already added the new member, and it is kept; "
             "to replace that one too, run the task again afterwards"
         )
-    yield from leave.member_notes(change.old.target, now)
+    yield from leave.member_notes(change.old.target, state)
     if not change.same_host:
         yield from leave.node_notes(change.old)
 
 
-def _dangers(change: Replacement, now: ClusterState) -> Iterator[str]:
+def _dangers(change: Replacement, state: ClusterState) -> Iterator[str]:
     """Warn about replacing a healthy voter that has its data."""
-    host = now.hosts[change.new.name]
+    host = state.hosts[change.new.name]
     if change.odd:
         yield f"the majority does not confirm the data of {change.name}, so that data is lost to the cluster"
     elif (
@@ -215,9 +217,9 @@ def _dangers(change: Replacement, now: ClusterState) -> Iterator[str]:
         )
 
 
-def _verify(change: Replacement, now: ClusterState) -> None:
+def _verify(change: Replacement, state: ClusterState) -> None:
     """Fail unless the old member is removed from the cluster and the new node is a voter."""
-    if change.old.others(now.members) != now.members or not replaced_member.votes(
-        change.old.cluster, now, change.new
+    if change.old.others(state.members) != state.members or not replaced_member.votes(
+        change.old.cluster, state, change.new
     ):
         raise Failed(f"{change.name} is not replaced yet", "run the task again: it continues from here")

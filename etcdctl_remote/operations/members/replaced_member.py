@@ -47,69 +47,71 @@ class Replacement:
         return self.old.target.node == self.new
 
 
-def find_old(session: Session, now: ClusterState, old: str, new: str) -> Target:
+def find_old(session: Session, state: ClusterState, old: str, new: str) -> Target:
     """Find the old member; an earlier run may have taken it out of the list and the inventory."""
-    gone = is_unknown(session.cluster, now, old)
-    if gone and _note(now, old, new):
+    gone = is_unknown(session.cluster, state, old)
+    if gone and _note(state, old, new):
         return Target(old, None, None)
     if gone and was_node(session.certs.store().root, old):
-        _refuse_unless_done(session.cluster, now, old, new)
+        _refuse_unless_done(session.cluster, state, old, new)
         return Target(old, None, None)
-    return find(session.cluster, now, old)
+    return find(session.cluster, state, old)
 
 
-def _refuse_unless_done(cluster: ClusterSpec, now: ClusterState, old: str, new: str) -> None:
+def _refuse_unless_done(cluster: ClusterSpec, state: ClusterState, old: str, new: str) -> None:
     """Refuse a former node's name unless nothing is left to do. Otherwise the member that the user meant would stay."""
     seen = f"{old} is no longer a node or a member; nothing was changed"
-    if any(new in note.names for note in pending_change.read(now)):
+    if any(new in note.names for note in pending_change.read(state)):
         raise UsageError(
             seen, f"another change of {new} has not finished: find that task with `audit` and run it again"
         )
-    if not votes(cluster, now, cluster.node(new)):
+    if not votes(cluster, state, cluster.node(new)):
         raise UsageError(
             seen,
             f"`members` lists the members that can be replaced; to only add {new}, run `add-node --name {new}`",
         )
 
 
-def _note(now: ClusterState, old: str, new: str) -> PendingChange | None:
+def _note(state: ClusterState, old: str, new: str) -> PendingChange | None:
     """Find the note that an interrupted run of this replacement has left on the new node."""
-    notes = (note for note in pending_change.read(now) if note.task is Task.REPLACE and note.host == new)
+    notes = (note for note in pending_change.read(state) if note.task is Task.REPLACE and note.host == new)
     return next((note for note in notes if old in (note.name, f"{note.member_id:x}")), None)
 
 
 def identify(
     is_joining: Callable[[ClusterState, NodeSpec, Member], bool],
-    now: ClusterState,
+    state: ClusterState,
     old: Leaver,
     new: NodeSpec,
 ) -> Replacement:
     """Tell the old member from its successor: on the same host, the listed member can be either."""
     change = Replacement(old, new, resumed=False)
     member = old.target.member
-    note = _note(now, change.name, new.name)
+    note = _note(state, change.name, new.name)
     if member is None or not change.same_host:
         return replace(change, resumed=note is not None and (member is None or member.id == note.member_id))
-    if is_joining(now, new, member) or (note and member.id != note.member_id and _has_joined(now, new)):
+    if is_joining(state, new, member) or (note and member.id != note.member_id and _has_joined(state, new)):
         return Replacement(replace(old, target=replace(old.target, member=None)), new, note is not None)
     return change
 
 
-def _has_joined(now: ClusterState, node: NodeSpec) -> bool:
+def _has_joined(state: ClusterState, node: NodeSpec) -> bool:
     """Whether a sound member runs on this node, with its data."""
-    host = now.hosts.get(node.name)
-    member = quorum_view(now).find(node.name)
+    host = state.hosts.get(node.name)
+    member = quorum_view(state).find(node.name)
     return bool(host and host.data is Data.MEMBER and member and member.sound)
 
 
-def votes(cluster: ClusterSpec, now: ClusterState, node: NodeSpec) -> bool:
+def votes(cluster: ClusterSpec, state: ClusterState, node: NodeSpec) -> bool:
     """Whether the node is a voter that has started."""
-    member = member_of(cluster, now, node)
+    member = member_of(cluster, state, node)
     return member is not None and member.started and not member.learner
 
 
-def once_removed(change: Replacement, now: ClusterState) -> ClusterState:
+def once_removed(change: Replacement, state: ClusterState) -> ClusterState:
     """Predict the observation once the old member is removed from the cluster."""
-    left = change.old.others(now.members)
-    hosts = {name: replace(host, members=left) if host.members else host for name, host in now.hosts.items()}
-    return replace(now, hosts=hosts)
+    left = change.old.others(state.members)
+    hosts = {
+        name: replace(host, members=left) if host.members else host for name, host in state.hosts.items()
+    }
+    return replace(state, hosts=hosts)

@@ -23,22 +23,22 @@ class Target:
     member: Member | None
 
 
-def find(cluster: ClusterSpec, now: ClusterState, name: str) -> Target:
+def find(cluster: ClusterSpec, state: ClusterState, name: str) -> Target:
     """Find a node, or a member without a node by its name or id; UsageError if there is none."""
     node = next((node for node in cluster.nodes if node.name == name), None)
     if node:
-        member = member_of(cluster, now, node)
-        refuse_ambiguous(cluster, now, node, member)
-        return Target(gate_name(now, member) if member else name, node, member)
-    nodes = nodes_by_id(cluster, now)
-    absent = [member for member in now.members if member.id not in nodes]
+        member = member_of(cluster, state, node)
+        refuse_ambiguous(cluster, state, node, member)
+        return Target(gate_name(state, member) if member else name, node, member)
+    nodes = nodes_by_id(cluster, state)
+    absent = [member for member in state.members if member.id not in nodes]
     same = [member for member in absent if name in (member.name, f"{member.id:x}")]
     if len(same) > 1:
         ids = ", ".join(f"{member.id:x}" for member in same)
         raise UsageError(f"{len(same)} members are named {name}", f"name one by its id: {ids}")
     if same:
-        return Target(gate_name(now, same[0]), None, same[0])
-    if owner := next((nodes[m.id].name for m in now.members if m.id in nodes and name == f"{m.id:x}"), ""):
+        return Target(gate_name(state, same[0]), None, same[0])
+    if owner := next((nodes[m.id].name for m in state.members if m.id in nodes and name == f"{m.id:x}"), ""):
         raise UsageError(f"member {name} is the node {owner}", f"use its name: --name {owner}")
     known = [node.name for node in cluster.nodes] + [member.name or f"{member.id:x}" for member in absent]
     raise UsageError(
@@ -46,15 +46,17 @@ def find(cluster: ClusterSpec, now: ClusterState, name: str) -> Target:
     )
 
 
-def is_unknown(cluster: ClusterSpec, now: ClusterState, name: str) -> bool:
+def is_unknown(cluster: ClusterSpec, state: ClusterState, name: str) -> bool:
     """Whether no node has this name, and no listed member this name or id."""
-    called = {each for member in now.members for each in (member.name, f"{member.id:x}")}
+    called = {each for member in state.members for each in (member.name, f"{member.id:x}")}
     return name not in called | {node.name for node in cluster.nodes}
 
 
-def refuse_ambiguous(cluster: ClusterSpec, now: ClusterState, node: NodeSpec, member: Member | None) -> None:
+def refuse_ambiguous(
+    cluster: ClusterSpec, state: ClusterState, node: NodeSpec, member: Member | None
+) -> None:
     """Refuse unless it is certain which member a node is: the wrong member could be changed."""
-    if seen := list(_ambiguities(cluster, now, node, member)):
+    if seen := list(_ambiguities(cluster, state, node, member)):
         raise Refused(
             f"it is not certain which member {node.name} is; nothing was changed",
             "`members` lists all members; you can also name a member by its id",
@@ -63,21 +65,21 @@ def refuse_ambiguous(cluster: ClusterSpec, now: ClusterState, node: NodeSpec, me
 
 
 def _ambiguities(
-    cluster: ClusterSpec, now: ClusterState, node: NodeSpec, member: Member | None
+    cluster: ClusterSpec, state: ClusterState, node: NodeSpec, member: Member | None
 ) -> Iterator[str]:
-    host = now.hosts.get(node.name)
+    host = state.hosts.get(node.name)
     if host and host.marker and host.marker.name and host.marker.name != node.name:
         back = advise_name(cluster, node.name, host.marker.name)
         yield f"its host is marked as the member {host.marker.name}: {back}"
     if member:
-        yield from _conflicts(cluster, now, node, member)
-    nodes = nodes_by_id(cluster, now)
-    for same in now.members:
+        yield from _conflicts(cluster, state, node, member)
+    nodes = nodes_by_id(cluster, state)
+    for same in state.members:
         if same.name == node.name and (member is None or same.id != member.id):
             own = nodes.get(same.id)
             fix = f"it belongs to node {own.name}" if own else f"run `remove-node --name {same.id:x}` first"
             yield f"member {same.id:x} at {' '.join(same.peer_urls)} is also named {node.name}: {fix}"
-    absent = [each for each in now.members if each.id not in nodes]
+    absent = [each for each in state.members if each.id not in nodes]
     if member is None and host is None and absent:
         found = ", ".join(f"{each.id:x} ({each.name or 'never started'})" for each in absent)
         yield (
@@ -86,10 +88,12 @@ def _ambiguities(
         )
 
 
-def _conflicts(cluster: ClusterSpec, now: ClusterState, node: NodeSpec, member: Member) -> Iterator[str]:
+def _conflicts(cluster: ClusterSpec, state: ClusterState, node: NodeSpec, member: Member) -> Iterator[str]:
     """Say what contradicts a member that was found by its id."""
-    twice = [name for name, host in now.hosts.items() if name != node.name and member.id in claimed_ids(host)]
+    twice = [
+        name for name, host in state.hosts.items() if name != node.name and member.id in claimed_ids(host)
+    ]
     if twice:
         yield f"{', '.join(twice)} also claims to be member {member.id:x}: one host has a copy of the other's disk"
-    if member.name not in ("", node.name) and own_peer_url(cluster, now, node) not in member.peer_urls:
+    if member.name not in ("", node.name) and own_peer_url(cluster, state, node) not in member.peer_urls:
         yield f"member {member.id:x} is named {member.name} and is at {' '.join(member.peer_urls)}"

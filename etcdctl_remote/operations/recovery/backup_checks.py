@@ -72,7 +72,7 @@ def _lost(cluster: ClusterSpec, backup: FetchedBackup) -> str:
     return f"{lost}, and perhaps earlier data too" if backup.manifest and backup.manifest.objection else lost
 
 
-def notes(cluster: ClusterSpec, now: ClusterState, backup: FetchedBackup) -> Iterator[str]:
+def notes(cluster: ClusterSpec, state: ClusterState, backup: FetchedBackup) -> Iterator[str]:
     """Say what is lost, whether the backup's origin is proven, and which cluster it is from."""
     yield _lost(cluster, backup)
     if backup.unproven:
@@ -83,10 +83,10 @@ def notes(cluster: ClusterSpec, now: ClusterState, backup: FetchedBackup) -> Ite
         yield from _without_manifest(cluster, backup)
     elif manifest.cluster != cluster.name:
         yield f"{backup.name} is a backup of another cluster, {manifest.cluster}: {cluster.name} gets its data"
-    elif manifest.cluster_id and now.cluster_ids and manifest.cluster_id not in now.cluster_ids:
+    elif manifest.cluster_id and state.cluster_ids and manifest.cluster_id not in state.cluster_ids:
         yield (
             f"{backup.name} is from cluster id {manifest.cluster_id:x}, but the running cluster has id "
-            f"{next(iter(now.cluster_ids)):x}: the backup was saved before a restore, or before a restore was undone"
+            f"{next(iter(state.cluster_ids)):x}: the backup was saved before a restore, or before a restore was undone"
         )
 
 

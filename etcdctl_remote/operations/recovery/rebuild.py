@@ -212,9 +212,9 @@ def _all_serve(job: Rebuild) -> Gate:
     """
     new = job.cluster_id
 
-    def gate(now: ClusterState) -> str | None:
-        old = {name: id for id, names in now.cluster_ids.items() if id != new for name in names}
-        down = conditions.all_serve([name for name in job.note.hosts if name not in now.denied])(now)
+    def gate(state: ClusterState) -> str | None:
+        old = {name: id for id, names in state.cluster_ids.items() if id != new for name in names}
+        down = conditions.all_serve([name for name in job.note.hosts if name not in state.denied])(state)
         return down or "; ".join(f"{name} reports cluster id {id:x}" for name, id in old.items()) or None
 
     return gate

@@ -143,18 +143,18 @@ def _rebuild_from(installation: Installation, state: ClusterState, best: Survivo
     )
 
 
-def best_log(session: Session, now: ClusterState, logs: Mapping[str, Survivor], node: str) -> Survivor:
+def best_log(session: Session, state: ClusterState, logs: Mapping[str, Survivor], node: str) -> Survivor:
     """Return the log of `node`, or else the newest of those whose data is sound and agrees."""
     if node:
-        return choose(session.cluster, now, logs, node)
-    best_undamaged(session.cluster, now, logs)  # refuses if the logs cannot be compared
-    return furthest(without_odd(session, now, {name: logs[name] for name in data_loss.with_data(now)}))
+        return choose(session.cluster, state, logs, node)
+    best_undamaged(session.cluster, state, logs)  # refuses if the logs cannot be compared
+    return furthest(without_odd(session, state, {name: logs[name] for name in data_loss.with_data(state)}))
 
 
-def best_undamaged(cluster: ClusterSpec, now: ClusterState, logs: Mapping[str, Survivor]) -> Survivor:
+def best_undamaged(cluster: ClusterSpec, state: ClusterState, logs: Mapping[str, Survivor]) -> Survivor:
     """Choose among the members that can start. The plan says if a damaged one has a longer log."""
     refuse_mixed(cluster, logs)
-    sound = replace(now, hosts={name: now.hosts[name] for name in data_loss.with_data(now)})
+    sound = replace(state, hosts={name: state.hosts[name] for name in data_loss.with_data(state)})
     return choose(cluster, sound, {name: log for name, log in logs.items() if name in sound.hosts}, "")
 
 
@@ -254,19 +254,19 @@ def hint_next_best(cluster: ClusterSpec, logs: Mapping[str, Survivor], best: Sur
         raise
 
 
-def _what_is_left(session: Session, now: ClusterState) -> Plan:
+def _what_is_left(session: Session, state: ClusterState) -> Plan:
     """Show the logs in a dry run that cannot reach every host."""
-    logs = read_logs(session, now)
-    notes = list(log_notes(now, logs))
+    logs = read_logs(session, state)
+    notes = list(log_notes(state, logs))
     instead = wording_of(session.cluster).say(Remedy.GIVE_UP_HOST)
-    notes += [f"{name} is unreachable; if it is lost for good, {instead}" for name in now.unreachable]
+    notes += [f"{name} is unreachable; if it is lost for good, {instead}" for name in state.unreachable]
     title = f"recover {session.cluster.name}"
-    return Plan(title, notes=tuple(notes), left_out=tuple(now.unreachable), incomplete=True)
+    return Plan(title, notes=tuple(notes), left_out=tuple(state.unreachable), incomplete=True)
 
 
-def log_notes(now: ClusterState, logs: Mapping[str, Survivor], chosen: str = "") -> Iterator[str]:
+def log_notes(state: ClusterState, logs: Mapping[str, Survivor], chosen: str = "") -> Iterator[str]:
     """Say what is left on each host."""
-    for name, host in now.hosts.items():
+    for name, host in state.hosts.items():
         yield f"{name}: {_has(host, logs.get(name))}{', chosen' if name == chosen else ''}"
 
 
@@ -306,21 +306,21 @@ def _may_serve_unseen(state: ClusterState) -> list[str]:
     ]
 
 
-def refuse_startable(cluster: ClusterSpec, now: ClusterState, node: str) -> None:
+def refuse_startable(cluster: ClusterSpec, state: ClusterState, node: str) -> None:
     """Refuse if no data is left, or if a majority has its data and the operator named no `node`."""
     name = cluster.name
-    size = now.size(len(cluster.nodes))
-    alive = data_loss.with_data(now)
+    size = state.size(len(cluster.nodes))
+    alive = data_loss.with_data(state)
     if len(alive) >= quorum(size) and not node:
         raise Refused(
             f"{len(alive)} of {size} members of {name} still have their data, which is enough for a quorum: there is "
             "nothing to recover; nothing was changed",
-            data_loss.advise_start(cluster, now)
-            if data_loss.majority_readdressed(cluster, now)
+            data_loss.advise_start(cluster, state)
+            if data_loss.majority_readdressed(cluster, state)
             else "run `start`. If the members do not start (`logs` shows why), `recover --node N` rebuilds the cluster "
             "from the data of node N",
         )
-    if not (alive or node or now.unreachable):
+    if not (alive or node or state.unreachable):
         raise Refused(
             f"no host has any usable data of {name}; nothing was changed",
             "restore a backup with `restore --from latest`",
@@ -329,7 +329,7 @@ def refuse_startable(cluster: ClusterSpec, now: ClusterState, node: str) -> None
 
 def loss_note(
     cluster: ClusterSpec,
-    now: ClusterState,
+    state: ClusterState,
     logs: Mapping[str, Survivor],
     best: Survivor,
     sides: Sequence[Side] = (),
@@ -345,11 +345,11 @@ def loss_note(
         many = f"log entries: {more}" if more > 0 else f"log entries of the later term {last.rank[0]}"
         fix = (
             "its data is damaged, but `recover --salvage` may keep them"
-            if data_loss.describe_damage(now.hosts[last.node])
+            if data_loss.describe_damage(state.hosts[last.node])
             else f"to keep them, run `recover --node {last.node}`"
         )
         return f"writes {after} will be lost, although they are still on {having} ({many}); {fix}"
     if apart:
         return f"the cluster keeps only the data of {best.node}, and loses the writes that only {' or '.join(apart)} took"
-    size = now.size(len(cluster.nodes))
+    size = state.size(len(cluster.nodes))
     return f"any writes that the other {counted(size - 1, 'member')} acknowledged {after} will be lost"

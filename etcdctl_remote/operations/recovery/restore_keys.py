@@ -74,8 +74,8 @@ def restore_keys(session: Session, consent: Consent, request: KeyRequest) -> Pla
     source = request.source
     if not isinstance(source, int):
         refuse_other_cluster(cluster, source)
-    now = observe_members(session)
-    node = now.leader if now.leader in now.serving else min(now.serving)
+    state = observe_members(session)
+    node = state.leader if state.leader in state.serving else min(state.serving)
     connect = partial(admin.as_node, session, node, keys.LARGEST_ANSWER)
     read = partial(_read, node, connect, request.selection)
 
@@ -83,7 +83,7 @@ def restore_keys(session: Session, consent: Consent, request: KeyRequest) -> Pla
         read(source) if isinstance(source, int) else keys_in_backup(source, request.selection)
     )
     if isinstance(source, int):
-        _refuse_disputed(session, request, source, former, set(now.serving) - {node})
+        _refuse_disputed(session, request, source, former, set(state.serving) - {node})
     today = in_cluster(session) if any(map(patroni.prefix_of, former)) else {}
     step = WriteKeys(node, "", (), connect)
     todo = plan(request, former, _digests(read(0)), step, set(patronis_own(former, today)))
@@ -94,8 +94,8 @@ def restore_keys(session: Session, consent: Consent, request: KeyRequest) -> Pla
         _verify(written, _digests(read(0)))
 
     if todo:
-        _refuse_without_room(cluster, now, _weight(written))
-        carry_out(session, consent, todo, now, run)
+        _refuse_without_room(cluster, state, _weight(written))
+        carry_out(session, consent, todo, state, run)
     return todo
 
 
@@ -239,15 +239,15 @@ def _weight(some: Iterable[KeyValue]) -> int:
     return sum(len(each.key) + len(each.value) + PER_KEY for each in some)
 
 
-def _refuse_without_room(cluster: ClusterSpec, now: ClusterState, weight: int) -> None:
+def _refuse_without_room(cluster: ClusterSpec, state: ClusterState, weight: int) -> None:
     """Refuse during an alarm, and if the keys may raise one. A value may take twice its size in etcd's pages."""
-    for name, end in now.endpoints.items():
+    for name, end in state.endpoints.items():
         if end.alarms:
             raise unchanged(Refused("an alarm is active, so etcd rejects writes", "run `alarms.resolve`"))
-        quota = quota_of(cluster.node(name), now.hosts[name])
+        quota = quota_of(cluster.node(name), state.hosts[name])
         if quota and max(end.db_size, end.db_in_use + 2 * weight) >= quota:
             said = f"{size(weight)} more may fill the database of {name}, whose quota is {size(quota)}"
-            raise unchanged(Refused(said, f"see `usage`, or {advise_raising(now.hosts[name])}"))
+            raise unchanged(Refused(said, f"see `usage`, or {advise_raising(state.hosts[name])}"))
 
 
 def _verify(written: Iterable[KeyValue], present: Keys) -> None:

@@ -67,47 +67,49 @@ def interrupted_run(installation: Installation, state: ClusterState) -> RestoreN
 
 
 def to_continue(
-    installation: Installation, now: ClusterState, logs: Mapping[str, Survivor], at: datetime
+    installation: Installation, state: ClusterState, logs: Mapping[str, Survivor], at: datetime
 ) -> RestoreNote | None:
     """Decide `interrupted_run` from the running cluster, or from the logs if there is no quorum."""
-    note = installation.unfinished(now)
-    if note is None or is_back(note, now):
+    note = installation.unfinished(state)
+    if note is None or is_back(note, state):
         return None
-    if mixed(installation.cluster, now) or any(
-        old.started_empty for old in installation.moved_aside(note, now).values()
+    if mixed(installation.cluster, state) or any(
+        old.started_empty for old in installation.moved_aside(note, state).values()
     ):
         return note
     late = note.began + IN_USE
-    if now.has_quorum:
+    if state.has_quorum:
         used = at >= late or note.task != "restore"
     else:
         used = at >= late and any(log.had_leader and log.written > late for log in logs.values())
     return None if used else note
 
 
-def data_to_recover(installation: Installation, now: ClusterState) -> tuple[RestoreNote | None, ClusterState]:
+def data_to_recover(
+    installation: Installation, state: ClusterState
+) -> tuple[RestoreNote | None, ClusterState]:
     """Return the run to continue, and the hosts with the data that it found.
 
     If its new cluster had a leader, the data in place may have newer writes. Then this run is a new one: under the old
     stamp, a run after another interruption would go back to the older data.
     """
-    note = interrupted_run(installation, now)
+    note = interrupted_run(installation, state)
     if note is None:
-        return None, now
-    kept = installation.moved_aside(note, now)
-    before = with_old_data(now, note, kept)
+        return None, state
+    kept = installation.moved_aside(note, state)
+    before = with_old_data(state, note, kept)
     # A host without a unit cannot have started its new member.
     swapped = {
-        name: now.hosts[name] for name in now.installed if name in kept and not kept[name].started_empty
+        name: state.hosts[name] for name in state.installed if name in kept and not kept[name].started_empty
     }
-    logs = read_logs(installation.session, replace(now, hosts=swapped))
-    refuse_unread(replace(now, hosts=swapped), logs)
-    return (None, now) if any(log.had_leader for log in logs.values()) else (note, before)
+    logs = read_logs(installation.session, replace(state, hosts=swapped))
+    refuse_unread(replace(state, hosts=swapped), logs)
+    return (None, state) if any(log.had_leader for log in logs.values()) else (note, before)
 
 
-def with_old_data(now: ClusterState, note: RestoreNote, kept: Mapping[str, MovedAside]) -> ClusterState:
+def with_old_data(state: ClusterState, note: RestoreNote, kept: Mapping[str, MovedAside]) -> ClusterState:
     """Return the hosts as if their data directory were the one that was moved aside, where there is one."""
-    hosts = dict(now.hosts)
+    hosts = dict(state.hosts)
     for name, old in kept.items():
         host = hosts[name]
         if old.member and host.installed:
@@ -116,4 +118,4 @@ def with_old_data(now: ClusterState, note: RestoreNote, kept: Mapping[str, Moved
             hosts[name] = replace(host, data=Data.MEMBER, installed=config)
         else:
             hosts[name] = replace(host, data=Data.ABSENT)
-    return replace(now, hosts=hosts)
+    return replace(state, hosts=hosts)

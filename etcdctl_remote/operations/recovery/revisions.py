@@ -28,7 +28,7 @@ def restore_command(version: Version, releases: str = Layout.RELEASES) -> tuple[
 
 
 def restore_command_with_bump(
-    cluster: ClusterSpec, now: ClusterState, revision: int | None, at: datetime
+    cluster: ClusterSpec, state: ClusterState, revision: int | None, at: datetime
 ) -> tuple[str, ...]:
     """Return the restore command that raises revisions above all that a client can have seen, if the version can.
 
@@ -38,7 +38,9 @@ def restore_command_with_bump(
     words = restore_command(cluster.version, cluster.releases)
     if not can_raise(version):
         return words
-    highest = max((revision for revision in _revisions(now).values() if revision <= _furthest(at)), default=0)
+    highest = max(
+        (revision for revision in _revisions(state).values() if revision <= _furthest(at)), default=0
+    )
     above = max(highest + JUMP, int(at.timestamp()) * PACE)
     by = f"{RAISE}{JUMP}:{above}" if revision is None else f"{_BUMP}{max(JUMP, above - revision)}"
     return (*words, by, "--mark-compacted")
@@ -66,9 +68,9 @@ def tell_restarts(session: Session) -> None:
         session.ui.tell(line)
 
 
-def implausible_notes(now: ClusterState, at: datetime) -> Iterator[str]:
+def implausible_notes(state: ClusterState, at: datetime) -> Iterator[str]:
     """Name members that report an impossible revision. It is ignored: near the largest number, etcd stops for good."""
-    for name, revision in sorted(_revisions(now).items()):
+    for name, revision in sorted(_revisions(state).items()):
         if revision > _furthest(at):
             yield (
                 f"{name} reports revision {revision}, which is impossibly high: the new revisions will be lower. If clients "
@@ -76,8 +78,8 @@ def implausible_notes(now: ClusterState, at: datetime) -> Iterator[str]:
             )
 
 
-def _revisions(now: ClusterState) -> dict[str, int]:
-    return {name: end.revision for name, end in now.endpoints.items()}
+def _revisions(state: ClusterState) -> dict[str, int]:
+    return {name: end.revision for name, end in state.endpoints.items()}
 
 
 def _furthest(at: datetime) -> int:

@@ -115,20 +115,22 @@ def _prepare(session: Session, job: Rebuild, before: ClusterState, logs: Mapping
     return ""
 
 
-def _in_place(session: Session, note: RestoreNote, now: ClusterState) -> bool:
+def _in_place(session: Session, note: RestoreNote, state: ClusterState) -> bool:
     """Whether an earlier undo reached all hosts. If its cluster had a leader, a host without data lost it later."""
-    return marked_back(note, now) and (is_back(note, now) or resume.had_leader(session, now))
+    return marked_back(note, state) and (is_back(note, state) or resume.had_leader(session, state))
 
 
-def old_members(now: ClusterState, note: RestoreNote, kept: Mapping[str, MovedAside]) -> ClusterState | None:
+def old_members(
+    state: ClusterState, note: RestoreNote, kept: Mapping[str, MovedAside]
+) -> ClusterState | None:
     """Return the old cluster's members with their old data; None if it has to be renamed back instead."""
     ids = Counter(old.cluster_id for old in kept.values() if old.member)
     id, count = ids.most_common(1)[0] if ids else (0, 0)
-    if count < quorum(len(now.hosts)):
+    if count < quorum(len(state.hosts)):
         return None
     members = {name: old for name, old in kept.items() if old.member and old.cluster_id == id}
-    hosts = resume.with_old_data(now, note, members).hosts
-    return replace(now, hosts={name: hosts[name] for name in members})
+    hosts = resume.with_old_data(state, note, members).hosts
+    return replace(state, hosts={name: hosts[name] for name in members})
 
 
 def plan(job: Rebuild, before: ClusterState, best: Survivor) -> Plan:

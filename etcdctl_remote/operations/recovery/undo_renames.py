@@ -119,17 +119,17 @@ def _made(at: datetime) -> str:
 
 
 def _refuse_staying(
-    cluster: ClusterSpec, now: ClusterState, note: RestoreNote, kept: Mapping[str, MovedAside]
+    cluster: ClusterSpec, state: ClusterState, note: RestoreNote, kept: Mapping[str, MovedAside]
 ) -> None:
     """Refuse if a host would stay in the restored cluster: it was added later, or its old data was removed."""
-    marked = {name: host.marker.cluster_id for name, host in now.hosts.items() if host.marker}
+    marked = {name: host.marker.cluster_id for name, host in state.hosts.items() if host.marker}
     theirs = {0, *(one.cluster_id for one in kept.values())}
     extra = (
-        now.hosts
+        state.hosts
         if note.done and not kept
         else {name for name, id in marked.items() if kept and id not in theirs}
     )
-    names = [name for name in now.hosts if name in extra and name not in kept]
+    names = [name for name in state.hosts if name in extra and name not in kept]
     who = ", ".join(names)
     fix = (
         f"take {who} out of the inventory and run `restore --undo`. Then put {who} back in, and run "
@@ -140,23 +140,23 @@ def _refuse_staying(
             f"there is no data from before the last restore of {cluster.name} on {who}, which would stay in the restored "
             "cluster; nothing was changed",
             fix
-            if 2 * len(names) < len(now.hosts)
+            if 2 * len(names) < len(state.hosts)
             else "find a backup from that time with `backup.list`, then run `restore --from BACKUP`",
         )
 
 
 def _refuse_worse(
-    cluster: ClusterSpec, now: ClusterState, note: RestoreNote, kept: Mapping[str, MovedAside]
+    cluster: ClusterSpec, state: ClusterState, note: RestoreNote, kept: Mapping[str, MovedAside]
 ) -> None:
     """Refuse to replace a working cluster with old data that cannot form a quorum."""
     had = [
         name
-        for name, host in now.hosts.items()
+        for name, host in state.hosts.items()
         if (kept[name].member if name in kept else host.data is Data.MEMBER)
     ]
-    if len(had) >= quorum(len(now.hosts)) or not (now.has_quorum or (note.done and not had)):
+    if len(had) >= quorum(len(state.hosts)) or not (state.has_quorum or (note.done and not had)):
         return
-    say = wording_of(cluster, now).say
+    say = wording_of(cluster, state).say
     raise Refused(
         f"before that restore, {_who_had(had)} data of {cluster.name}: an undo would leave the cluster without a quorum; "
         "nothing was changed",

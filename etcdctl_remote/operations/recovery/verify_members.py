@@ -26,17 +26,17 @@ def edited_content(content: Content | None, snapshot: Path, edited: Path) -> Con
 
 
 def verify_members(
-    session: Session, now: ClusterState, backup: Content | None, command: tuple[str, ...]
+    session: Session, state: ClusterState, backup: Content | None, command: tuple[str, ...]
 ) -> None:
     """Compare the members with each other, and with the `backup` that `command` restored if its content is known."""
-    now = node_users.after_rebuild(session, now)
-    clients = {name: config.client for name, config in now.installed.items() if name in now.endpoints}
+    state = node_users.after_rebuild(session, state)
+    clients = {name: config.client for name, config in state.installed.items() if name in state.endpoints}
     if not clients:
         session.ui.tell("the members' data was not compared: etcd auth denies access to it")
         return
-    reached = min(endpoint.revision for endpoint in now.endpoints.values())
+    reached = min(endpoint.revision for endpoint in state.endpoints.values())
     revision = first_revision(backup.revision, command) if backup else reached
-    obstacles = (prepare_hash(session.fleet.hosts[name], now) for name in clients)
+    obstacles = (prepare_hash(session.fleet.hosts[name], state) for name in clients)
     obstacle = next(filter(None, obstacles), "")
     if obstacle:
         session.ui.tell(

@@ -27,10 +27,10 @@ def client_warnings(session: Session, target: Version) -> Plan:
     return restarts.then(patroni.warnings(session, target, auth=tokens.seen_on(session)))
 
 
-def refuse_status_denied(session: Session, now: ClusterState, stops: Collection[Version]) -> None:
+def refuse_status_denied(session: Session, state: ClusterState, stops: Collection[Version]) -> None:
     """Refuse a version on the path that would deny us the status: we could not observe its first member."""
     hiding = [version for version in stops if advisories.hides_status(version)]
-    configs = now.installed
+    configs = state.installed
     if not hiding or not configs:
         return
     said = session.fleet.each(

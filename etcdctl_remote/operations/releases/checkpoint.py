@@ -38,15 +38,15 @@ def needed(release: Version, running: Collection[Version]) -> bool:
     return True
 
 
-def plan(change: ReleaseChange, now: ClusterState, runs: Version) -> Plan:
+def plan(change: ReleaseChange, state: ClusterState, runs: Version) -> Plan:
     """Plan to start a downgrade from the version that `runs`, wait for the snapshots, and cancel the downgrade."""
     below = f"{runs.major}.{runs.minor - 1}"
     cluster = change.cluster
     nodes = change.nodes
-    node, etcdctl = newest_etcdctl(cluster, now)
+    node, etcdctl = newest_etcdctl(cluster, state)
     title = f"start a downgrade to {below}, only to make every member write a snapshot"
     begin = EnableDowngrade(node, below, etcdctl, title)
-    wait = tuple(AwaitSnapshot(name, cluster.paths.data, now.furthest) for name in nodes)
+    wait = tuple(AwaitSnapshot(name, cluster.paths.data, state.furthest) for name in nodes)
     end = CancelDowngrade(node, etcdctl, "cancel the downgrade: no member is downgraded")
     stages = (
         Stage("Start a checkpoint", (begin,), until=agreed_on(below, nodes), dials=nodes),

@@ -45,14 +45,14 @@ def downgrade(session: Session, consent: Consent, newest: Version, *, exact: boo
     """Downgrade to the minor version of `newest`: unless that is `exact`, to a patch that members still run."""
     cluster = resolved(session.cluster)
     change = ReleaseChange(cluster, steps.certificates(session))
-    want = change.desired(newest)
-    now = apply.observe(session, want)
+    desired = change.desired(newest)
+    state = apply.observe(session, desired)
 
-    steps.refuse_unsafe_change(want, now)
-    refuse_lost_revocations(want, now)
-    if fallback := stranded(session, change, now, newest):
+    steps.refuse_unsafe_change(desired, state)
+    refuse_lost_revocations(desired, state)
+    if fallback := stranded(session, change, state, newest):
         return put_back_stranded(session, consent, change, fallback)
-    running = steps.running_releases(cluster, now)
+    running = steps.running_releases(cluster, state)
     if exact and max(running.values()).line == newest.line:
         return upgrade(session, consent, UpgradeRequest(newest, older_patch=True))
     target = newest if exact else upgrade_path.back_to(running, newest)
@@ -62,33 +62,33 @@ def downgrade(session: Session, consent: Consent, newest: Version, *, exact: boo
             record_version(session, target)
         return Plan(f"downgrade {cluster.name}")
     refuse_unfit_inventory(cluster.source, (target,))
-    refuse_status_denied(session, now, (target,))
+    refuse_status_denied(session, state, (target,))
     moving.refuse_pending(session)
 
     change = replace(
-        change, releases=(target,), archives=all_archives(session, (target,), now, consent.dry_run)
+        change, releases=(target,), archives=all_archives(session, (target,), state, consent.dry_run)
     )
-    first = _preparation(change, target, now)
-    todo = plan(change, first, now)
+    first = _preparation(change, target, state)
+    todo = plan(change, first, state)
     change = replace(change, agreed=risks(todo))
 
     def run(session: Session) -> None:
-        with progress_reported(session, cluster, now):
-            steps.refuse_different_data(session, now)
+        with progress_reported(session, cluster, state):
+            steps.refuse_different_data(session, state)
             session.execute(first)
             restart_members(session, change, target)
             verify(session, change, target)
 
-    if todo and carry_out(session, consent, todo, now, run):
+    if todo and carry_out(session, consent, todo, state, run):
         record_version(session, target)
     return todo
 
 
-def plan(change: ReleaseChange, first: Plan, now: ClusterState) -> Plan:
+def plan(change: ReleaseChange, first: Plan, state: ClusterState) -> Plan:
     """Plan the whole downgrade: the `first` stages, then the restarts."""
     (target,) = change.releases
-    restarts = rolling(change.desired(target), steps.as_installed(now, change.releases))
-    highest = max(steps.running_releases(change.cluster, now).values())
+    restarts = rolling(change.desired(target), steps.as_installed(state, change.releases))
+    highest = max(steps.running_releases(change.cluster, state).values())
     undo = (
         "until the last member runs the older version, you can undo this with "
         f"`upgrade --to {highest}`, which cancels the downgrade first"
@@ -105,18 +105,18 @@ def plan(change: ReleaseChange, first: Plan, now: ClusterState) -> Plan:
     )
 
 
-def _preparation(change: ReleaseChange, target: Version, now: ClusterState) -> Plan:
+def _preparation(change: ReleaseChange, target: Version, state: ClusterState) -> Plan:
     """Plan the stages before the first restart. The last one enables the downgrade in etcd.
 
     After a half-done upgrade that stage is left out. The cluster version is still the older one, so the older
     binaries work, and etcd would refuse to enable a downgrade.
     """
-    first = steps.preparation(change, now, datetime.now(UTC))
-    running = steps.running_releases(change.cluster, now)
-    if min(running.values()).line == target.line and version_conditions.no_downgrade(now) is None:
+    first = steps.preparation(change, state, datetime.now(UTC))
+    running = steps.running_releases(change.cluster, state)
+    if min(running.values()).line == target.line and version_conditions.no_downgrade(state) is None:
         return first
     newer = [name for name, version in running.items() if version.line != target.line]
-    node, etcdctl = steps.newest_etcdctl(change.cluster, now)
+    node, etcdctl = steps.newest_etcdctl(change.cluster, state)
     announce = Stage(
         f"Convert the data to the format of {target.line}",
         (EnableDowngrade(node, target.line, etcdctl),),

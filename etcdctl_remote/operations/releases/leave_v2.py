@@ -29,19 +29,19 @@ from .steps import RERUN, ReleaseChange, v2_checks
 from .v2_usage import V2Usage, named, stored
 
 
-def plan(change: ReleaseChange, usage: V2Usage, now: ClusterState, runs: Version) -> Plan:
+def plan(change: ReleaseChange, usage: V2Usage, state: ClusterState, runs: Version) -> Plan:
     """Plan the longest way. The run leaves out the removal, and its restarts, if the snapshot shows no key."""
 
     def restarts(*, enabled: bool) -> Iterator[Stage]:
-        nonlocal now
-        want = _with_v2(change, enabled=enabled).desired(runs)
-        for stage in rolling(want, now).stages:
+        nonlocal state
+        desired = _with_v2(change, enabled=enabled).desired(runs)
+        for stage in rolling(desired, state).stages:
             yield replace(stage, title=f"v2 API {'on' if enabled else 'off'}: {stage.title}")
-        now = as_deployed(want, now)
+        state = as_deployed(desired, state)
 
-    stages = [*restarts(enabled=usage.enabled), *_snapshots(change, now)]
+    stages = [*restarts(enabled=usage.enabled), *_snapshots(change, state)]
     stages += (*restarts(enabled=True), _removal(usage, ()))
-    stages += (*restarts(enabled=False), *_snapshots(change, now), _check(change, runs))
+    stages += (*restarts(enabled=False), *_snapshots(change, state), _check(change, runs))
     danger = Coded("v2-keys", f"all keys of the v2 API are removed; only {usage.into} will have them")
     notes = [
         *usage.notes,
@@ -99,9 +99,9 @@ def _with_v2(change: ReleaseChange, *, enabled: bool) -> ReleaseChange:
     return replace(change, temporary=temporary, pause=False)
 
 
-def _snapshots(change: ReleaseChange, now: ClusterState) -> tuple[Stage, ...]:
-    node, etcdctl = membership.voter_to_ask(now)
-    wait = tuple(AwaitSnapshot(name, change.cluster.paths.data, now.furthest) for name in change.nodes)
+def _snapshots(change: ReleaseChange, state: ClusterState) -> tuple[Stage, ...]:
+    node, etcdctl = membership.voter_to_ask(state)
+    wait = tuple(AwaitSnapshot(name, change.cluster.paths.data, state.furthest) for name in change.nodes)
     return (
         Stage("Make the members write a snapshot", (AddEntries(node, SNAPSHOT_COUNT + 1, etcdctl),)),
         Stage("Wait for the snapshots", wait),

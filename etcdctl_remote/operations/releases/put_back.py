@@ -51,90 +51,97 @@ class Fallback:
         return self.spec.node
 
 
-def fallback(change: ReleaseChange, new: Version, now: ClusterState, node: str) -> Fallback:
+def fallback(change: ReleaseChange, new: Version, state: ClusterState, node: str) -> Fallback:
     """Record the files that a member runs with, before they are overwritten."""
-    old = installed(change.cluster, now)[node]
-    proven = _files_in_use(change.spec(new, now, node), now.hosts[node], old)
-    return Fallback(new, old, proven or change.spec(old, now, node))
+    old = installed(change.cluster, state)[node]
+    proven = _files_in_use(change.spec(new, state, node), state.hosts[node], old)
+    return Fallback(new, old, proven or change.spec(old, state, node))
 
 
 def put_back(session: Session, change: ReleaseChange, back: Fallback, problem: Problem) -> NoReturn:
     """End a run whose restart failed with `problem`. If the new version is the cause, roll the member back first."""
-    now = _observe(session, change, back)
-    host = now.hosts.get(back.node)
+    state = _observe(session, change, back)
+    host = state.hosts.get(back.node)
     if host is None or host.halting or host.health.serves_reads:
         raise problem
-    if not _tried(host, back.new, change.spec(back.new, now, back.node)):
+    if not _tried(host, back.new, change.spec(back.new, state, back.node)):
         raise problem
-    refuse_partitioned(session, change.generation, now)
-    if why := _too_late(now, back):
+    refuse_partitioned(session, change.generation, state)
+    if why := _too_late(state, back):
         raise Failed(
             f"{back.node} did not come back with etcd {back.new}, and cannot be rolled back to {back.old}: {why}; "
             f"{problem.message}",
-            _advice(change, now, back.node),
+            _advice(change, state, back.node),
             rerun=True,
         ) from problem
-    _start_old(session, change, back, now, problem)
+    _start_old(session, change, back, state, problem)
 
 
-def stranded(session: Session, change: ReleaseChange, now: ClusterState, target: Version) -> Fallback | None:
+def stranded(
+    session: Session, change: ReleaseChange, state: ClusterState, target: Version
+) -> Fallback | None:
     """Find a member that a killed run left on a version that fails, if `replace-node` cannot help.
 
     It cannot help the last member on the old minor version: removing that member would raise the cluster version
     permanently, and the host would have to join with the version that fails there.
     """
-    back = _left_down(change, now, target)
-    if back is None or not replaceable(change.cluster, now):
+    back = _left_down(change, state, target)
+    if back is None or not replaceable(change.cluster, state):
         return back
-    last = all(has.line != back.old.line for has in installed(change.cluster, now).values())
+    last = all(has.line != back.old.line for has in installed(change.cluster, state).values())
     return back if last and not _too_late(_observe(session, change, back), back) else None
 
 
-def _left_down(change: ReleaseChange, now: ClusterState, target: Version) -> Fallback | None:
+def _left_down(change: ReleaseChange, state: ClusterState, target: Version) -> Fallback | None:
     """Find a member that fails with a version other than the inventory's.
 
     It goes back to the inventory's version, the last one that all members ran. That version may be newer only in a
     downgrade. Otherwise the operator wrote it there in advance, and only a full upgrade may go to it.
     """
     old = change.cluster.version
-    for node, has in installed(change.cluster, now).items():
-        host = now.hosts[node]
+    for node, has in installed(change.cluster, state).items():
+        host = state.hosts[node]
         stopped = (host.unit.active, host.unit.result) == ("inactive", "success")
         failed = not (host.unit.running or stopped)
-        downgrading = target <= has or version_conditions.going_back(now)
+        downgrading = target <= has or version_conditions.going_back(state)
         allowed = old < has or (old > has and downgrading)
         if failed and allowed and str(old) in host.releases:
-            return Fallback(has, old, change.spec(old, now, node))
+            return Fallback(has, old, change.spec(old, state, node))
     return None
 
 
 def put_back_stranded(session: Session, consent: Consent, change: ReleaseChange, back: Fallback) -> Plan:
     """Show the rollback plan for a `stranded` member and ask. Unless it is a dry run, the run ends with the result."""
-    now = _observe(session, change, back)
-    refuse_unreachable(now)
+    state = _observe(session, change, back)
+    refuse_unreachable(state)
     note = f"{back.node} does not start with etcd {back.new} and will be rolled back. Afterwards, {RERUN}"
-    todo = replace(plan(change, back, now), notes=(note,))
+    todo = replace(plan(change, back, state), notes=(note,))
     change = replace(change, agreed=risks(todo))
     problem = Failed(f"`logs --node {back.node}` shows why")
     carry_out(
-        session, consent, todo, now, lambda each: _start_old(each, change, back, now, problem), canary=False
+        session,
+        consent,
+        todo,
+        state,
+        lambda each: _start_old(each, change, back, state, problem),
+        canary=False,
     )
     return todo
 
 
-def plan(change: ReleaseChange, back: Fallback, now: ClusterState) -> Plan:
+def plan(change: ReleaseChange, back: Fallback, state: ClusterState) -> Plan:
     """Plan to write a member's former files and to restart it."""
     node = back.node
-    stayed = data_stayed(change.desired(back.old), now, [node])
+    stayed = data_stayed(change.desired(back.old), state, [node])
     restarted = conditions.restarted(node, lambda unit: unit.digest != back.spec.digest)
     stages = restart_stages(
-        node, now, files(back.spec, now.hosts[node], ["the former version of etcd"]), stayed, restarted
+        node, state, files(back.spec, state.hosts[node], ["the former version of etcd"]), stayed, restarted
     )
     return Plan(f"roll {node} back to etcd {back.old}", tuple(stage for stage in stages if stage.steps))
 
 
 def _start_old(
-    session: Session, change: ReleaseChange, back: Fallback, now: ClusterState, problem: Problem
+    session: Session, change: ReleaseChange, back: Fallback, state: ClusterState, problem: Problem
 ) -> NoReturn:
     """Restart the member with its former release, and end the run with both results."""
     node = back.node
@@ -142,16 +149,16 @@ def _start_old(
     old = back.old
     session.ui.tell(f"{node} did not come back with etcd {new}; rolling it back to {old}")
     try:
-        take_back(session, within(plan(change, back, now), change.agreed))
+        take_back(session, within(plan(change, back, state), change.agreed))
     except Interrupted:
         raise
     except Problem as second:
-        recovered = not replaceable(change.cluster, now) and _start_new(session, change, back)
+        recovered = not replaceable(change.cluster, state) and _start_new(session, change, back)
         serves = f"; it is now healthy on {new}" if recovered else ""
         raise Failed(
             f"{node} did not come back with etcd {new}: {problem.message}; the rollback to {old} failed too: "
             f"{second.message}{serves}",
-            RERUN if serves else _advice(change, now, node),
+            RERUN if serves else _advice(change, state, node),
             rerun=True,
         ) from problem
     raise Failed(
@@ -169,11 +176,11 @@ def _start_new(session: Session, change: ReleaseChange, back: Fallback) -> bool:
     """
     session.ui.tell(f"{back.node} did not come back with etcd {back.old} either; trying {back.new} again")
     try:
-        now = _observe(session, change, back)
-        if back.node not in now.hosts:
+        state = _observe(session, change, back)
+        if back.node not in state.hosts:
             return False
-        forward = Fallback(back.old, back.new, change.spec(back.new, now, back.node))
-        take_back(session, plan(change, forward, now))
+        forward = Fallback(back.old, back.new, change.spec(back.new, state, back.node))
+        take_back(session, plan(change, forward, state))
     except Interrupted:
         raise
     except Problem:
@@ -185,9 +192,9 @@ def _observe(session: Session, change: ReleaseChange, back: Fallback) -> Cluster
     return settled(session, paths(change.desired(back.new)), tuple(session.fleet.hosts))
 
 
-def _advice(change: ReleaseChange, now: ClusterState, node: str) -> str:
+def _advice(change: ReleaseChange, state: ClusterState, node: str) -> str:
     """Say what to do about a member that stays down."""
-    other = f"run `replace-node --name {node}`" if replaceable(change.cluster, now) else "fix the inventory"
+    other = f"run `replace-node --name {node}`" if replaceable(change.cluster, state) else "fix the inventory"
     return f"`logs --node {node}` shows why. Fix the host and run `start`, or {other}. Then {RERUN}"
 
 
@@ -197,9 +204,9 @@ def _tried(host: HostState, new: Version, wanted: HostSpec) -> bool:
     return ended or f"/v{new}/" in (host.unit.program or "") or not stale(wanted, host.unit)
 
 
-def _too_late(now: ClusterState, back: Fallback) -> str:
+def _too_late(state: ClusterState, back: Fallback) -> str:
     """Say why the old release would not start any more; empty if it would."""
-    others = [version_conditions.agreed(now, name) for name in now.hosts if name != back.node]
+    others = [version_conditions.agreed(state, name) for name in state.hosts if name != back.node]
     if back.old.line == back.new.line or not others:
         return ""
     if not any(others):

@@ -32,17 +32,17 @@ def restart_members(session: Session, change: ReleaseChange, version: Version) -
     """
     last: Plan | None = None
     while True:
-        now = observe_serving(session, change, version)
-        todo = _next_restart(change, version, now)
+        state = observe_serving(session, change, version)
+        todo = _next_restart(change, version, state)
         if not todo:
             return True
         if last and change.pause:
             session.ui.tell(f"paused after {last.stages[-1].hosts[0]}")
             return False
         _refuse_repeated(todo, last)
-        back = fallback(change, version, now, todo.stages[-1].hosts[0])
+        back = fallback(change, version, state, todo.stages[-1].hosts[0])
         try:
-            session.execute(todo, now)
+            session.execute(todo, state)
         except Interrupted:
             raise
         except Problem as problem:
@@ -52,11 +52,11 @@ def restart_members(session: Session, change: ReleaseChange, version: Version) -
 
 def observe_serving(session: Session, change: ReleaseChange, version: Version) -> ClusterState:
     """Observe again during a change; Refused unless all members are healthy and it is safe to continue."""
-    want = change.desired(version)
-    now = apply.observe(session, want, links=True)
-    refuse_unsafe_change(want, now)
-    running_releases(change.cluster, now)
-    return now
+    desired = change.desired(version)
+    state = apply.observe(session, desired, links=True)
+    refuse_unsafe_change(desired, state)
+    running_releases(change.cluster, state)
+    return state
 
 
 def await_cluster_version(session: Session, change: ReleaseChange, version: Version) -> None:
@@ -73,9 +73,9 @@ def verify(session: Session, change: ReleaseChange, version: Version) -> None:
     refuse_stalled(session, converged(change.desired(version), session))
 
 
-def _next_restart(change: ReleaseChange, version: Version, now: ClusterState) -> Plan:
+def _next_restart(change: ReleaseChange, version: Version, state: ClusterState) -> Plan:
     """Plan up to the end of the next restart, with no risks but those that were agreed to."""
-    todo = within(rolling(change.desired(version), now), change.agreed)
+    todo = within(rolling(change.desired(version), state), change.agreed)
     kept: list[Stage] = []
     for stage in todo.stages:
         kept.append(stage)
@@ -93,12 +93,12 @@ def progress_reported(session: Session, cluster: ClusterSpec, before: ClusterSta
         raise
     except Problem as problem:
         try:
-            now = session.observe({node.name: (cluster.paths.etcd,) for node in cluster.nodes})
+            state = session.observe({node.name: (cluster.paths.etcd,) for node in cluster.nodes})
         except Problem:
             raise problem from None
         old = _releases(cluster, before)
-        new = _releases(cluster, now)
-        back = version_conditions.going_back(now)
+        new = _releases(cluster, state)
+        back = version_conditions.going_back(state)
         if all(old[name] == new[name] for name in new) and back == version_conditions.going_back(before):
             raise
         kind = Unreachable if isinstance(problem, Unreachable) else Failed
@@ -107,7 +107,7 @@ def progress_reported(session: Session, cluster: ClusterSpec, before: ClusterSta
         said = f"a later step was refused ({problem.what})" if refused else problem.what
         raise kind(
             f"{said}; current state: "
-            + _by_release(installed(cluster, now), now.unreachable)
+            + _by_release(installed(cluster, state), state.unreachable)
             + (f", and a downgrade to {back} is in progress" if back else ""),
             problem.with_rerun(RERUN),
             problem.hosts,
@@ -115,10 +115,10 @@ def progress_reported(session: Session, cluster: ClusterSpec, before: ClusterSta
         ) from problem
 
 
-def _releases(cluster: ClusterSpec, now: ClusterState) -> dict[str, tuple[Version | None, str | None]]:
+def _releases(cluster: ClusterSpec, state: ClusterState) -> dict[str, tuple[Version | None, str | None]]:
     """Return the version that each observed host runs, and the binary that it would start next."""
-    runs = installed(cluster, now)
-    links = {name: host.paths.get(cluster.paths.etcd) for name, host in now.hosts.items()}
+    runs = installed(cluster, state)
+    links = {name: host.paths.get(cluster.paths.etcd) for name, host in state.hosts.items()}
     return {name: (runs.get(name), link.target if link else None) for name, link in links.items()}
 
 

@@ -67,10 +67,10 @@ class ReleaseChange:
         nodes = tuple(replace(node, settings={**node.settings, **self.temporary}) for node in cluster.nodes)
         return DesiredState(replace(cluster, nodes=nodes), self.generation, there)
 
-    def spec(self, version: Version, now: ClusterState, node: str) -> HostSpec:
+    def spec(self, version: Version, state: ClusterState, node: str) -> HostSpec:
         """Say what the host of a member holds at a release."""
-        want = self.desired(version)
-        return want.spec(want.cluster.node(node), now.hosts[node], formed=True)
+        desired = self.desired(version)
+        return desired.spec(desired.cluster.node(node), state.hosts[node], formed=True)
 
 
 def certificates(session: Session) -> Generation:
@@ -88,12 +88,12 @@ def certificates(session: Session) -> Generation:
     return found
 
 
-def running_releases(cluster: ClusterSpec, now: ClusterState) -> dict[str, Version]:
+def running_releases(cluster: ClusterSpec, state: ClusterState) -> dict[str, Version]:
     """Return each member's version; Refused if a member is unhealthy or its version is unknown."""
-    if hosts := {name: why for name in sorted(now.hosts) if (why := conditions.why_unhealthy(now, name))}:
+    if hosts := {name: why for name in sorted(state.hosts) if (why := conditions.why_unhealthy(state, name))}:
         fix = (
             "run " + " and ".join(f"`replace-node --name {name}`" for name in hosts)
-            if replaceable(cluster, now)
+            if replaceable(cluster, state)
             else "repeat the command that installed that version. This rolls the member back to the inventory's "
             "`version`, which must be the last version that all members ran"
         )
@@ -106,7 +106,7 @@ def running_releases(cluster: ClusterSpec, now: ClusterState) -> dict[str, Versi
                 rerun=True,
             )
         )
-    if learners := [name for name, host in now.hosts.items() if host.health.learning]:
+    if learners := [name for name, host in state.hosts.items() if host.health.learning]:
         fixes = " and ".join(f"`add-node --name {name}`" for name in learners)
         raise unchanged(
             Refused(
@@ -114,42 +114,44 @@ def running_releases(cluster: ClusterSpec, now: ClusterState) -> dict[str, Versi
                 f"finish with {fixes}, or cancel with `remove-node --name NODE`; then run the task again",
             )
         )
-    found = installed(cluster, now)
-    if unknown := {name: "its etcd version cannot be determined" for name in now.hosts if name not in found}:
+    found = installed(cluster, state)
+    if unknown := {
+        name: "its etcd version cannot be determined" for name in state.hosts if name not in found
+    }:
         raise unchanged(
             Refused(f"the etcd version of some members of {cluster.name} is unknown", "see `status`", unknown)
         )
     return found
 
 
-def replaceable(cluster: ClusterSpec, now: ClusterState) -> bool:
+def replaceable(cluster: ClusterSpec, state: ClusterState) -> bool:
     """Whether `replace-node` can help a member that is down: the others are a quorum, and no downgrade is half done.
 
     During a downgrade etcd accepts no new member ("incompatible with current running cluster": seen with 3.6.14).
     3.5 members do not report a downgrade, so a minor version below the inventory's counts as one.
     """
-    below = any(has.minor < cluster.version.minor for has in installed(cluster, now).values())
-    return now.has_quorum and len(cluster.nodes) > 2 and not (below or version_conditions.going_back(now))
+    below = any(has.minor < cluster.version.minor for has in installed(cluster, state).values())
+    return state.has_quorum and len(cluster.nodes) > 2 and not (below or version_conditions.going_back(state))
 
 
-def installed(cluster: ClusterSpec, now: ClusterState) -> dict[str, Version]:
+def installed(cluster: ClusterSpec, state: ClusterState) -> dict[str, Version]:
     """Return the version that each member runs, or would start with if it is down. Unknown ones are left out."""
-    found = {name: version_of(cluster.paths.etcd, host) for name, host in now.hosts.items()}
+    found = {name: version_of(cluster.paths.etcd, host) for name, host in state.hosts.items()}
     return {name: version for name, version in found.items() if version}
 
 
-def refuse_unsafe_change(want: DesiredState, now: ClusterState) -> None:
+def refuse_unsafe_change(desired: DesiredState, state: ClusterState) -> None:
     """Refuse whatever makes any change unsafe, except a version that differs from the inventory's."""
-    refuse_unsafe(want, now, any_release=True)
-    if now.denied:
-        raise denied(want, now)
-    refuse_list_mismatch(want.cluster, now)
+    refuse_unsafe(desired, state, any_release=True)
+    if state.denied:
+        raise denied(desired, state)
+    refuse_list_mismatch(desired.cluster, state)
 
 
-def _refuse_alarmed(now: ClusterState) -> None:
+def _refuse_alarmed(state: ClusterState) -> None:
     """Refuse to start while an alarm is active: the cluster accepts no writes, and another version fixes no alarm."""
-    if found := rows.raised(now):
-        names = {host.member_id: name for name, host in now.hosts.items()}
+    if found := rows.raised(state):
+        names = {host.member_id: name for name, host in state.hosts.items()}
         kinds = sorted({kind for each in found.values() for kind in each})
         raise Refused(
             f"the alarm {' and '.join(kinds)} is active; nothing was changed",
@@ -161,40 +163,40 @@ def _refuse_alarmed(now: ClusterState) -> None:
         )
 
 
-def refuse_different_data(session: Session, now: ClusterState) -> None:
+def refuse_different_data(session: Session, state: ClusterState) -> None:
     """Refuse members that hold different data. It is compared once, before the first member has another release."""
-    if len(set(running_releases(session.cluster, now).values())) == 1:
-        refuse_different(session, now)
+    if len(set(running_releases(session.cluster, state).values())) == 1:
+        refuse_different(session, state)
 
 
-def preparation(change: ReleaseChange, now: ClusterState, clock: datetime, *, has_v2: bool = False) -> Plan:
+def preparation(change: ReleaseChange, state: ClusterState, clock: datetime, *, has_v2: bool = False) -> Plan:
     """Plan all that comes before the first restart: install and try the releases, save a snapshot."""
-    running = running_releases(change.cluster, now)
+    running = running_releases(change.cluster, state)
     trials = [
         step
         for release in change.releases
-        for step in trial_starts(change.desired(release), now, change.nodes)
+        for step in trial_starts(change.desired(release), state, change.nodes)
     ]
     checks = () if has_v2 else v2_checks(change, running)
     stages = [
-        Stage("Install etcd on all hosts", tuple(_installs(change, now))),
+        Stage("Install etcd on all hosts", tuple(_installs(change, state))),
         Stage("Test the new binaries while the old ones keep running", (*trials, *checks)),
     ]
     if earlier := _earlier_snapshot(change.cluster, running, clock):
         note = f"version change in progress: keeping the snapshot taken at its start ({earlier}); no new one is saved"
     else:
-        _refuse_alarmed(now)
-        stages.append(Stage("Save a snapshot", (snapshot(change.cluster, now, clock),)))
+        _refuse_alarmed(state)
+        stages.append(Stage("Save a snapshot", (snapshot(change.cluster, state, clock),)))
         note = ""
     return Plan(
         "prepare the version change", tuple(stage for stage in stages if stage.steps), (note,) if note else ()
     )
 
 
-def _installs(change: ReleaseChange, now: ClusterState) -> Iterator[Step]:
+def _installs(change: ReleaseChange, state: ClusterState) -> Iterator[Step]:
     """Upload all versions to every host first, so that nothing is downloaded while a member is down."""
     for version in change.releases:
-        for host in now.hosts.values():
+        for host in state.hosts.values():
             yield from release_steps(change.desired(version), host)
 
 
@@ -211,12 +213,12 @@ def v2_checks(change: ReleaseChange, running: Mapping[str, Version]) -> Iterator
             yield CheckV2Store(name, cluster.user, etcdutl, cluster.paths.data, wal)
 
 
-def snapshot(cluster: ClusterSpec, now: ClusterState, clock: datetime) -> SaveSnapshot:
+def snapshot(cluster: ClusterSpec, state: ClusterState, clock: datetime) -> SaveSnapshot:
     """Save a snapshot through the leader, or else the member that has applied most; Refused if none can."""
-    for node in sorted(now.hosts, key=lambda name: (name != now.leader, now.apart(name))):
-        host = now.hosts[node]
+    for node in sorted(state.hosts, key=lambda name: (name != state.leader, state.apart(name))):
+        host = state.hosts[node]
         if host.installed and host.endpoint and host.health.serves_reads:
-            path = snapshot_folder(cluster) / f"{clock:{STAMP}}-etcd-{installed(cluster, now)[node]}.db"
+            path = snapshot_folder(cluster) / f"{clock:{STAMP}}-etcd-{installed(cluster, state)[node]}.db"
             return SaveSnapshot(node, host.installed.argv, path, size=host.endpoint.db_size)
     raise Refused(
         f"no member of {cluster.name} can provide a snapshot; nothing was changed",
@@ -240,22 +242,23 @@ def snapshot_folder(cluster: ClusterSpec) -> Path:
     return cluster.source.absolute().parent / SNAPSHOTS / cluster.name
 
 
-def as_installed(now: ClusterState, releases: Iterable[Version]) -> ClusterState:
+def as_installed(state: ClusterState, releases: Iterable[Version]) -> ClusterState:
     """Return the state as if every host had these versions installed."""
     there = frozenset(map(str, releases))
     return replace(
-        now, hosts={name: replace(host, releases=host.releases | there) for name, host in now.hosts.items()}
+        state,
+        hosts={name: replace(host, releases=host.releases | there) for name, host in state.hosts.items()},
     )
 
 
-def newest_etcdctl(cluster: ClusterSpec, now: ClusterState) -> tuple[str, tuple[str, ...]]:
+def newest_etcdctl(cluster: ClusterSpec, state: ClusterState) -> tuple[str, tuple[str, ...]]:
     """Return a node with the newest running version, preferably the leader, and that version's etcdctl.
 
     Only 3.6 and newer can start or cancel a downgrade.
     """
-    running = running_releases(cluster, now)
-    node = max(running, key=lambda name: (running[name], name == now.leader))
-    config = now.hosts[node].installed
+    running = running_releases(cluster, state)
+    node = max(running, key=lambda name: (running[name], name == state.leader))
+    config = state.hosts[node].installed
     if config is None:
         raise Failed(f"{node}: this cluster's etcd is not installed there")
     return node, config.paths.argv(config.endpoint, f"{Layout.release(running[node])}/etcdctl")

@@ -68,24 +68,24 @@ def upgrade(session: Session, consent: Consent, request: UpgradeRequest) -> Plan
     cluster = resolved(session.cluster)
     target = request.target
     change = ReleaseChange(cluster, steps.certificates(session), pause=request.pause)
-    want = change.desired(target)
-    now = apply.observe(session, want)
+    desired = change.desired(target)
+    state = apply.observe(session, desired)
 
-    steps.refuse_unsafe_change(want, now)
-    refuse_lost_revocations(want, now)
-    if fallback := stranded(session, change, now, target):
+    steps.refuse_unsafe_change(desired, state)
+    refuse_lost_revocations(desired, state)
+    if fallback := stranded(session, change, state, target):
         return put_back_stranded(session, consent, change, fallback)
-    running = steps.running_releases(cluster, now)
+    running = steps.running_releases(cluster, state)
     releases = upgrade_path.upward(running, target, back=request.older_patch)
     refuse_unfit_inventory(cluster.source, releases)
-    refuse_status_denied(session, now, releases)
+    refuse_status_denied(session, state, releases)
 
     intermediates = upgrade_path.intermediates(running, releases)
-    archives = all_archives(session, releases, now, consent.dry_run, intermediates)
+    archives = all_archives(session, releases, state, consent.dry_run, intermediates)
     change = replace(change, releases=releases, archives=archives)
-    usage = _v2_usage(session, change, now)
-    first = _preparation(change, now, usage)
-    todo = plan(change, first, now, usage)
+    usage = _v2_usage(session, change, state)
+    first = _preparation(change, state, usage)
+    todo = plan(change, first, state, usage)
     if todo:
         todo = todo.then(client_warnings(session, target))
     change = replace(change, agreed=risks(todo))
@@ -93,13 +93,13 @@ def upgrade(session: Session, consent: Consent, request: UpgradeRequest) -> Plan
 
     def run(session: Session) -> None:
         nonlocal finished
-        with progress_reported(session, cluster, now):
-            steps.refuse_different_data(session, now)  # as late as possible: it compares live data
+        with progress_reported(session, cluster, state):
+            steps.refuse_different_data(session, state)  # as late as possible: it compares live data
             session.execute(first)
             finished = _through_releases(session, change, usage)
 
     if todo:
-        carry_out(session, consent, todo, now, run)
+        carry_out(session, consent, todo, state, run)
     if finished and not consent.dry_run:
         record_version(session, target)
         if usage:
@@ -107,13 +107,13 @@ def upgrade(session: Session, consent: Consent, request: UpgradeRequest) -> Plan
     return todo if finished else _paused(todo)
 
 
-def _v2_usage(session: Session, change: ReleaseChange, now: ClusterState) -> V2Usage | None:
+def _v2_usage(session: Session, change: ReleaseChange, state: ClusterState) -> V2Usage | None:
     """Look for the v2 API, if this upgrade starts the first member with 3.6."""
-    running = set(steps.running_releases(change.cluster, now).values())
+    running = set(steps.running_releases(change.cluster, state).values())
     if max(running).minor >= 6 or not any(release.line == "3.6" for release in change.releases):
         return None
     into = steps.snapshot_folder(change.cluster) / f"{datetime.now(UTC):{steps.STAMP}}{v2_usage.SUFFIX}"
-    usage = v2_usage.look(session, now, into)
+    usage = v2_usage.look(session, state, into)
     if usage and len(running) > 1 and change.releases[0].line == "3.6":
         raise Refused(
             "to leave the v2 API, all members must run the same version; nothing was changed",
@@ -141,58 +141,58 @@ def _through_releases(session: Session, change: ReleaseChange, usage: V2Usage | 
     return True
 
 
-def plan(change: ReleaseChange, first: Plan, now: ClusterState, usage: V2Usage | None = None) -> Plan:
+def plan(change: ReleaseChange, first: Plan, state: ClusterState, usage: V2Usage | None = None) -> Plan:
     """Plan the whole upgrade: the `first` stages, then each version as if the earlier ones were reached."""
     name = change.cluster.name
     releases = change.releases
     if not releases:
         return replace(first, title=f"upgrade {name}")
-    running = sorted(set(steps.running_releases(change.cluster, now).values()))
+    running = sorted(set(steps.running_releases(change.cluster, state).values()))
     stages = [*first.stages]
-    then = steps.as_installed(now, releases)
+    then = steps.as_installed(state, releases)
     before = running
     v2 = Plan("no v2 API")
     for release in releases:
-        want = change.desired(release)
+        desired = change.desired(release)
         if _enters_3_6(release, before):
             if usage:
                 v2 = leave_v2.plan(change, usage, then, max(before))
             stages += (*v2.stages, *_rewrite_members(then).stages)
         if checkpoint.needed(release, before):
             stages += checkpoint.plan(change, then, max(before)).stages
-        restarts = rolling(want, then).stages
+        restarts = rolling(desired, then).stages
         stages += [replace(stage, title=f"etcd {release}: {stage.title}") for stage in restarts]
-        then = as_deployed(want, then)
+        then = as_deployed(desired, then)
         before = [release]
     verb = "downgrade" if releases[-1] < running[-1] else "upgrade"
     via = " → ".join(dict.fromkeys(map(str, (*running, *releases))))
     dangers = tuple(coded("known-bugs", filter(None, [advisories.cost(releases[-1])])))
-    notes = (*_notes(change, now), *first.notes, *v2.notes)
+    notes = (*_notes(change, state), *first.notes, *v2.notes)
     return Plan(f"{verb} {name}: {via}", tuple(stages), notes, dangers=(*dangers, *v2.dangers))
 
 
-def _preparation(change: ReleaseChange, now: ClusterState, usage: V2Usage | None) -> Plan:
+def _preparation(change: ReleaseChange, state: ClusterState, usage: V2Usage | None) -> Plan:
     """Plan the stages before the first restart. A downgrade in progress is cancelled, even if no restart follows."""
     first = (
-        steps.preparation(change, now, datetime.now(UTC), has_v2=bool(usage))
+        steps.preparation(change, state, datetime.now(UTC), has_v2=bool(usage))
         if change.releases
         else Plan("no member restarts")
     )
-    if version_conditions.no_downgrade(now) is None:
+    if version_conditions.no_downgrade(state) is None:
         return first
-    lowest = min(steps.running_releases(change.cluster, now).values())
+    lowest = min(steps.running_releases(change.cluster, state).values())
     cancel = Stage(
         "Cancel the downgrade in progress",
-        (CancelDowngrade(*steps.newest_etcdctl(change.cluster, now)),),
+        (CancelDowngrade(*steps.newest_etcdctl(change.cluster, state)),),
         until=version_conditions.agreed_on(lowest.line, change.nodes),
         dials=change.nodes,
     )
     return replace(first, stages=(*first.stages, cancel))
 
 
-def _notes(change: ReleaseChange, now: ClusterState) -> Iterator[str]:
+def _notes(change: ReleaseChange, state: ClusterState) -> Iterator[str]:
     """Explain each intermediate version, the target's known issues, and other changes that the restarts apply."""
-    running = steps.running_releases(change.cluster, now)
+    running = steps.running_releases(change.cluster, state)
     target = change.releases[-1]
     for release, why in upgrade_path.intermediates(running, change.releases).items():
         yield f"intermediate version {release}, because {why}"
@@ -202,35 +202,37 @@ def _notes(change: ReleaseChange, now: ClusterState) -> Iterator[str]:
     yield from filter(None, (advisories.cost(target), *advisories.known(target)))
     yield "the leader restarts last; the order changes if another member becomes the leader"
     edited = [
-        name for name, runs in running.items() if stale(change.spec(runs, now, name), now.hosts[name].unit)
+        name
+        for name, runs in running.items()
+        if stale(change.spec(runs, state, name), state.hosts[name].unit)
     ]
-    if edited and not leaving_v2(change.cluster, now):
+    if edited and not leaving_v2(change.cluster, state):
         yield f"these restarts also apply the inventory changes made since the last `deploy` ({', '.join(edited)})"
 
 
 def _enter_line(session: Session, change: ReleaseChange, release: Version, usage: V2Usage | None) -> None:
     """Do what the minor version of `release` needs before a member starts with it."""
-    now = observe_serving(session, change, release)
-    running = steps.running_releases(change.cluster, now).values()
+    state = observe_serving(session, change, release)
+    running = steps.running_releases(change.cluster, state).values()
     if len({version.line for version in running}) == 1:
         # A killed run may not have waited for it. Until then etcd refuses the next minor version and any downgrade.
         await_cluster_version(session, change, max(running))
     if _enters_3_6(release, running):
         if usage:
             leave_v2.execute(session, change, usage, max(running))
-        session.execute(_rewrite_members(now))
+        session.execute(_rewrite_members(state))
     if checkpoint.needed(release, running):
-        now = observe_serving(session, change, release)
-        checkpoint.execute(session, checkpoint.plan(change, now, max(running)))
+        state = observe_serving(session, change, release)
+        checkpoint.execute(session, checkpoint.plan(change, state, max(running)))
 
 
 def _enters_3_6(release: Version, running: Collection[Version]) -> bool:
     return release.line == "3.6" and any(version.line == "3.5" for version in running)
 
 
-def _rewrite_members(now: ClusterState) -> Plan:
+def _rewrite_members(state: ClusterState) -> Plan:
     """Make the 3.5 members write their member list where 3.6 reads it."""
-    step = RewriteMembers(*membership.voter_to_ask(now))
+    step = RewriteMembers(*membership.voter_to_ask(state))
     return Plan("rewrite the member list", (Stage("Rewrite the member list for etcd 3.6", (step,)),))
 
 

@@ -60,15 +60,15 @@ class V2Usage:
             yield f"these keys have a time to live, so a client may still renew them: {named(expiring)}"
 
 
-def look(session: Session, now: ClusterState, into: Path) -> V2Usage | None:
+def look(session: Session, state: ClusterState, into: Path) -> V2Usage | None:
     """Return None if nothing of the v2 API is on or left."""
-    serving = [name for name, host in now.hosts.items() if serves_v2(host)]
-    node = min(serving or now.hosts)
+    serving = [name for name, host in state.hosts.items() if serves_v2(host)]
+    node = min(serving or state.hosts)
     api = V2Api(node, partial(admin.http_as_node, session, node))
     if serving:
         session.ui.tell(f"watching the v2 API for {WATCH} s")
         return V2Usage(api, into, True, _unused_keys(api))
-    files = stored(session, now.hosts)
+    files = stored(session, state.hosts)
     keys = {key.key: key for each in files for key in each.keys}
     wanted = any(each.settings.get("enable-v2") == "true" for each in session.cluster.nodes)
     return (

@@ -33,7 +33,7 @@ from .verify import converged, paths, refuse_stalled
 
 def observe(
     session: Session,
-    want: DesiredState,
+    desired: DesiredState,
     before: DesiredState | None = None,
     *,
     links: bool = False,
@@ -45,83 +45,85 @@ def observe(
     observed too, so that the plan can show the risks that a gate would find in them. On the node that is `leaving`,
     all that must be uninstalled is observed.
     """
-    asked = paths(want)
+    asked = paths(desired)
     if before:
         asked = {name: tuple(dict.fromkeys((*asked[name], *more))) for name, more in paths(before).items()}
     if leaving in asked:
-        asked[leaving] = tuple(dict.fromkeys((*asked[leaving], *installed(want.cluster)[leaving])))
+        asked[leaving] = tuple(dict.fromkeys((*asked[leaving], *installed(desired.cluster)[leaving])))
     dials = AllLinks(session.fleet.hosts) if links else ()
     return session.observer.examined(settled(session, asked, dials))
 
 
-def refuse(want: DesiredState, now: ClusterState) -> None:
-    """Refuse hosts, data and members that `want` cannot safely be applied to."""
-    refuse_unsafe(want, now)
-    refuse_lost_revocations(want, now)
+def refuse(desired: DesiredState, state: ClusterState) -> None:
+    """Refuse hosts, data and members that `desired` cannot safely be applied to."""
+    refuse_unsafe(desired, state)
+    refuse_lost_revocations(desired, state)
 
 
-def with_archives(session: Session, want: DesiredState, now: ClusterState, *, dry_run: bool) -> DesiredState:
+def with_archives(
+    session: Session, desired: DesiredState, state: ClusterState, *, dry_run: bool
+) -> DesiredState:
     """Add the release archive for every host that lacks the wanted release."""
-    return replace(want, archives=archives(session, want.cluster.version, now, dry_run))
+    return replace(desired, archives=archives(session, desired.cluster.version, state, dry_run))
 
 
-def check(session: Session, want: DesiredState, now: ClusterState, todo: Plan) -> None:
+def check(session: Session, desired: DesiredState, state: ClusterState, todo: Plan) -> None:
     """Refuse a plan that would fail: test its certificates, hosts, network and settings. Not for a dry run."""
-    check_leaves(session, want, now, todo)
-    _refuse_unready(session, want, now, todo)
+    check_leaves(session, desired, state, todo)
+    _refuse_unready(session, desired, state, todo)
 
 
-def check_leaves(session: Session, want: DesiredState, now: ClusterState, todo: Plan) -> None:
+def check_leaves(session: Session, desired: DesiredState, state: ClusterState, todo: Plan) -> None:
     """Refuse certificates that running members would reject. Stand-ins cannot be tested: call again once signed."""
-    if not want.generation.pending:
-        refuse_rejected_leaves(session, want, now, switching(todo), restarting(todo))
+    if not desired.generation.pending:
+        refuse_rejected_leaves(session, desired, state, switching(todo), restarting(todo))
 
 
-def signed(session: Session, want: DesiredState) -> DesiredState:
+def signed(session: Session, desired: DesiredState) -> DesiredState:
     """Sign the stand-in certificates. Call it after consent, so that a declined plan decrypts no key."""
-    return replace(want, generation=session.certs.signed(want.generation))
+    return replace(desired, generation=session.certs.signed(desired.generation))
 
 
-def execute(session: Session, want: DesiredState, now: ClusterState, todo: Plan) -> None:
+def execute(session: Session, desired: DesiredState, state: ClusterState, todo: Plan) -> None:
     """Run the plan behind its gates. The certificates are saved first, so no host gets what the store lacks."""
     session.guards.begin()
-    session.certs.remember(want.generation, now)
-    session.certs.save(want.generation)
+    session.certs.remember(desired.generation, state)
+    session.certs.save(desired.generation)
     if todo:
         session.execute(todo)
 
 
-def verify(session: Session, want: DesiredState) -> ClusterState:
+def verify(session: Session, desired: DesiredState) -> ClusterState:
     """Observe again. Fail if steps remain or a member is unhealthy."""
-    now = converged(want, session)
-    session.certs.remember(want.generation, now)
-    refuse_stalled(session, now)
-    return now
+    state = converged(desired, session)
+    session.certs.remember(desired.generation, state)
+    refuse_stalled(session, state)
+    return state
 
 
-def execute_and_verify(session: Session, want: DesiredState, now: ClusterState, todo: Plan) -> None:
-    """Run the plan, and see that the hosts have reached `want`."""
-    execute(session, want, now, todo)
-    verify(session, want)
+def execute_and_verify(session: Session, desired: DesiredState, state: ClusterState, todo: Plan) -> None:
+    """Run the plan, and see that the hosts have reached `desired`."""
+    execute(session, desired, state, todo)
+    verify(session, desired)
 
 
-def _refuse_unready(session: Session, want: DesiredState, now: ClusterState, todo: Plan) -> None:
+def _refuse_unready(session: Session, desired: DesiredState, state: ClusterState, todo: Plan) -> None:
     """Refuse hosts, units and networks on which the plan would not succeed."""
     written = {step.host for step in todo.steps if isinstance(step, InstallUnit)}
-    away = bool(moving(want, now))
-    scope = checks.Scope(not now.formed or away, away, units=unit.customised(want.cluster, written))
-    checks.refuse_failing(want.cluster, want.generation, session.fleet, scope)
+    away = bool(moving(desired, state))
+    scope = checks.Scope(not state.formed or away, away, units=unit.customised(desired.cluster, written))
+    checks.refuse_failing(desired.cluster, desired.generation, session.fleet, scope)
     refuse_recorded(session.fleet, todo)
-    if now.formed:
-        refuse_partitioned(session, want.generation, now)
+    if state.formed:
+        refuse_partitioned(session, desired.generation, state)
         started = {s.host for s in todo.steps if isinstance(s, StartEtcd | RestartEtcd)}
-        refuse_unstartable(session, want, now, written & started)
+        refuse_unstartable(session, desired, state, written & started)
 
 
 def all_archives(
     session: Session,
     releases: Iterable[Version],
-    now: ClusterState,
+    state: ClusterState,
     dry_run: bool,
     why: Mapping[Version, str] | None = None,
 ) -> dict[tuple[str, Version], Source]:
@@ -133,7 +135,7 @@ def all_archives(
     absent: list[UsageError] = []
     for version in releases:
         try:
-            there = archives(session, version, now, dry_run)
+            there = archives(session, version, state, dry_run)
         except UsageError as error:
             about = (
                 f"intermediate version {version} is required because {why[version]}: "
@@ -158,16 +160,16 @@ def _unpublished(session: Session, version: Version, arch: str) -> UsageError | 
     return None
 
 
-def archives(session: Session, version: Version, now: ClusterState, dry_run: bool) -> Mapping[str, Source]:
+def archives(session: Session, version: Version, state: ClusterState, dry_run: bool) -> Mapping[str, Source]:
     """Get a release for every architecture that some host still lacks it for, or ask the hosts for their packages."""
     if session.cluster.release.distribution:
         has = {
             name: host.builds.get(str(version), "") if str(version) in host.releases else None
-            for name, host in now.hosts.items()
+            for name, host in state.hosts.items()
         }
         offered = packages(session.fleet, version, has, refresh=not dry_run)
-        return {host.arch: offered for host in now.hosts.values()}
-    lacking = {host.arch for host in now.hosts.values() if str(version) not in host.releases}
+        return {host.arch: offered for host in state.hosts.values()}
+    lacking = {host.arch for host in state.hosts.values() if str(version) not in host.releases}
     if dry_run:
         refuse_mistakes(filter(None, (_unpublished(session, version, arch) for arch in sorted(lacking))))
         return {arch: planned(session.cluster.release, version, arch) for arch in lacking}

@@ -107,20 +107,20 @@ def as_paths(spec: HostSpec) -> dict[str, PathState]:
     return paths
 
 
-def as_deployed(want: DesiredState, now: ClusterState) -> ClusterState:
+def as_deployed(desired: DesiredState, state: ClusterState) -> ClusterState:
     """Return the state as if every host had been deployed and its member restarted."""
     hosts = {}
-    for name, host in now.hosts.items():
-        spec = want.spec(want.cluster.node(name), host, formed=True)
+    for name, host in state.hosts.items():
+        spec = desired.spec(desired.cluster.node(name), host, formed=True)
         pid = host.unit.pid or 1  # a member that is down will have been started
         restarted = replace(host.unit, pid=pid, digest=spec.digest, flags=tuple(spec.flags))
         builds = (
-            {**host.builds, str(want.cluster.version): build}
-            if (build := want.package(host))
+            {**host.builds, str(desired.cluster.version): build}
+            if (build := desired.package(host))
             else host.builds
         )
         hosts[name] = as_written(replace(host, unit=restarted, builds=builds), spec)
-    return replace(now, hosts=hosts)
+    return replace(state, hosts=hosts)
 
 
 def as_written(host: HostState, spec: HostSpec) -> HostState:

@@ -30,74 +30,78 @@ START_DEADLINE = 60.0
 """Seconds for a first election among members that all started: it takes one or two."""
 
 
-def bootstrap(want: DesiredState, now: ClusterState) -> Plan:
+def bootstrap(desired: DesiredState, state: ClusterState) -> Plan:
     """Install everywhere, then start all at once. systemd marks each host as a member when etcd is ready.
 
     Members that still wait for their first quorum get a start, too: it does nothing, but they are awaited.
     """
-    stopping = started_without_log(now)
-    seen = now
-    now = as_stopped(now, stopping)
-    specs = {node.name: want.spec(node, now.hosts[node.name], formed=False) for node in want.cluster.nodes}
-    starts = {name: start_or_restart(spec, now.hosts[name]) for name, spec in specs.items()}
-    install = [step for spec in specs.values() for step in installing(want, spec, now.hosts[spec.node])]
+    stopping = started_without_log(state)
+    seen = state
+    state = as_stopped(state, stopping)
+    specs = {
+        node.name: desired.spec(node, state.hosts[node.name], formed=False) for node in desired.cluster.nodes
+    }
+    starts = {name: start_or_restart(spec, state.hosts[name]) for name, spec in specs.items()}
+    install = [step for spec in specs.values() for step in installing(desired, spec, state.hosts[spec.node])]
     install += [
-        installed(want, now, spec) for name, spec in specs.items() if starts[name] and _untried(want, spec)
+        installed(desired, state, spec)
+        for name, spec in specs.items()
+        if starts[name] and _untried(desired, spec)
     ]
     start = [step for name, steps in starts.items() for step in steps or [StartEtcd(name, wait=True)]]
     stages = (
-        *set_aside_stages(want.cluster, seen, stopping, _still_unformed),
+        *set_aside_stages(desired.cluster, seen, stopping, _still_unformed),
         Stage("Install on all hosts", tuple(install)),
         Stage(
             "Start all members together",
             tuple(start),
-            gate=over(start, also=_may_begin(want, seen, start)),
+            gate=over(start, also=_may_begin(desired, seen, start)),
             until=conditions.all_serve(list(specs)),
             deadline=START_DEADLINE,
         ),
     )
-    return deploy_plan(want, stages, want.cluster.warnings)
+    return deploy_plan(desired, stages, desired.cluster.warnings)
 
 
-def _untried(want: DesiredState, spec: HostSpec) -> bool:
+def _untried(desired: DesiredState, spec: HostSpec) -> bool:
     """Whether a first start needs a trial: our own defaults are known to work, and no member is at stake."""
-    return not spec.stock or want.cluster.pki != PkiSpec()
+    return not spec.stock or desired.cluster.pki != PkiSpec()
 
 
-def _may_begin(want: DesiredState, now: ClusterState, start: Iterable[Step]) -> Gate:
+def _may_begin(desired: DesiredState, state: ClusterState, start: Iterable[Step]) -> Gate:
     """No host would bootstrap beside members that do not wait for it, and no data has appeared or disappeared.
 
     A start made meanwhile by systemd, or left by a killed run, is fine: we were about to do the same.
     """
-    stayed = data_stayed(want, now, tuple(now.hosts))
+    stayed = data_stayed(desired, state, tuple(state.hosts))
 
     def gate(later: ClusterState) -> str | None:
         if changed := stayed(later):
             return changed
-        if late := [step.host for step in start if later.formed and not _joins(want, step, later)]:
+        if late := [step.host for step in start if later.formed and not _joins(desired, step, later)]:
             return f"the members have elected a leader since the plan was made, and are not waiting for {' '.join(late)}"
         return None
 
     return gate
 
 
-def _joins(want: DesiredState, step: Step, later: ClusterState) -> bool:
+def _joins(desired: DesiredState, step: Step, later: ClusterState) -> bool:
     """Whether a start does no harm beside members that have a leader: a restart needs its own gate."""
     host = later.hosts[step.host]
     begun = host.data is Data.MEMBER or host.unit.running
-    return isinstance(step, StartEtcd) and (begun or awaits_first_start(want, later, step.host))
+    return isinstance(step, StartEtcd) and (begun or awaits_first_start(desired, later, step.host))
 
 
-def awaits_first_start(want: DesiredState, now: ClusterState, name: str) -> bool:
+def awaits_first_start(desired: DesiredState, state: ClusterState, name: str) -> bool:
     """A founding member that never started: listed under the id bootstrap gave it, no data, no marker."""
-    host = now.hosts[name]
+    host = state.hosts[name]
     if host.data is Data.MEMBER or host.marker:
         return False
-    founding = want.bootstrap_ids(want.cluster.node(name))[1]
-    return any(member.id == founding and not member.started for member in now.members)
+    founding = desired.bootstrap_ids(desired.cluster.node(name))[1]
+    return any(member.id == founding and not member.started for member in state.members)
 
 
-def still_awaited(want: DesiredState, nodes: Collection[str]) -> Gate:
+def still_awaited(desired: DesiredState, nodes: Collection[str]) -> Gate:
     """The members still wait for the first start of every one of `nodes`, and none is marked."""
 
     def gate(later: ClusterState) -> str | None:
@@ -105,25 +109,25 @@ def still_awaited(want: DesiredState, nodes: Collection[str]) -> Gate:
         begun = [
             f"{name}: the other members no longer report that they wait for its first start"
             for name in nodes
-            if name in later.hosts and not awaits_first_start(want, later, name)
+            if name in later.hosts and not awaits_first_start(desired, later, name)
         ]
         return "; ".join(unseen + begun) or None
 
     return gate
 
 
-def started_without_log(now: ClusterState) -> tuple[str, ...]:
+def started_without_log(state: ClusterState) -> tuple[str, ...]:
     """Name the hosts of a cluster that never formed where etcd is started and has nothing in its log."""
     return tuple(
         name
-        for name, host in now.hosts.items()
+        for name, host in state.hosts.items()
         if not host.unit.stopped and host.data is not Data.MEMBER and host.installed is not None
     )
 
 
-def failing(now: ClusterState, waiting: Collection[str]) -> tuple[str, ...]:
+def failing(state: ClusterState, waiting: Collection[str]) -> tuple[str, ...]:
     """Name those of `waiting` that keep failing to start. A running one is left alone: it only needs a quorum."""
-    hosts = {name: now.hosts[name] for name in waiting}
+    hosts = {name: state.hosts[name] for name in waiting}
     return tuple(
         name
         for name, host in hosts.items()
@@ -132,16 +136,16 @@ def failing(now: ClusterState, waiting: Collection[str]) -> tuple[str, ...]:
 
 
 def set_aside_stages(
-    cluster: ClusterSpec, now: ClusterState, stopping: Collection[str], may_stop: Gate
+    cluster: ClusterSpec, state: ClusterState, stopping: Collection[str], may_stop: Gate
 ) -> tuple[Stage, ...]:
     """Stop `stopping`, and move unfinished first starts aside there and on idle hosts."""
     names = [
         name
-        for name, host in now.hosts.items()
+        for name, host in state.hosts.items()
         if name in stopping or (host.unit.stopped and host.data is Data.NO_LOG)
     ]
     aside = tuple(
-        SetAside(name, *(path for path, _ in data_paths(cluster, now.hosts[name]))) for name in names
+        SetAside(name, *(path for path, _ in data_paths(cluster, state.hosts[name]))) for name in names
     )
     stop = tuple(map(StopEtcd, stopping))
     return (
@@ -154,12 +158,12 @@ def _still_unformed(later: ClusterState) -> str | None:
     return "the members have elected a leader since the plan was made" if later.formed else None
 
 
-def as_stopped(now: ClusterState, nodes: Collection[str]) -> ClusterState:
+def as_stopped(state: ClusterState, nodes: Collection[str]) -> ClusterState:
     """Return the state as if `nodes` were stopped, for planning the later stages."""
     hosts = {
         name: replace(host, unit=replace(host.unit, active="inactive", sub="dead", pid=0, digest=None))
         if name in nodes
         else host
-        for name, host in now.hosts.items()
+        for name, host in state.hosts.items()
     }
-    return replace(now, hosts=hosts)
+    return replace(state, hosts=hosts)

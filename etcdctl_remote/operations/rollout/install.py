@@ -16,29 +16,29 @@ from .desired_state import DesiredState, stale
 from .switch_certificates import other_bundle
 
 
-def installing(want: DesiredState, spec: HostSpec, host: HostState) -> list[Step]:
+def installing(desired: DesiredState, spec: HostSpec, host: HostState) -> list[Step]:
     """Return the steps that bring a host's user, release and files to what is wanted."""
     steps: list[Step] = []
     if not host.user_exists:
-        steps.append(CreateUser(spec.node, want.cluster.user, want.cluster.paths.data))
-    return steps + release_steps(want, host) + files(spec, host, _new_at_start(want, host))
+        steps.append(CreateUser(spec.node, desired.cluster.user, desired.cluster.paths.data))
+    return steps + release_steps(desired, host) + files(spec, host, _new_at_start(desired, host))
 
 
-def _new_at_start(want: DesiredState, host: HostState) -> Iterator[str]:
-    version = str(want.cluster.version)
-    if release_steps(want, host) or (host.endpoint and str(host.endpoint.version) != version):
+def _new_at_start(desired: DesiredState, host: HostState) -> Iterator[str]:
+    version = str(desired.cluster.version)
+    if release_steps(desired, host) or (host.endpoint and str(host.endpoint.version) != version):
         yield f"etcd {version}"
-    if other_bundle(want, host.node, host):
+    if other_bundle(desired, host.node, host):
         yield "the new list of trusted CAs"
 
 
-def release_steps(want: DesiredState, host: HostState) -> list[Step]:
+def release_steps(desired: DesiredState, host: HostState) -> list[Step]:
     """Return the step that gives a host the wanted version, or a newer build of it; none if it has that."""
-    version = str(want.cluster.version)
-    build = want.package(host)
+    version = str(desired.cluster.version)
+    build = desired.package(host)
     if build and (version not in host.releases or build != host.builds.get(version)):
         return [UnpackPackage(host.node, version, build)]
-    if version not in host.releases and isinstance(archive := want.archives[host.arch], Archive):
+    if version not in host.releases and isinstance(archive := desired.archives[host.arch], Archive):
         return [InstallRelease(host.node, version, archive.path, archive.sha256, archive.origin)]
     return []
 
@@ -50,8 +50,8 @@ def start_or_restart(spec: HostSpec, host: HostState) -> list[Step]:
     return [RestartEtcd(spec.node)] if stale(spec, host.unit) else []
 
 
-def deploy_plan(want: DesiredState, stages: Iterable[Stage], notes: tuple[str, ...]) -> Plan:
+def deploy_plan(desired: DesiredState, stages: Iterable[Stage], notes: tuple[str, ...]) -> Plan:
     """Make a plan of the stages that have steps."""
-    title = f"deploy {want.cluster.name}: etcd {want.cluster.version} on {counted(len(want.cluster.nodes), 'node')}"
+    title = f"deploy {desired.cluster.name}: etcd {desired.cluster.version} on {counted(len(desired.cluster.nodes), 'node')}"
     busy = tuple(stage for stage in stages if stage.steps)
     return Plan(title, busy, notes, if_empty="every host matches the inventory")

@@ -103,15 +103,15 @@ def refuse_lacking(cluster: ClusterSpec, held: Generation) -> None:
         )
 
 
-def refuse_lost(want: DesiredState, now: ClusterState) -> None:
+def refuse_lost(desired: DesiredState, state: ClusterState) -> None:
     """Refuse to create a CA for an existing cluster: it would lock out every member and client."""
-    cluster = want.cluster
+    cluster = desired.cluster
     members = [
         name
-        for name, host in sorted(now.hosts.items())
+        for name, host in sorted(state.hosts.items())
         if host.marker and host.marker.cluster == cluster.name
     ]
-    if want.generation.new_authorities and members:
+    if desired.generation.new_authorities and members:
         raise Refused(
             f"{', '.join(members)} {'is a member' if len(members) == 1 else 'are members'} of {cluster.name}, but there is "
             "no CA on this computer; nothing was changed",

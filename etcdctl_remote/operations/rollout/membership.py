@@ -29,35 +29,35 @@ def lost_data(member: Member, host: HostState) -> bool:
     return host.data is not Data.MEMBER and (member.started or member.id in claimed_ids(host))
 
 
-def silent_voters(now: ClusterState) -> list[str]:
+def silent_voters(state: ClusterState) -> list[str]:
     """Name the voters that do not serve."""
-    serving = {host.member_id for host in now.serving.values()}
-    return [voter.name or f"{voter.id:x}" for voter in now.voters if voter.id not in serving]
+    serving = {host.member_id for host in state.serving.values()}
+    return [voter.name or f"{voter.id:x}" for voter in state.voters if voter.id not in serving]
 
 
-def nodes_by_id(cluster: ClusterSpec, now: ClusterState) -> dict[int, NodeSpec]:
+def nodes_by_id(cluster: ClusterSpec, state: ClusterState) -> dict[int, NodeSpec]:
     """Map the ids of members to their nodes."""
-    found = ((member_of(cluster, now, node), node) for node in cluster.nodes)
+    found = ((member_of(cluster, state, node), node) for node in cluster.nodes)
     return {member.id: node for member, node in found if member}
 
 
-def gate_name(now: ClusterState, member: Member) -> str:
+def gate_name(state: ClusterState, member: Member) -> str:
     """Name a member as the gate does."""
-    return dict(zip((m.id for m in now.members), quorum_view(now).members, strict=True))[member.id].name
+    return dict(zip((m.id for m in state.members), quorum_view(state).members, strict=True))[member.id].name
 
 
-def refuse_no_quorum(cluster: ClusterSpec, now: ClusterState) -> None:
+def refuse_no_quorum(cluster: ClusterSpec, state: ClusterState) -> None:
     """Refuse without a quorum: the member list can be neither read nor changed."""
-    if not now.has_quorum:
+    if not state.has_quorum:
         why = {
             name: host.endpoint_error or host.members_error or f"etcd is {host.unit.active}"
-            for name, host in now.hosts.items()
+            for name, host in state.hosts.items()
         }
-        why |= now.unreachable
+        why |= state.unreachable
         raise Refused(
             f"{cluster.name}: no member responds to a linearizable read, so the member list is unknown; "
             "nothing was changed",
-            f"`status` shows what is wrong. Get the quorum back first: {data_loss.advise_start_or_replace(cluster, now)}",
+            f"`status` shows what is wrong. Get the quorum back first: {data_loss.advise_start_or_replace(cluster, state)}",
             why,
         )
 
@@ -66,10 +66,10 @@ def refuse_no_quorum(cluster: ClusterSpec, now: ClusterState) -> None:
 
 
 def confirmed(
-    now: ClusterState, check: Callable[[Sequence[Member]], str | None], but: str = ""
+    state: ClusterState, check: Callable[[Sequence[Member]], str | None], but: str = ""
 ) -> str | None:
     """Return why a majority of the voters does not confirm a check, or None. Each makes its own linearizable read."""
-    lists = {name: host.members for name, host in now.serving.items() if host.members and name != but}
+    lists = {name: host.members for name, host in state.serving.items() if host.members and name != but}
     for name, members in sorted(lists.items()):
         if reason := check(members):
             return f"according to {name}, {reason}"
@@ -101,20 +101,20 @@ def voter_at(url: str, name: str) -> Gate:
     return lambda now: confirmed(now, check)
 
 
-def listed_at(url: str, name: str, now: ClusterState) -> Gate:
+def listed_at(url: str, name: str, state: ClusterState) -> Gate:
     """A majority, of the others where there are any, lists a member at a peer URL."""
 
     def check(members: Sequence[Member]) -> str | None:
         return None if at(members, url) else f"{name} is not yet in the member list at {url}"
 
-    return lambda later: confirmed(later, check, but=name if len(now.voters) > 1 else "")
+    return lambda later: confirmed(later, check, but=name if len(state.voters) > 1 else "")
 
 
 def not_leading(name: str, member: int | None) -> Gate:
     """The members report a leader, and it is not `name`; the leader's own host may be out of reach."""
 
-    def gate(now: ClusterState) -> str | None:
-        leaders = {end.leader for end in now.endpoints.values()} - {0}
+    def gate(state: ClusterState) -> str | None:
+        leaders = {end.leader for end in state.endpoints.values()} - {0}
         if not leaders:
             return "no member reports a leader"
         return f"{name} is still the leader" if member in leaders else None
@@ -122,11 +122,11 @@ def not_leading(name: str, member: int | None) -> Gate:
     return gate
 
 
-def voter_to_ask(now: ClusterState, but: Collection[str] = ()) -> tuple[str, tuple[str, ...]]:
+def voter_to_ask(state: ClusterState, but: Collection[str] = ()) -> tuple[str, tuple[str, ...]]:
     """Choose the voter that gets a request, the leader if possible: its node, and etcdctl there."""
-    able = [name for name, host in sorted(now.serving.items()) if host.installed and name not in but]
-    able.sort(key=lambda name: (bool(now.hosts[name].missing), name != now.leader))
-    config = now.hosts[able[0]].installed if able else None
+    able = [name for name, host in sorted(state.serving.items()) if host.installed and name not in but]
+    able.sort(key=lambda name: (bool(state.hosts[name].missing), name != state.leader))
+    config = state.hosts[able[0]].installed if able else None
     if config is None:
         raise Refused(
             "no other member responds, so the request cannot be sent; nothing was changed", "see `status`"

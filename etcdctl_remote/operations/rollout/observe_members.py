@@ -22,8 +22,8 @@ def observe_members(session: Session, held: Generation | None = None) -> Cluster
     dials = tuple(session.fleet.hosts)
     if has_store(cluster):
         held = held or require_certificates(session)
-    now = session.observer.examined(settled(session, installed(cluster), dials))
+    state = session.observer.examined(settled(session, installed(cluster), dials))
     if held:
-        refuse_other_store(cluster, held, now)
-    refuse_no_quorum(cluster, now)
-    return now
+        refuse_other_store(cluster, held, state)
+    refuse_no_quorum(cluster, state)
+    return state

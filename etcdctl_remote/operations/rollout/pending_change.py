@@ -57,7 +57,7 @@ class PendingChange:
         return f"{self.task} --name {self.name}{successor}"
 
 
-def recording(change: PendingChange, now: ClusterState) -> Stage:
+def recording(change: PendingChange, state: ClusterState) -> Stage:
     """Plan to write the note, and to delete older ones about its nodes: their advice would undo this change.
 
     The host that leaves may be broken, so its note is deleted only when that host is cleared.
@@ -66,7 +66,7 @@ def recording(change: PendingChange, now: ClusterState) -> Stage:
     own = DirSpec(Layout.OWN, 0o700)
     note = FileSpec(path, f"{change.task} {change.name} {change.member_id:x}\n".encode(), 0o600)
     step = WriteFiles(change.host, f"write {path}, until the task is done", (note,), (own,))
-    older = (deleting(host) for host in _hosts(now, change.names) if host not in (change.host, change.name))
+    older = (deleting(host) for host in _hosts(state, change.names) if host not in (change.host, change.name))
     return Stage(f"Record on {change.host} that {change.command} has started", (step, *older))
 
 
@@ -75,38 +75,38 @@ def deleting(host: str) -> Remove:
     return Remove(host, f"remove {Layout.PENDING_CHANGE}", (Layout.PENDING_CHANGE,), parents=(Layout.OWN,))
 
 
-def _hosts(now: ClusterState, names: Collection[str]) -> list[str]:
+def _hosts(state: ClusterState, names: Collection[str]) -> list[str]:
     """Name the hosts that have a note about any of these nodes."""
-    return [change.host for change in read(now) if not change.names.isdisjoint(names)]
+    return [change.host for change in read(state) if not change.names.isdisjoint(names)]
 
 
-def read(now: ClusterState) -> Iterator[PendingChange]:
+def read(state: ClusterState) -> Iterator[PendingChange]:
     """Read the notes of all hosts, ignoring invalid files. Their path must have been observed."""
-    for node, host in sorted(now.hosts.items()):
+    for node, host in sorted(state.hosts.items()):
         file = host.paths.get(Layout.PENDING_CHANGE)
         if note := _NOTE.fullmatch(file.text or "") if file else None:
             yield PendingChange(node, Task(note[1]), note[2], int(note[3], 16))
 
 
-def advice(cluster: ClusterSpec, now: ClusterState) -> dict[str, Coded]:
+def advice(cluster: ClusterSpec, state: ClusterState) -> dict[str, Coded]:
     """Name, by node, the command to run again: other advice about that node could undo it.
 
     Never for a voter: a stale or forged note must not make a working member look unfinished.
     """
-    voters = {voter.name for voter in now.voters if voter.started}
+    voters = {voter.name for voter in state.voters if voter.started}
     others = {node.name for node in cluster.nodes} - voters if voters else set()
     again = "has not finished: run it again before you do anything else to"
     return {
         name: Coded("member-change-unfinished", f"`{change.command}` {again} {name}")
-        for change in read(now)
+        for change in read(state)
         for name in sorted(change.names & others)
     }
 
 
-def clear(session: Session, now: ClusterState, names: Collection[str]) -> None:
+def clear(session: Session, state: ClusterState, names: Collection[str]) -> None:
     """Delete the notes about these nodes, once a task has verified what became of them.
 
     This is not a step of the plan: if a run dies before it has verified its result, the note must still be there.
     """
-    for host in _hosts(now, names):
+    for host in _hosts(state, names):
         deleting(host).run(session.fleet.hosts[host], silently)

@@ -22,19 +22,19 @@ from .desired_state import DesiredState
 SEALED = "the CA key is encrypted: it will be decrypted for signing when the plan runs"
 
 
-def notes(want: DesiredState, restart: Sequence[HostSpec], now: ClusterState) -> tuple[str, ...]:
+def notes(desired: DesiredState, restart: Sequence[HostSpec], now: ClusterState) -> tuple[str, ...]:
     """Return the inventory's warnings, and the cost and causes of the restarts in a rolling plan."""
-    lines = list(want.cluster.warnings)
-    if restart and len(want.cluster.nodes) <= 2:
+    lines = list(desired.cluster.warnings)
+    if restart and len(desired.cluster.nodes) <= 2:
         lines.append("the cluster is unavailable while a member restarts, because it has no spare member")
-    if want.generation.rotation:
-        state = rotation.title(want.generation.rotation.state)
+    if desired.generation.rotation:
+        state = rotation.title(desired.generation.rotation.state)
         lines.append(f"a CA replacement is in progress ({state}): run `rotate-certs --ca` to continue it")
     elif others := [
-        name for name, host in now.hosts.items() if switch_certificates.other_bundle(want, name, host)
+        name for name, host in now.hosts.items() if switch_certificates.other_bundle(desired, name, host)
     ]:
         lines.append(
-            f"the CAs on {', '.join(others)} differ from those in certs/{want.cluster.name}. If that folder is an old "
+            f"the CAs on {', '.join(others)} differ from those in certs/{desired.cluster.name}. If that folder is an old "
             "copy, replace it with the newer one. If `rotate-certs --back` was interrupted, this plan finishes it"
         )
     for spec in restart:
@@ -43,14 +43,15 @@ def notes(want: DesiredState, restart: Sequence[HostSpec], now: ClusterState) ->
     return tuple(lines)
 
 
-def open_metrics(want: DesiredState, now: ClusterState) -> Iterator[str]:
+def open_metrics(desired: DesiredState, state: ClusterState) -> Iterator[str]:
     """Say what a port for metrics gives away, if the plan opens one without TLS."""
     opened = [
         url
-        for node in want.cluster.nodes
-        for url in metrics_urls(want.cluster, node)
+        for node in desired.cluster.nodes
+        for url in metrics_urls(desired.cluster, node)
         if url.startswith("http:") and not is_local(urlsplit(url).hostname or "")
-        if node.name in now.hosts and not any(url in flag for flag in now.hosts[node.name].unit.flags or ())
+        if node.name in state.hosts
+        and not any(url in flag for flag in state.hosts[node.name].unit.flags or ())
     ]
     if opened:
         yield (
@@ -59,7 +60,7 @@ def open_metrics(want: DesiredState, now: ClusterState) -> Iterator[str]:
         )
 
 
-def with_stalled(want: DesiredState, todo: Plan, now: ClusterState) -> Plan:
+def with_stalled(desired: DesiredState, todo: Plan, state: ClusterState) -> Plan:
     """Add a note for each unhealthy member that the plan does not restart, because it needs other help.
 
     A member that only lacks files gets no note: the plan puts them back. One with another obstacle does.
@@ -68,26 +69,28 @@ def with_stalled(want: DesiredState, todo: Plan, now: ClusterState) -> Plan:
         step.host
         for stage in todo.stages
         for step in stage.steps
-        if stage.until or now.hosts[step.host].missing
+        if stage.until or state.hosts[step.host].missing
     }
-    left = {name: why for name, why in unhealthy_notes(want.cluster, now).items() if name not in touched}
+    left = {name: why for name, why in unhealthy_notes(desired.cluster, state).items() if name not in touched}
     blocked = (
-        f"{name} {describe_cause(want.cluster, now, name)}"
-        for name in now.hosts
-        if name not in left and (found := find_cause(want.cluster, now, name)) and not found.by_deploy
+        f"{name} {describe_cause(desired.cluster, state, name)}"
+        for name in state.hosts
+        if name not in left and (found := find_cause(desired.cluster, state, name)) and not found.by_deploy
     )
     return replace(todo, notes=(*todo.notes, *left.values(), *blocked), incomplete=bool(left) and not todo)
 
 
-def with_unsigned(todo: Plan, want: DesiredState, *later: Generation) -> Plan:
+def with_unsigned(todo: Plan, desired: DesiredState, *later: Generation) -> Plan:
     """Add notes on the stand-in certificates of this and `later` states, and on what will sign them.
 
     Also warn of CA keys that are not protected as they should be.
     """
-    spec = want.cluster.pki.external
-    pending = {slot: request for each in (want.generation, *later) for slot, request in each.pending.items()}
+    spec = desired.cluster.pki.external
+    pending = {
+        slot: request for each in (desired.generation, *later) for slot, request in each.pending.items()
+    }
     outside = [str(request.label) for request in pending.values() if request.authority.outside]
-    lines = [*protection_warnings(Store.beside(want.cluster))]
+    lines = [*protection_warnings(Store.beside(desired.cluster))]
     if outside and spec:
         how = f"by {spec.command[0]}" if spec.command else f"from requests in {spec.folder}"
         lines.append(f"to be signed externally, {how}: {', '.join(outside)}")

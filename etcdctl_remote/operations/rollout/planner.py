@@ -31,54 +31,58 @@ from .restart_member import RESTART_DEADLINE
 from .rolling import rolling
 
 
-def plan(want: DesiredState, now: ClusterState) -> Plan:
+def plan(desired: DesiredState, state: ClusterState) -> Plan:
     """Compute the steps of a deploy, or refuse and say what was seen.
 
     A downgrade in progress only adds a note. Members restart with the version they run, and no other task
     fixes a member that is down because of its unit.
     """
-    refuse_unsafe(want, now)
-    if not now.formed:
-        return bootstrap(want, now)
-    todo = rolling(want, now) if now.has_quorum else repair_without_quorum(want, now)
-    return without(todo, deferred(want, now)).with_notes(downgrade_notes(now))
+    refuse_unsafe(desired, state)
+    if not state.formed:
+        return bootstrap(desired, state)
+    todo = rolling(desired, state) if state.has_quorum else repair_without_quorum(desired, state)
+    return without(todo, deferred(desired, state)).with_notes(downgrade_notes(state))
 
 
-def repair_without_quorum(want: DesiredState, now: ClusterState) -> Plan:
+def repair_without_quorum(desired: DesiredState, state: ClusterState) -> Plan:
     """Repair members that cannot serve because of what deploy itself writes.
 
     Without a quorum there is no service to protect. Data directories stay untouched. If no file
     needs fixing, refuse and name the task that helps.
     """
-    if majority_readdressed(want.cluster, now):
-        raise lost_quorum(want, now)
-    stopping = retrying_elsewhere(now)
-    seen = now
-    now = as_stopped(now, stopping)
-    specs = {node.name: want.spec(node, now.hosts[node.name], formed=True) for node in want.cluster.nodes}
-    install = [step for name, spec in specs.items() for step in installing(want, spec, now.hosts[name])]
-    start = [step for name, spec in specs.items() for step in start_or_restart(spec, now.hosts[name])]
+    if majority_readdressed(desired.cluster, state):
+        raise lost_quorum(desired, state)
+    stopping = retrying_elsewhere(state)
+    seen = state
+    state = as_stopped(state, stopping)
+    specs = {
+        node.name: desired.spec(node, state.hosts[node.name], formed=True) for node in desired.cluster.nodes
+    }
+    install = [step for name, spec in specs.items() for step in installing(desired, spec, state.hosts[name])]
+    start = [step for name, spec in specs.items() for step in start_or_restart(spec, state.hosts[name])]
     outdated = any(isinstance(step, RestartEtcd) for step in start)
-    gone = any(host.data is not Data.MEMBER for host in now.hosts.values())
+    gone = any(host.data is not Data.MEMBER for host in state.hosts.values())
     if gone or not (install or outdated or stopping) or (outdated and seen.uncertain):
-        raise lost_quorum(want, seen)
+        raise lost_quorum(desired, seen)
     if stopping and seen.uncertain:
-        raise stop_by_hand(want, seen, stopping)
+        raise stop_by_hand(desired, seen, stopping)
     stop = tuple(map(StopEtcd, stopping))
     stages = (
         Stage(
             "Stop the members that keep restarting with a wrong unit",
             stop,
-            gate=over(stop, also=data_stayed(want, seen, stopping, conditions.no_quorum)),
+            gate=over(stop, also=data_stayed(desired, seen, stopping, conditions.no_quorum)),
         ),
         Stage("Write files", tuple(install)),
         Stage(
             "Start the members",
             tuple(start),
-            gate=over(start, also=data_stayed(want, now, specs, conditions.no_quorum if outdated else None)),
+            gate=over(
+                start, also=data_stayed(desired, state, specs, conditions.no_quorum if outdated else None)
+            ),
             until=conditions.all_serve(list(specs)),
             deadline=RESTART_DEADLINE,
         ),
     )
     note = "no quorum was found, so this plan interrupts no working member"
-    return deploy_plan(want, stages, (*want.cluster.warnings, note))
+    return deploy_plan(desired, stages, (*desired.cluster.warnings, note))

@@ -32,9 +32,9 @@ RESTART_DEADLINE = 300.0
 """Seconds for one member to come back: a large database takes its time to load."""
 
 
-def order(nodes: Iterable[str], now: ClusterState) -> list[str]:
+def order(nodes: Iterable[str], state: ClusterState) -> list[str]:
     """Sort nodes for a rolling change: unhealthy ones first, because that costs nothing, and the leader last."""
-    return sorted(nodes, key=lambda name: (name in now.serving, name == now.leader, name))
+    return sorted(nodes, key=lambda name: (name in state.serving, name == state.leader, name))
 
 
 def runner_of(host: HostState) -> Stoppable:
@@ -64,7 +64,7 @@ def start_steps(
 
 def restart_stages(
     name: str,
-    now: ClusterState,
+    state: ClusterState,
     prepare: Iterable[Step],
     stayed: Gate,
     back: Gate,
@@ -79,10 +79,10 @@ def restart_stages(
     Raises Refused if the member has an obstacle that `prepare` does not remove.
     """
     prepare = tuple(prepare)
-    refuse_obstacles(now, [name] if now.hosts[name].health.ok else [], rewritten=bool(prepare))
+    refuse_obstacles(state, [name] if state.hosts[name].health.ok else [], rewritten=bool(prepare))
     restart = Intent(Act.RESTART, name)
-    gate = planned(restart, now=now, repaired=repaired, also=stayed)
-    move = move_leader_steps(name, now)
+    gate = planned(restart, state=state, repaired=repaired, also=stayed)
+    move = move_leader_steps(name, state)
     moves = [Intent(Act.MOVE_LEADER, name)] if move else []
     return [
         Stage(f"Prepare {name}", prepare, gate=gate),
@@ -104,90 +104,92 @@ def restart_stages(
 
 
 def refuse_obstacles(
-    now: ClusterState, names: Iterable[str], *, rewritten: bool = False, anyway: str = ""
+    state: ClusterState, names: Iterable[str], *, rewritten: bool = False, anyway: str = ""
 ) -> None:
     """Refuse to stop members that would not start again. `rewritten`: their files are written first."""
     found = {
         name: "; ".join(map(str, left))
         for name in sorted(names)
-        if (left := [each for each in obstacles(now.hosts[name]) if not (rewritten and each.by_deploy)])
+        if (left := [each for each in obstacles(state.hosts[name]) if not (rewritten and each.by_deploy)])
     }
     if found:
         hint = ". ".join(filter(None, ("follow the advice for each host above", anyway)))
-        verb = "must" if any(now.hosts[name].overrides for name in found) else "would"
+        verb = "must" if any(state.hosts[name].overrides for name in found) else "would"
         said = Coded("needs-repair", f"{', '.join(found)} {verb} not start again after a stop")
         raise unchanged(Refused(said, hint, found))
 
 
 def stop_all_stages(
-    cluster: ClusterSpec, up: Collection[str], now: ClusterState, *, replaced: bool = False
+    cluster: ClusterSpec, up: Collection[str], state: ClusterState, *, replaced: bool = False
 ) -> Iterator[Stage]:
     """Stop all members, the leader last. Otherwise it waits seconds to transfer leadership to a stopping member.
 
     If their data is `replaced` next, all stop at once.
     """
-    others = [cluster.peer_url(cluster.node(name)) for name in up if name != now.leader]
-    after = {now.leader: tuple(others)} if not replaced else {}
+    others = [cluster.peer_url(cluster.node(name)) for name in up if name != state.leader]
+    after = {state.leader: tuple(others)} if not replaced else {}
     steps = tuple(
-        StopEtcd(name, after=after.get(name, ()), replaced=replaced, runner=runner_of(now.hosts[name]))
+        StopEtcd(name, after=after.get(name, ()), replaced=replaced, runner=runner_of(state.hosts[name]))
         for name in up
     )
     if steps:
-        yield Stage("Stop all members", steps, gate=stopping(now), until=conditions.none_runs(tuple(up)))
+        yield Stage("Stop all members", steps, gate=stopping(state), until=conditions.none_runs(tuple(up)))
 
 
-def move_leader_steps(name: str, now: ClusterState, *, stops: bool = True) -> tuple[MoveLeader, ...]:
+def move_leader_steps(name: str, state: ClusterState, *, stops: bool = True) -> tuple[MoveLeader, ...]:
     """Return the step that transfers leadership away from a member, if it is the leader at that time.
 
     `stops`: whether that member stops next, or something else has to succeed first.
     The new leader is preferably a voter that the gate counts on, and otherwise any healthy voter.
     """
-    counted = {member.name for member in quorum_view(now).voters if member.counts_for_quorum}
-    able = [voter for voter in now.voters if (node := now.node_of(voter)) != name and node in now.serving]
-    others = sorted(able, key=lambda voter: now.node_of(voter) not in counted)
-    config = now.hosts[name].installed
-    if not (others and config and now.hosts[name].endpoint):
+    counted = {member.name for member in quorum_view(state).voters if member.counts_for_quorum}
+    able = [
+        voter for voter in state.voters if (node := state.node_of(voter)) != name and node in state.serving
+    ]
+    others = sorted(able, key=lambda voter: state.node_of(voter) not in counted)
+    config = state.hosts[name].installed
+    if not (others and config and state.hosts[name].endpoint):
         return ()
     return (MoveLeader(name, others[0].name, others[0].id, config.client, stops),)
 
 
-def once_handed_over(name: str, now: ClusterState) -> ClusterState:
+def once_handed_over(name: str, state: ClusterState) -> ClusterState:
     """Return the observation with the leader that `led_by_another` leaves, for planning later requests.
 
     With auth on, a follower cannot promote a learner before 3.5.28 and 3.6.6 (etcd-io/etcd#20757).
     """
-    if now.leader != name or not (hand := move_leader_steps(name, now)):
-        return now
+    if state.leader != name or not (hand := move_leader_steps(name, state)):
+        return state
     led = {
-        node: replace(now.hosts[node], endpoint=replace(end, leader=hand[0].member_id))
-        for node, end in now.endpoints.items()
+        node: replace(state.hosts[node], endpoint=replace(end, leader=hand[0].member_id))
+        for node, end in state.endpoints.items()
     }
-    return replace(now, hosts={**now.hosts, **led})
+    return replace(state, hosts={**state.hosts, **led})
 
 
-def led_by_another(name: str, now: ClusterState, happens: str) -> Iterator[Stage]:
+def led_by_another(name: str, state: ClusterState, happens: str) -> Iterator[Stage]:
     """Transfer leadership before a member leaves or moves. `happens` completes the stage's title."""
-    if hand := move_leader_steps(name, now, stops=False) if name in now.serving else ():
+    if hand := move_leader_steps(name, state, stops=False) if name in state.serving else ():
         yield Stage(
             f"Transfer leadership before {name} {happens}",
             hand,
             gate=permit(Intent(Act.MOVE_LEADER, name)),
-            until=membership.not_leading(name, now.hosts[name].member_id),
+            until=membership.not_leading(name, state.hosts[name].member_id),
             deadline=HAND_OVER,
         )
 
 
-def peer_url_stages(step: MoveMember, now: ClusterState, repaired: Collection[str] = ()) -> Iterator[Stage]:
+def peer_url_stages(step: MoveMember, state: ClusterState, repaired: Collection[str] = ()) -> Iterator[Stage]:
     """Transfer leadership, then update one member's peer URL. Its restart at the new address must come next.
 
     Until that restart the others cannot reach it.
     """
     name = step.target
-    yield from led_by_another(name, now, "moves")
+    yield from led_by_another(name, state, "moves")
     yield Stage(
         f"Update the peer URL of {name} in the member list",
         (step,),
-        gate=planned(Intent(Act.RESTART, name), now=now, repaired=repaired),
-        until=membership.listed_at(step.peer_url, name, now),
+        gate=planned(Intent(Act.RESTART, name), state=state, repaired=repaired),
+        until=membership.listed_at(step.peer_url, name, state),
         deadline=membership.CONFIRMED,
     )

@@ -82,31 +82,31 @@ class RestoreNote:
         return f"{' '.join(words)}\n".encode()
 
 
-def is_back(note: RestoreNote, now: ClusterState) -> bool:
+def is_back(note: RestoreNote, state: ClusterState) -> bool:
     """Whether the old data is back on all hosts that had any.
 
     A host is marked just before its data is put back. A marked host without data was interrupted at that point,
     unless the cluster has had a quorum since.
     """
-    whole = all(host.data is Data.MEMBER for host in now.hosts.values() if host.marker or host.installed)
-    return marked_back(note, now) and (whole or now.has_quorum)
+    whole = all(host.data is Data.MEMBER for host in state.hosts.values() if host.marker or host.installed)
+    return marked_back(note, state) and (whole or state.has_quorum)
 
 
-def marked_back(note: RestoreNote, now: ClusterState) -> bool:
+def marked_back(note: RestoreNote, state: ClusterState) -> bool:
     """Whether all markers name the cluster that an undo puts in place."""
-    marked = {host.marker.cluster_id for host in now.hosts.values() if host.marker}
+    marked = {host.marker.cluster_id for host in state.hosts.values() if host.marker}
     return note.undone != 0 and marked == {note.undone}
 
 
-def read_note(cluster: ClusterSpec, now: ClusterState) -> RestoreNote | None:
+def read_note(cluster: ClusterSpec, state: ClusterState) -> RestoreNote | None:
     """Return the newest note; None if no host has one. Needs `Layout.restore_note` observed."""
-    files = {name: host.paths.get(cluster.paths.restore_note) for name, host in now.hosts.items()}
+    files = {name: host.paths.get(cluster.paths.restore_note) for name, host in state.hosts.items()}
     return _newest({name: file.text or "" for name, file in files.items() if file})
 
 
-def unfinished(cluster: ClusterSpec, now: ClusterState) -> RestoreNote | None:
+def unfinished(cluster: ClusterSpec, state: ClusterState) -> RestoreNote | None:
     """Return the newest note unless it is done. Needs `Layout.restore_note` observed."""
-    note = read_note(cluster, now)
+    note = read_note(cluster, state)
     return None if note is None or note.done else note
 
 
@@ -244,8 +244,8 @@ def advise_rerun(cluster: ClusterSpec, note: RestoreNote) -> str:
     return f"run `{note.task}{node} --confirm {cluster.name}` to finish it"
 
 
-def mixed(cluster: ClusterSpec, now: ClusterState) -> dict[str, int]:
+def mixed(cluster: ClusterSpec, state: ClusterState) -> dict[str, int]:
     """Return each host's cluster id if the hosts are marked for several clusters of this name; else nothing."""
-    marks = {name: host.marker for name, host in now.hosts.items() if host.marker}
+    marks = {name: host.marker for name, host in state.hosts.items() if host.marker}
     marked = {name: mark.cluster_id for name, mark in marks.items() if mark.cluster == cluster.name}
     return marked if len(set(marked.values())) > 1 else {}

@@ -26,103 +26,113 @@ from .plan_notes import notes, with_stalled
 from .restart_member import RESTART_DEADLINE, order, peer_url_stages, restart_stages, start_steps
 
 
-def rolling(want: DesiredState, now: ClusterState) -> Plan:
+def rolling(desired: DesiredState, state: ClusterState) -> Plan:
     """Write what needs no restart side by side; restart what does one by one, leader last.
 
     Unhealthy members restart first. That costs no quorum, and the gate lets no other member restart
     while they are unhealthy.
     """
-    cluster = want.cluster
-    hosts = {node.name: now.hosts[node.name] for node in want.cluster.nodes}
-    waiting = [name for name in hosts if awaits_first_start(want, now, name)]
-    specs = {name: want.spec(cluster.node(name), hosts[name], formed=name not in waiting) for name in hosts}
-    stopping = failing(now, waiting)
+    cluster = desired.cluster
+    hosts = {node.name: state.hosts[node.name] for node in desired.cluster.nodes}
+    waiting = [name for name in hosts if awaits_first_start(desired, state, name)]
+    specs = {
+        name: desired.spec(cluster.node(name), hosts[name], formed=name not in waiting) for name in hosts
+    }
+    stopping = failing(state, waiting)
     down = [name for name in hosts if not hosts[name].unit.running]
     restart = [name for name in hosts if name not in down + waiting and stale(specs[name], hosts[name].unit)]
-    if restart and now.denied:
-        raise denied(want, now)
-    writes, switches = _without_restart(want, now, [specs[name] for name in hosts if name not in restart])
-    rewritten = [step.host for step in writes if step.host not in now.serving]
+    if restart and state.denied:
+        raise denied(desired, state)
+    writes, switches = _without_restart(
+        desired, state, [specs[name] for name in hosts if name not in restart]
+    )
+    rewritten = [step.host for step in writes if step.host not in state.serving]
     stages = (
-        *set_aside_stages(cluster, now, stopping, still_awaited(want, stopping)),
+        *set_aside_stages(cluster, state, stopping, still_awaited(desired, stopping)),
         Stage("Write files", tuple(writes)),
-        *_peer_urls_first(want, now, hosts.keys() - restart),
+        *_peer_urls_first(desired, state, hosts.keys() - restart),
         Stage(
             "Start the members that are down",
-            start_steps(cluster, now, down, want.generation),
-            gate=data_stayed(want, now, down),
+            start_steps(cluster, state, down, desired.generation),
+            gate=data_stayed(desired, state, down),
             until=conditions.all_serve(down),
             deadline=RESTART_DEADLINE,
         ),
-        *_one_by_one(want, now, specs, order(restart, now), down + rewritten),
+        *_one_by_one(desired, state, specs, order(restart, state), down + rewritten),
         *switches,
     )
-    todo = deploy_plan(want, stages, notes(want, [specs[name] for name in restart], now))
-    return with_stalled(want, todo, now)
+    todo = deploy_plan(desired, stages, notes(desired, [specs[name] for name in restart], state))
+    return with_stalled(desired, todo, state)
 
 
 def _without_restart(
-    want: DesiredState, now: ClusterState, specs: Iterable[HostSpec]
+    desired: DesiredState, state: ClusterState, specs: Iterable[HostSpec]
 ) -> tuple[list[Step], list[Stage]]:
     """Return what is written on all hosts at once, and a stage for each member whose certificates are in use."""
     writes = []
     switches = []
     for spec in specs:
-        host = now.hosts[spec.node]
-        node = want.cluster.node(spec.node)
-        if host.health.serves_reads and (steps := switch_certificates.write_steps(want, spec, host)):
-            switches.append(switch_certificates.switch(want, node, steps, list(now.serving)))
-            spec = switch_certificates.split_off_pki(want, spec)[1]
-        writes += installing(want, spec, host)
+        host = state.hosts[spec.node]
+        node = desired.cluster.node(spec.node)
+        if host.health.serves_reads and (steps := switch_certificates.write_steps(desired, spec, host)):
+            switches.append(switch_certificates.switch(desired, node, steps, list(state.serving)))
+            spec = switch_certificates.split_off_pki(desired, spec)[1]
+        writes += installing(desired, spec, host)
     return writes, switches
 
 
 def _one_by_one(
-    want: DesiredState, now: ClusterState, specs: Mapping[str, HostSpec], turns: list[str], fixed: list[str]
+    desired: DesiredState,
+    state: ClusterState,
+    specs: Mapping[str, HostSpec],
+    turns: list[str],
+    fixed: list[str],
 ) -> Iterator[Stage]:
     """Write each member's files and restart it. A new peer URL goes into the member list between the two.
 
     `fixed` are the members that earlier stages start, or give the files that they lack.
     """
-    away = moving(want, now)
+    away = moving(desired, state)
     repaired = [*fixed, *turns, *away]
     for number, name in enumerate(turns, 1):
-        spec, as_user = _handing_over(want, specs[name], now.hosts[name])
-        writes = installing(want, spec, now.hosts[name])
-        stayed = data_stayed(want, now, [name])
+        spec, as_user = _handing_over(desired, specs[name], state.hosts[name])
+        writes = installing(desired, spec, state.hosts[name])
+        stayed = data_stayed(desired, state, [name])
         back = conditions.restarted(name, partial(stale, spec))
-        prepare, restarting = restart_stages(name, now, writes, stayed, back, repaired, as_user)
+        prepare, restarting = restart_stages(name, state, writes, stayed, back, repaired, as_user)
         yield prepare
         if name in away:
-            step = _moving(want, now, away[name], turns[:number])
-            yield from _update_peer_url(step, now, away, turns[:number], repaired)
+            step = _moving(desired, state, away[name], turns[:number])
+            yield from _update_peer_url(step, state, away, turns[:number], repaired)
         yield restarting
 
 
 def _handing_over(
-    want: DesiredState, spec: HostSpec, host: HostState
+    desired: DesiredState, spec: HostSpec, host: HostState
 ) -> tuple[HostSpec, RestartAsUser | None]:
     """If a running member's data is root's and is to be a user's, leave its directories to the restart."""
-    user = want.cluster.user
-    places = want.cluster.paths.directories
-    data = directory(host, want.cluster.paths.data)
+    user = desired.cluster.user
+    places = desired.cluster.paths.directories
+    data = directory(host, desired.cluster.paths.data)
     if user == "root" or data is None or data.owner != "root":
         return spec, None
     others = tuple(each for each in spec.dirs if each.path not in places)
     return replace(spec, dirs=others), RestartAsUser(host.node, user=user, directories=places)
 
 
-def _peer_urls_first(want: DesiredState, now: ClusterState, names: Collection[str]) -> Iterator[Stage]:
+def _peer_urls_first(desired: DesiredState, state: ClusterState, names: Collection[str]) -> Iterator[Stage]:
     """Update the peer URLs of members that move without a restart: they are down, or already at the new address."""
-    away = moving(want, now)
+    away = moving(desired, state)
     first = [name for name in away if name in names]
     for number, name in enumerate(first, 1):
-        yield from _update_peer_url(_moving(want, now, away[name], [name]), now, away, first[:number], away)
+        yield from _update_peer_url(
+            _moving(desired, state, away[name], [name]), state, away, first[:number], away
+        )
 
 
 def _update_peer_url(
     step: MoveMember,
-    now: ClusterState,
+    state: ClusterState,
     away: Mapping[str, Member],
     gone: Collection[str],
     repaired: Collection[str],
@@ -132,21 +142,21 @@ def _update_peer_url(
         if name not in gone and step.peer_url in member.peer_urls:
             nowhere = f"https://member-{member.id:x}.invalid:2380"
             aside = replace(step, target=name, member_id=member.id, peer_url=nowhere)
-            yield from peer_url_stages(aside, now, repaired)
-    yield from peer_url_stages(step, now, repaired)
+            yield from peer_url_stages(aside, state, repaired)
+    yield from peer_url_stages(step, state, repaired)
 
 
-def _moving(want: DesiredState, now: ClusterState, member: Member, turns: Sequence[str]) -> MoveMember:
+def _moving(desired: DesiredState, state: ClusterState, member: Member, turns: Sequence[str]) -> MoveMember:
     """Build the step that gives the last of `turns` its inventory address in the member list.
 
     The request goes to a member that has not restarted yet, or else to the first one, at its new address.
     """
     name = turns[-1]
-    nodes = want.cluster.nodes
-    if any(other not in turns for other in now.serving) or len(nodes) == 1:
-        via, etcdctl = membership.voter_to_ask(now, but=turns if len(nodes) > 1 else ())
+    nodes = desired.cluster.nodes
+    if any(other not in turns for other in state.serving) or len(nodes) == 1:
+        via, etcdctl = membership.voter_to_ask(state, but=turns if len(nodes) > 1 else ())
     else:
         via = turns[0]
-        etcdctl = argv(want.cluster, want.cluster.node(turns[0]))
-    url = want.cluster.peer_url(want.cluster.node(name))
+        etcdctl = argv(desired.cluster, desired.cluster.node(turns[0]))
+    url = desired.cluster.peer_url(desired.cluster.node(name))
     return MoveMember(via, name, member.id, url, etcdctl)

@@ -57,29 +57,29 @@ def settled(
 
 def awaited(look: Callable[[], ClusterState], gate: Gate, deadline: float, what: str) -> ClusterState:
     """Observe until a gate holds. After `deadline` seconds, raise TimedOut with the gate's last reason."""
-    now = look_again(look, gate, deadline)
-    if reason := gate(now):
+    state = look_again(look, gate, deadline)
+    if reason := gate(state):
         raise TimedOut(
             f"{what}, but after {deadline:g} s: {reason}",
             "check with `health` that the members can reach each other, then run the task again to continue",
             rerun=True,
         )
-    return now
+    return state
 
 
-def _moves(now: ClusterState, nodes: int) -> bool:
+def _moves(state: ClusterState, nodes: int) -> bool:
     """Whether a leader, a log, an answer or a new process may appear at any moment.
 
     A member that lacks files is not waited for. Right after the others fail, the last member may still report its old
     leader.
     """
-    if any(_begins(host) or host.unit.ending for host in now.hosts.values()):
+    if any(_begins(host) or host.unit.ending for host in state.hosts.values()):
         return True
-    running = sum(host.unit.running and not host.missing for host in now.hosts.values())
-    waited = [name for name in now.stalled if not now.hosts[name].missing]
-    if now.has_quorum:
-        return bool(waited) or any(map(_tries_again, now.hosts.values()))
-    doubtful = {name for name in now.uncertain if name in waited and now.hosts[name].marker}
+    running = sum(host.unit.running and not host.missing for host in state.hosts.values())
+    waited = [name for name in state.stalled if not state.hosts[name].missing]
+    if state.has_quorum:
+        return bool(waited) or any(map(_tries_again, state.hosts.values()))
+    doubtful = {name for name in state.uncertain if name in waited and state.hosts[name].marker}
     return running >= quorum(nodes) or bool(doubtful)
 
 

@@ -29,9 +29,9 @@ DEADLINE = 60.0
 BUNDLES = ("ca.crt", "peer-ca.crt")
 
 
-def split_off_pki(want: DesiredState, spec: HostSpec) -> tuple[HostSpec, HostSpec]:
+def split_off_pki(desired: DesiredState, spec: HostSpec) -> tuple[HostSpec, HostSpec]:
     """Split a host's desired state into its certificates and the rest."""
-    root = want.cluster.paths.pki
+    root = desired.cluster.paths.pki
 
     def under(item: FileSpec | DirSpec | LinkSpec) -> bool:
         return item.path == root or item.path.startswith(f"{root}/")
@@ -47,23 +47,23 @@ def split_off_pki(want: DesiredState, spec: HostSpec) -> tuple[HostSpec, HostSpe
     return kept(True), kept(False)
 
 
-def write_steps(want: DesiredState, spec: HostSpec, host: HostState) -> tuple[WriteFiles, ...]:
+def write_steps(desired: DesiredState, spec: HostSpec, host: HostState) -> tuple[WriteFiles, ...]:
     """Return the step that brings a host's certificates to what is wanted; none if they are."""
-    steps = files(split_off_pki(want, spec)[0], host)
+    steps = files(split_off_pki(desired, spec)[0], host)
     return tuple(
-        replace(step, title=_title(want, spec, host)) for step in steps if isinstance(step, WriteFiles)
+        replace(step, title=_title(desired, spec, host)) for step in steps if isinstance(step, WriteFiles)
     )
 
 
 def switch(
-    want: DesiredState, node: NodeSpec, steps: tuple[WriteFiles, ...], serve: Collection[str]
+    desired: DesiredState, node: NodeSpec, steps: tuple[WriteFiles, ...], serve: Collection[str]
 ) -> Stage:
     """Change one member's certificates while all of `serve` are healthy. Done once it serves the new ones."""
     return Stage(
         f"Switch {node.name} to its new certificates",
         steps,
         gate=conditions.all_serve(serve),
-        until=conditions.every(shows(want, node.name), conditions.all_serve([node.name])),
+        until=conditions.every(shows(desired, node.name), conditions.all_serve([node.name])),
         deadline=DEADLINE,
         dials=(node.name,),
         kind=StageKind.SWITCH_CERTIFICATES,
@@ -100,32 +100,32 @@ def restarting(todo: Plan) -> tuple[str, ...]:
     )
 
 
-def shows(want: DesiredState, node: str) -> Gate:
+def shows(desired: DesiredState, node: str) -> Gate:
     """The gate for a member that shows the wanted leaves."""
-    return conditions.shows(node, *_fingerprints(want, node))
+    return conditions.shows(node, *_fingerprints(desired, node))
 
 
-def not_shown(want: DesiredState, now: ClusterState, node: str) -> str:
+def not_shown(desired: DesiredState, state: ClusterState, node: str) -> str:
     """Say why a member does not pass that gate; empty if it does."""
-    return conditions.not_shown(now, node, *_fingerprints(want, node))
+    return conditions.not_shown(state, node, *_fingerprints(desired, node))
 
 
-def _fingerprints(want: DesiredState, node: str) -> tuple[str, str]:
-    server, peer = (want.generation.leaf(node, kind).fingerprint for kind in (Kind.SERVER, Kind.PEER))
+def _fingerprints(desired: DesiredState, node: str) -> tuple[str, str]:
+    server, peer = (desired.generation.leaf(node, kind).fingerprint for kind in (Kind.SERVER, Kind.PEER))
     return server, peer
 
 
-def linked_to(want: DesiredState, spec: HostSpec, host: HostState) -> bool:
+def linked_to(desired: DesiredState, spec: HostSpec, host: HostState) -> bool:
     """Whether the host's link names the wanted certificates, whatever became of the files."""
-    current = want.cluster.paths.certificates
+    current = desired.cluster.paths.certificates
     wanted = {link.path: link.target for link in spec.links}[current]
     return host.paths[current].target == wanted if current in host.paths else False
 
 
-def damaged(want: DesiredState, spec: HostSpec, host: HostState) -> Iterator[str]:
+def damaged(desired: DesiredState, spec: HostSpec, host: HostState) -> Iterator[str]:
     """Name the files of the wanted certificates that are not as they were issued."""
-    if linked_to(want, spec, host):
-        for file in split_off_pki(want, spec)[0].files:
+    if linked_to(desired, spec, host):
+        for file in split_off_pki(desired, spec)[0].files:
             found = host.paths.get(file.path)
             name = file.path.rpartition("/")[2]
             if found is None:
@@ -134,16 +134,19 @@ def damaged(want: DesiredState, spec: HostSpec, host: HostState) -> Iterator[str
                 yield f"{name} is not the one that was issued"
             elif (found.mode, found.owner, found.group) != (file.mode, file.owner, file.group):
                 rights = f"{found.mode:04o} {found.owner}:{found.group}"
-                if name == "etcdctl.key" and rights in ("0600 root:root", f"0640 root:{want.cluster.user}"):
+                if name == "etcdctl.key" and rights in (
+                    "0600 root:root",
+                    f"0640 root:{desired.cluster.user}",
+                ):
                     yield f"{name} is for root alone only while `auth` is on"
                 else:
                     yield f"{name} has the wrong mode or owner ({rights})"
 
 
-def other_bundle(want: DesiredState, node: str, host: HostState) -> bool:
+def other_bundle(desired: DesiredState, node: str, host: HostState) -> bool:
     """Whether the CA bundles in use on a host are known and differ from the desired ones."""
-    current = want.cluster.paths.certificates
-    wanted = want.generation.node_files(node)
+    current = desired.cluster.paths.certificates
+    wanted = desired.generation.node_files(node)
     found = {name: host.paths.get(f"{current}/{name}") for name in BUNDLES}
     return any(
         state is not None and state.sha256 is not None and state.sha256 != FileSpec("", wanted[name]).sha256
@@ -151,24 +154,24 @@ def other_bundle(want: DesiredState, node: str, host: HostState) -> bool:
     )
 
 
-def running_with_other_cas(want: DesiredState, now: ClusterState) -> tuple[str, ...]:
+def running_with_other_cas(desired: DesiredState, state: ClusterState) -> tuple[str, ...]:
     """Name the members that would have to restart to load the desired CA bundles.
 
     During a CA replacement, that is every member whose digest differs from the desired one.
     """
     return tuple(
         name
-        for name, host in now.hosts.items()
+        for name, host in state.hosts.items()
         if host.unit.running
-        and host.unit.digest != want.spec(want.cluster.node(name), host, formed=True).digest
-        and (want.generation.rotation is not None or other_bundle(want, name, host))
+        and host.unit.digest != desired.spec(desired.cluster.node(name), host, formed=True).digest
+        and (desired.generation.rotation is not None or other_bundle(desired, name, host))
     )
 
 
-def lists_in_use(now: ClusterState) -> dict[str, list[str]]:
+def lists_in_use(state: ClusterState) -> dict[str, list[str]]:
     """Name the lists of revoked certificates that each running member was started with."""
     started = {
-        name: host.unit.flags for name, host in now.hosts.items() if host.unit.running and host.unit.flags
+        name: host.unit.flags for name, host in state.hosts.items() if host.unit.running and host.unit.flags
     }
     return {
         name: [file for flag, file in LISTS.items() if any(has.startswith(f"--{flag}=") for has in flags)]
@@ -176,41 +179,43 @@ def lists_in_use(now: ClusterState) -> dict[str, list[str]]:
     }
 
 
-def refuse_lost_revocations(want: DesiredState, now: ClusterState) -> None:
+def refuse_lost_revocations(desired: DesiredState, state: ClusterState) -> None:
     """Refuse a store without the list of revoked certificates that members were started with.
 
     Without that file the members reject every client. Without the flag they would accept revoked certificates.
     """
-    ours = want.generation.revocations.files
-    found = {name: [file for file in files if file not in ours] for name, files in lists_in_use(now).items()}
+    ours = desired.generation.revocations.files
+    found = {
+        name: [file for file in files if file not in ours] for name, files in lists_in_use(state).items()
+    }
     if lacking := {name: f"runs with {', '.join(files)}" for name, files in found.items() if files}:
         raise Refused(
-            f"certs/{want.cluster.name} is older than a revocation: it lacks a list of revoked certificates that the "
+            f"certs/{desired.cluster.name} is older than a revocation: it lacks a list of revoked certificates that the "
             "members use. Without that list they would reject every connection; nothing was changed",
-            f"restore the newer certs folder (`certs.restore --from FILE`). If it is lost, {_import_advice(want, now)}",
+            f"restore the newer certs folder (`certs.restore --from FILE`). If it is lost, {_import_advice(desired, state)}",
             lacking,
         )
-    _refuse_older(want, now)
-    refuse_other_secrets(want, now)
+    _refuse_older(desired, state)
+    refuse_other_secrets(desired, state)
 
 
-def refuse_other_secrets(want: DesiredState, now: ClusterState) -> None:
+def refuse_other_secrets(desired: DesiredState, state: ClusterState) -> None:
     """Refuse a store without the nodes' key for tokens, or their login. With others, members and tasks are denied."""
-    if other := other_secrets(want.cluster, want.generation, now):
+    if other := other_secrets(desired.cluster, desired.generation, state):
         raise Refused(
-            f"certs/{want.cluster.name} is older than etcd's auth: it lacks secrets that the nodes use; nothing was changed",
+            f"certs/{desired.cluster.name} is older than etcd's auth: it lacks secrets that the nodes use; nothing was changed",
             "restore the newer certs folder (`certs.restore --from FILE`), or run `certs.restore --from-hosts`, which "
             "adds them to this one",
             other,
         )
 
 
-def other_secrets(cluster: ClusterSpec, held: Generation, now: ClusterState) -> dict[str, str]:
+def other_secrets(cluster: ClusterSpec, held: Generation, state: ClusterState) -> dict[str, str]:
     """Name the members that have a shared secret which the store lacks. A single damaged copy does not count."""
     known = {FileSpec("", content).sha256 for _, content in (*held.shared.items(), *held.former_shared)}
     for name, title in shared_secrets.TITLES.items():
         found = {
-            node: host.paths.get(f"{cluster.paths.certificates}/{name}") for node, host in now.hosts.items()
+            node: host.paths.get(f"{cluster.paths.certificates}/{name}") for node, host in state.hosts.items()
         }
         sums = {node: file.sha256 for node, file in found.items() if file and file.sha256}
         if sums and known.isdisjoint(sums.values()):
@@ -218,15 +223,15 @@ def other_secrets(cluster: ClusterSpec, held: Generation, now: ClusterState) -> 
     return {}
 
 
-def _refuse_older(want: DesiredState, now: ClusterState) -> None:
+def _refuse_older(desired: DesiredState, state: ClusterState) -> None:
     """Refuse a store whose list lacks certificates that the nodes reject: they would be accepted again."""
     lost = {
         name: {
             file: serials
             for port, file in crl.FILES.items()
-            if (serials := want.generation.revocations.forgotten(port, refused(want, host, file)))
+            if (serials := desired.generation.revocations.forgotten(port, refused(desired, host, file)))
         }
-        for name, host in now.hosts.items()
+        for name, host in state.hosts.items()
     }
     reasons = {
         name: "; ".join(f"{file} revokes {', '.join(sorted(serials))}" for file, serials in files.items())
@@ -235,57 +240,59 @@ def _refuse_older(want: DesiredState, now: ClusterState) -> None:
     }
     if reasons:
         raise Refused(
-            f"certs/{want.cluster.name} is older than a revocation: its list lacks certificates that are revoked on "
+            f"certs/{desired.cluster.name} is older than a revocation: its list lacks certificates that are revoked on "
             "the nodes. They would be accepted again; nothing was changed",
-            f"restore the newer certs folder (`certs.restore --from FILE`). If it is lost, {_import_advice(want, now)}",
+            f"restore the newer certs folder (`certs.restore --from FILE`). If it is lost, {_import_advice(desired, state)}",
             reasons,
         )
 
 
-def _import_advice(want: DesiredState, now: ClusterState) -> str:
+def _import_advice(desired: DesiredState, state: ClusterState) -> str:
     """Advise how to import the nodes' revocation lists into the store, all in one run."""
     there = {
-        file: frozenset(serial for host in now.hosts.values() for serial in refused(want, host, file))
+        file: frozenset(serial for host in state.hosts.values() for serial in refused(desired, host, file))
         for file in crl.FILES.values()
     }
     lost = [
         serial
         for port, file in crl.FILES.items()
-        for serial in want.generation.revocations.forgotten(port, there[file])
+        for serial in desired.generation.revocations.forgotten(port, there[file])
     ]
     if not lost:
         return "create a new list by running `certs.revoke --serial SERIAL` for each serial that was revoked"
     files = [file for file, serials in there.items() if serials]
     return (
-        f"copy {' and '.join(files)} from a node ({want.cluster.paths.certificates}), then run "
+        f"copy {' and '.join(files)} from a node ({desired.cluster.paths.certificates}), then run "
         f"`certs.revoke --serial {min(lost)} --crl {','.join(files)}` to import all revocations"
     )
 
 
-def refused(want: DesiredState, host: HostState, file: str) -> frozenset[str]:
+def refused(desired: DesiredState, host: HostState, file: str) -> frozenset[str]:
     """Return the serials of a host's list; none where there is no list, or none that can be read."""
-    found = host.paths.get(list_path(want, file))
+    found = host.paths.get(list_path(desired, file))
     try:
         return crl.serials(found.content) if found and found.content else frozenset()
     except ValueError:
         return frozenset()
 
 
-def list_path(want: DesiredState, file: str) -> str:
+def list_path(desired: DesiredState, file: str) -> str:
     """Name the path by which a member reads a list of revoked certificates."""
-    return f"{want.cluster.paths.certificates}/{file}"
+    return f"{desired.cluster.paths.certificates}/{file}"
 
 
-def bundle_paths(want: DesiredState) -> tuple[str, ...]:
+def bundle_paths(desired: DesiredState) -> tuple[str, ...]:
     """Name the paths that `other_bundle` and `refuse_other_secrets` need in an observation."""
-    return tuple(f"{want.cluster.paths.certificates}/{name}" for name in (*BUNDLES, *shared_secrets.TITLES))
+    return tuple(
+        f"{desired.cluster.paths.certificates}/{name}" for name in (*BUNDLES, *shared_secrets.TITLES)
+    )
 
 
-def _title(want: DesiredState, spec: HostSpec, host: HostState) -> str:
-    current = want.cluster.paths.certificates
+def _title(desired: DesiredState, spec: HostSpec, host: HostState) -> str:
+    current = desired.cluster.paths.certificates
     wanted = {link.path: link.target for link in spec.links}[current]
-    bad = list(damaged(want, spec, host))
-    if bad and not any(file.path in host.paths for file in split_off_pki(want, spec)[0].files):
+    bad = list(damaged(desired, spec, host))
+    if bad and not any(file.path in host.paths for file in split_off_pki(desired, spec)[0].files):
         # All missing, or never observed: a plan of several states knows only the files of the first one.
         return f"install the certificates pki/{wanted} if they are missing"
     return f"fix the certificates: {', '.join(bad)}" if bad else f"switch to the certificates pki/{wanted}"

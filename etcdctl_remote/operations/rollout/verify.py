@@ -18,30 +18,30 @@ from .stability import look_again, settled
 from .switch_certificates import bundle_paths, list_path
 
 
-def paths(want: DesiredState) -> dict[str, tuple[str, ...]]:
+def paths(desired: DesiredState) -> dict[str, tuple[str, ...]]:
     """Name the paths whose state decides anything, by node; also the notes that interrupted tasks leave."""
-    specs = [want.spec(node, HostState(node.name), formed=True) for node in want.cluster.nodes]
+    specs = [desired.spec(node, HostState(node.name), formed=True) for node in desired.cluster.nodes]
     return {
         spec.node: (
             *(item.path for group in (spec.dirs, spec.files, spec.links) for item in group),
-            *(f"{path}/." for path in want.cluster.paths.directories),
-            *(list_path(want, name) for name in LISTS.values()),
-            *bundle_paths(want),
-            want.cluster.paths.restore_note,
+            *(f"{path}/." for path in desired.cluster.paths.directories),
+            *(list_path(desired, name) for name in LISTS.values()),
+            *bundle_paths(desired),
+            desired.cluster.paths.restore_note,
             Layout.PENDING_CHANGE,
         )
         for spec in specs
     }
 
 
-def converged(want: DesiredState, session: Session) -> ClusterState:
+def converged(desired: DesiredState, session: Session) -> ClusterState:
     """Observe again and return the observation. Success is reported only when nothing is left to do.
 
     Events during the run may leave work behind, for example if someone stopped a member. Nobody has confirmed that
     work, so it is left to the next run.
     """
-    want = replace(want, generation=session.certs.prepare())
-    now, left = look_again(lambda: _left(want, session), lambda found: found[1])
+    desired = replace(desired, generation=session.certs.prepare())
+    state, left = look_again(lambda: _left(desired, session), lambda found: found[1])
     if left:
         raise Failed(
             Coded("not-in-plan", "the plan ran, but some hosts still differ from the inventory"),
@@ -50,23 +50,23 @@ def converged(want: DesiredState, session: Session) -> ClusterState:
             left.by_host,
             rerun=True,
         )
-    return now
+    return state
 
 
-def refuse_stalled(session: Session, now: ClusterState) -> None:
+def refuse_stalled(session: Session, state: ClusterState) -> None:
     """Fail if a member is running but unhealthy."""
-    now = session.observer.examined(now)
-    if found := {name: describe_unhealthy(session.cluster, now, name) for name in now.stalled}:
+    state = session.observer.examined(state)
+    if found := {name: describe_unhealthy(session.cluster, state, name) for name in state.stalled}:
         raise Failed(
             "the deploy ran, but not every member is healthy", "follow the advice for each host", found
         )
 
 
-def _left(want: DesiredState, session: Session) -> tuple[ClusterState, Plan]:
+def _left(desired: DesiredState, session: Session) -> tuple[ClusterState, Plan]:
     """Observe, and plan what is left; a refusal says that the deploy ran."""
-    now = settled(session, paths(want))
+    state = settled(session, paths(desired))
     try:
-        return now, plan(want, now)
+        return state, plan(desired, state)
     except Refused as refusal:
         raise Refused(
             "the deploy finished its plan, but the remaining changes would be unsafe",

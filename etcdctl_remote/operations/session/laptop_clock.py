@@ -20,16 +20,16 @@ if TYPE_CHECKING:
 CERTIFICATES = "this clock decides which certificates have expired and dates new ones, so nothing was issued"
 
 
-def refuse_wrong_clock(now: ClusterState, why: str = CERTIFICATES) -> None:
+def refuse_wrong_clock(state: ClusterState, why: str = CERTIFICATES) -> None:
     """Refuse if most nodes' clocks differ from this one by more than new certificates are backdated."""
-    if others := denied(now):
+    if others := denied(state):
         raise _wrong(others, why)
 
 
-def denied(now: ClusterState) -> Mapping[str, timedelta]:
+def denied(state: ClusterState) -> Mapping[str, timedelta]:
     """Return the offsets of the nodes whose clocks disagree with this computer's, if they are a majority."""
-    others = {name: offset for name, offset in _ahead(now.hosts).items() if abs(offset) > BACKDATE}
-    return others if 2 * len(others) > len(now.hosts) else {}
+    others = {name: offset for name, offset in _ahead(state.hosts).items() if abs(offset) > BACKDATE}
+    return others if 2 * len(others) > len(state.hosts) else {}
 
 
 def refuse_undated(made: Generation, hosts: Mapping[str, HostState]) -> None:

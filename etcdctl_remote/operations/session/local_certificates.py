@@ -116,8 +116,8 @@ class LocalCertificates:
         self.save(generation)
         return generation
 
-    def remember(self, generation: Generation, now: ClusterState) -> None:
+    def remember(self, generation: Generation, state: ClusterState) -> None:
         """Record on the laptop, once, that this cluster has formed, so it is never mistaken for a new one."""
-        if generation.formed is None and now.has_quorum and len(now.cluster_ids) == 1:
-            formed = Formed(next(iter(now.cluster_ids)), datetime.now(UTC))
+        if generation.formed is None and state.has_quorum and len(state.cluster_ids) == 1:
+            formed = Formed(next(iter(state.cluster_ids)), datetime.now(UTC))
             self.store().remember(generation.token, formed)

@@ -90,8 +90,10 @@ class Observer:
         theirs = frozenset(name for name, problem in self.unreachable.items() if isinstance(problem, NotOurs))
         known = (NotOurs, LoginFailed, HostKeyRefused)
         fixes = {name: problem.hint for name, problem in silent.items() if isinstance(problem, known)}
-        now = self._with_markers(case_matched(self.cluster, ClusterState(hosts, lost, began, fixes, theirs)))
-        return now if held is None else self._links_tried(held, now)
+        state = self._with_markers(
+            case_matched(self.cluster, ClusterState(hosts, lost, began, fixes, theirs))
+        )
+        return state if held is None else self._links_tried(held, state)
 
     @property
     def last_seen(self) -> ClusterState:
@@ -111,24 +113,26 @@ class Observer:
         hosts = {name: host for name, host in asked.items() if host}
         if hosts.keys() != seen.hosts.keys():
             return None
-        now = self._with_markers(case_matched(self.cluster, replace(seen, hosts=hosts, taken_at=began)))
+        state = self._with_markers(case_matched(self.cluster, replace(seen, hosts=hosts, taken_at=began)))
         held = self.certs.readable()
-        return now if held is None else self._links_tried(held, now)
+        return state if held is None else self._links_tried(held, state)
 
-    def examined(self, now: ClusterState) -> ClusterState:
+    def examined(self, state: ClusterState) -> ClusterState:
         """Look deeper at the members that are unhealthy, unless they were stopped in order: see `examine`."""
-        unhealthy = (host for host in now.hosts.values() if host.installed and not host.health.ok)
+        unhealthy = (host for host in state.hosts.values() if host.installed and not host.health.ok)
         names = [
             host.node
             for host in unhealthy
             if host.unit.active != "inactive" or host.unit.result == "exit-code"
         ]
         if not names:
-            return now
+            return state
         held = self.certs.readable()
         hosts = {name: host for name, host in self.fleet.hosts.items() if name in names}
-        found = self.fleet.spread(hosts, lambda host: examine(self.running(host.name), held, now, host))
-        return case_matched(self.cluster, replace(now, hosts={**now.hosts, **answered(found, "examine")[0]}))
+        found = self.fleet.spread(hosts, lambda host: examine(self.running(host.name), held, state, host))
+        return case_matched(
+            self.cluster, replace(state, hosts={**state.hosts, **answered(found, "examine")[0]})
+        )
 
     def certificates(self) -> dict[str, NodeCertificates]:
         """Read the certificates on every host that answers."""
@@ -147,14 +151,16 @@ class Observer:
         return Placement(OUR_UNIT, self.cluster.paths.log)
 
     def with_unusable(
-        self, now: ClusterState, on_disk: dict[str, NodeCertificates] | None = None
+        self, state: ClusterState, on_disk: dict[str, NodeCertificates] | None = None
     ) -> ClusterState:
         """Add the certificates that etcd could not load. For tasks that stop members without writing their files."""
-        return with_unusable(now, self.certs.readable(), self.certificates() if on_disk is None else on_disk)
+        return with_unusable(
+            state, self.certs.readable(), self.certificates() if on_disk is None else on_disk
+        )
 
-    def explain(self, now: ClusterState, reason: str) -> Problem:
+    def explain(self, state: ClusterState, reason: str) -> Problem:
         """Say why the members that are unhealthy did not become healthy."""
-        return explain(self.cluster, self.examined(now), reason)
+        return explain(self.cluster, self.examined(state), reason)
 
     def running(self, node: str) -> ClusterSpec:
         """Return the cluster with this member at the address it listens on now; only a restart moves it."""
@@ -165,19 +171,19 @@ class Observer:
         """Return the TLS context for asking a node's member; None for http. An attached cluster has its own."""
         return self.certs.tls_context(node, speaks)
 
-    def _with_markers(self, now: ClusterState) -> ClusterState:
-        now = without_copies(self.cluster, now)
-        if len(now.cluster_ids) > 1:
-            now = replace(now, own=inventory_cluster_id(now, len(self.cluster.nodes)))
-        if several_serve_alone(now):
-            return without_answers(now)
-        if not any(host.written_by for host in now.hosts.values()):
-            return now
-        return with_lost_markers(self.cluster, now, self.certs.held())
+    def _with_markers(self, state: ClusterState) -> ClusterState:
+        state = without_copies(self.cluster, state)
+        if len(state.cluster_ids) > 1:
+            state = replace(state, own=inventory_cluster_id(state, len(self.cluster.nodes)))
+        if several_serve_alone(state):
+            return without_answers(state)
+        if not any(host.written_by for host in state.hosts.values()):
+            return state
+        return with_lost_markers(self.cluster, state, self.certs.held())
 
-    def _links_tried(self, held: Generation | None, now: ClusterState) -> ClusterState:
+    def _links_tried(self, held: Generation | None, state: ClusterState) -> ClusterState:
         """Test the links that metrics report as down, and those whose port may have been closed since."""
-        return LinkProbe(self.fleet, self.contact.link_trials).corrected(held, now)
+        return LinkProbe(self.fleet, self.contact.link_trials).corrected(held, state)
 
     def _look(self, question: Question, host: Host) -> HostState:
         """Observe a host and ask its member in parallel. If an active member does not respond, use `etcdctl` there.

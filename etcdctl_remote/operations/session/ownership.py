@@ -78,9 +78,9 @@ def refuse_foreign(foreign: Mapping[str, str]) -> None:
         )
 
 
-def refuse_other_store(cluster: ClusterSpec, held: Generation | None, now: ClusterState) -> None:
+def refuse_other_store(cluster: ClusterSpec, held: Generation | None, state: ClusterState) -> None:
     """Refuse when neither an address nor a host's own unit ties these nodes to the certificates."""
-    if held and not any(host.token == held.token for host in now.hosts.values()):
+    if held and not any(host.token == held.token for host in state.hosts.values()):
         refuse_other_nodes(held, cluster)
 
 
@@ -149,9 +149,9 @@ def other_installation_reason(cluster: ClusterSpec, host: HostState) -> str:
     return "" if has_our_name(cluster, host) else "; ".join(found)
 
 
-def wrong_identity_reason(cluster: ClusterSpec, held: Generation, now: ClusterState, name: str) -> str:
+def wrong_identity_reason(cluster: ClusterSpec, held: Generation, state: ClusterState, name: str) -> str:
     """Say why a host is not the member of this name in this cluster, by its marker and its token."""
-    host = now.hosts[name]
+    host = state.hosts[name]
     identity = cluster.paths.identity
     marker = host.marker
     if marker and not marker.cluster:
@@ -163,7 +163,7 @@ def wrong_identity_reason(cluster: ClusterSpec, held: Generation, now: ClusterSt
         return other_cluster_reason(cluster, host, None)
     if marker and marker.name != name:
         return f"is member {marker.name}, not {name}: {advise_name(cluster, name, marker.name)}"
-    if marker and host.cluster_id != marker.cluster_id and not _confirmed(held, now, name):
+    if marker and host.cluster_id != marker.cluster_id and not _confirmed(held, state, name):
         return (
             f"reports cluster id {host.cluster_id:x}, but {identity} has {marker.cluster_id:x}. If it was restored "
             f"from a snapshot, run `sudo sed -i s/{marker.cluster_id:x}/{host.cluster_id:x}/ {identity}` on {name}. "
@@ -172,44 +172,46 @@ def wrong_identity_reason(cluster: ClusterSpec, held: Generation, now: ClusterSt
     return "" if held.new_authorities else other_cluster_reason(cluster, host, held.token)
 
 
-def _confirmed(held: Generation, now: ClusterState, name: str) -> bool:
+def _confirmed(held: Generation, state: ClusterState, name: str) -> bool:
     """Whether other evidence shows that the host's cluster is ours. The deploy then corrects the host's marker."""
-    id = now.hosts[name].cluster_id
+    id = state.hosts[name].cluster_id
     formed = held.formed
-    others = {host.marker.cluster_id for other, host in now.hosts.items() if host.marker and other != name}
-    return list(now.cluster_ids) != [id] or (formed is not None and formed.cluster_id == id) or others == {id}
+    others = {host.marker.cluster_id for other, host in state.hosts.items() if host.marker and other != name}
+    return (
+        list(state.cluster_ids) != [id] or (formed is not None and formed.cluster_id == id) or others == {id}
+    )
 
 
-def with_lost_markers(cluster: ClusterSpec, now: ClusterState, held: Generation | None) -> ClusterState:
+def with_lost_markers(cluster: ClusterSpec, state: ClusterState, held: Generation | None) -> ClusterState:
     """Give a marker back to a host that lost it or its identity file, but kept its data. Its log has the ids.
 
     The cluster id must be the one that other hosts or the certificate store know. The member id must be this
     node's own: with another member's disk, or a copy of it, one member would run twice.
     """
-    known = {host.marker.cluster_id for host in now.hosts.values() if host.marker}
+    known = {host.marker.cluster_id for host in state.hosts.values() if host.marker}
     if held and held.formed:
-        logs = [host.written_by for host in now.hosts.values() if host.token == held.token]
+        logs = [host.written_by for host in state.hosts.values() if host.token == held.token]
         known |= {held.formed.cluster_id, *(ids[0] for ids in logs if ids)}
-    peers = {member.id: member.peer_urls for member in now.members}
-    hosts = dict(now.hosts)
-    for name, host in now.hosts.items():
+    peers = {member.id: member.peer_urls for member in state.members}
+    hosts = dict(state.hosts)
+    for name, host in state.hosts.items():
         starting = host.unit.running and host.unit.active != "active" and not host.missing
         marked = host.marker and host.marker.cluster
         if marked or starting or host.data is not Data.MEMBER or host.written_by is None:
             continue
         whose, mine = host.written_by
         listed = cluster.peer_url(cluster.node(name)) in peers.get(mine, ()) if peers else True
-        ours = whose in known or (whose in now.cluster_ids and not host.marker)
-        if ours and listed and mine not in _other_member_ids(cluster, now, name, held):
+        ours = whose in known or (whose in state.cluster_ids and not host.marker)
+        if ours and listed and mine not in _other_member_ids(cluster, state, name, held):
             hosts[name] = replace(host, marker=Marker(cluster.name, whose, mine, name))
-    return replace(now, hosts=hosts)
+    return replace(state, hosts=hosts)
 
 
 def _other_member_ids(
-    cluster: ClusterSpec, now: ClusterState, name: str, held: Generation | None
+    cluster: ClusterSpec, state: ClusterState, name: str, held: Generation | None
 ) -> set[int | None]:
     """Return the other nodes' member ids: as they report them, from their logs, and as first assigned by etcd."""
-    others = [host for other, host in now.hosts.items() if other != name]
+    others = [host for other, host in state.hosts.items() if other != name]
     said = {host.member_id for host in others} | {host.marker.member_id for host in others if host.marker}
     logs = {host.written_by[1] for host in others if host.written_by}
     nodes = [node for node in cluster.nodes if held and node.name != name]

@@ -23,6 +23,6 @@ class Alarms:
 def alarms(session: Session) -> Alarms:
     """Ask all members. Each one knows the alarms of the whole cluster."""
     session.require_a_host()
-    now = settled(session, within=SHORT_SETTLE)
-    found = tuple(standing(now, rows(session.cluster, now, {})))
-    return Alarms(session.cluster.name, found, bool(now.endpoints))
+    state = settled(session, within=SHORT_SETTLE)
+    found = tuple(standing(state, rows(session.cluster, state, {})))
+    return Alarms(session.cluster.name, found, bool(state.endpoints))

@@ -52,13 +52,13 @@ def may(session: Session, act: str, nodes: Sequence[str]) -> GateAnswer:
     """
     session.require_a_host()
     everyone = tuple(session.fleet.hosts)
-    now = settled(session, dials=everyone)
-    now = session.observer.with_unusable(now)
+    state = settled(session, dials=everyone)
+    state = session.observer.with_unusable(state)
     wanted = Act(act)
-    on = quorum_view(now)
+    on = quorum_view(state)
     _refuse_unknown(session, on, nodes)
-    verdict = gate.may([Intent(wanted, node) for node in nodes], now)
-    stopped = (conditions.would_start(node)(now) for node in nodes if wanted in (Act.STOP, Act.RESTART))
+    verdict = gate.may([Intent(wanted, node) for node in nodes], state)
+    stopped = (conditions.would_start(node)(state) for node in nodes if wanted in (Act.STOP, Act.RESTART))
     verdict = replace(verdict, refusals=(*verdict.refusals, *coded("needs-repair", filter(None, stopped))))
     return GateAnswer(session.cluster.name, wanted, tuple(nodes), on.members, verdict)
 

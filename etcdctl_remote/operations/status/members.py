@@ -51,32 +51,34 @@ def members(session: Session) -> Members:
     """Ask all nodes, and compare."""
     session.require_a_host()
     paths = dict.fromkeys(session.fleet.hosts, (Layout.PENDING_CHANGE,))
-    now = session.observer.examined(settled(session, paths, within=SHORT_SETTLE))
-    found = tuple(_pending_first(session.cluster, now) if now.members else _unconfirmed(session.cluster, now))
-    return Members(session.cluster.name, found, bool(now.members), tuple(sorted(now.unreachable)))
+    state = session.observer.examined(settled(session, paths, within=SHORT_SETTLE))
+    found = tuple(
+        _pending_first(session.cluster, state) if state.members else _unconfirmed(session.cluster, state)
+    )
+    return Members(session.cluster.name, found, bool(state.members), tuple(sorted(state.unreachable)))
 
 
-def _unconfirmed(cluster: ClusterSpec, now: ClusterState) -> Iterator[MemberRow]:
+def _unconfirmed(cluster: ClusterSpec, state: ClusterState) -> Iterator[MemberRow]:
     """List what a member has without a quorum. No task can change the list then, so nothing is advised."""
     nodes = {peer_url(cluster, node): node.name for node in cluster.nodes}
-    for member in now.last_members:
+    for member in state.last_members:
         node = next((nodes[url] for url in member.peer_urls if url in nodes), None)
         role = _role(StatusRow(node, member.id, "unknown"), member)
         yield MemberRow(role, member.id, member.name, member.peer_urls, node, member.learner)
 
 
-def _pending_first(cluster: ClusterSpec, now: ClusterState) -> Iterator[MemberRow]:
+def _pending_first(cluster: ClusterSpec, state: ClusterState) -> Iterator[MemberRow]:
     """Advise to finish an interrupted removal or replacement: the usual advice could undo it."""
-    pending = pending_change.advice(cluster, now)
-    return (replace(row, fix=pending.get(row.node or "", row.fix)) for row in _rows(cluster, now))
+    pending = pending_change.advice(cluster, state)
+    return (replace(row, fix=pending.get(row.node or "", row.fix)) for row in _rows(cluster, state))
 
 
-def _rows(cluster: ClusterSpec, now: ClusterState) -> Iterator[MemberRow]:
+def _rows(cluster: ClusterSpec, state: ClusterState) -> Iterator[MemberRow]:
     """List the inventory's nodes in order, then members that are not in it, each with its first fault."""
-    found = diagnose(cluster, now)
-    for row in rows(cluster, now, {}):
+    found = diagnose(cluster, state)
+    for row in rows(cluster, state, {}):
         fix = next((each.advice for each in found if each.row == row), "")
-        if member := listed(now, row):
+        if member := listed(state, row):
             yield MemberRow(
                 _role(row, member), member.id, member.name, member.peer_urls, row.node, member.learner, fix
             )

@@ -12,11 +12,11 @@ from ..backups.schedule import LATE, is_late, usual
 from ..session.session import Session
 
 
-def schedule_faults(session: Session, now: ClusterState) -> Iterator[Coded]:
+def schedule_faults(session: Session, state: ClusterState) -> Iterator[Coded]:
     """Warn of serving members that take no backups. For the others, their own repair comes first."""
     answers = session.fleet.spread(session.fleet.hosts, lambda host: look(session.cluster, host))
     kept = {name: node for name, node in answers.items() if isinstance(node, OnNode)}
-    serving = [kept[name] for name, host in now.hosts.items() if name in kept and host.health.serves_reads]
+    serving = [kept[name] for name, host in state.hosts.items() if name in kept and host.health.serves_reads]
     if idle := [node.node for node in serving if not (node.schedule and node.waits)]:
         said = f"the backup schedule does not run on {', '.join(idle)}"
         yield Coded("schedule-incomplete", f"{said}: run `backup.schedule`")

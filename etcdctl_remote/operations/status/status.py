@@ -61,41 +61,41 @@ def status(session: Session) -> Status:
     paused = started(has_our_pause, session)
     baselines = started(local_baselines, cluster)
     suspects = started(client_port.suspects, cluster, session.fleet)
-    now = session.observer.examined(settled(session, paths, dials, within=SHORT_SETTLE))
-    faults = started(write_faults, session, now)
-    logs = started(read_recent_logs, session, now)
+    state = session.observer.examined(settled(session, paths, dials, within=SHORT_SETTLE))
+    faults = started(write_faults, session, state)
+    logs = started(read_recent_logs, session, state)
     certificates = on_disk.result()
-    now = with_unusable(now, held, certificates)
+    state = with_unusable(state, held, certificates)
     days = {name: days_left(seen, session.observer.running(name).tls) for name, seen in certificates.items()}
-    pending = pending_change.advice(cluster, now)
+    pending = pending_change.advice(cluster, state)
     network = connection_faults(
-        session, now, certificates, expired=any((left or 0) < 0 for left in days.values())
+        session, state, certificates, expired=any((left or 0) < 0 for left in days.values())
     )
-    found = report(cluster, now, days, _served(held, now), pending, network.explained)
+    found = report(cluster, state, days, _served(held, state), pending, network.explained)
     if found.tolerates is not None:
-        cut = (name for link in fault_tolerance.broken_links(now) for name in (link.one, link.other))
+        cut = (name for link in fault_tolerance.broken_links(state) for name in (link.one, link.other))
         unhealthy = tuple(dict.fromkeys((*found.unhealthy, *cut, *network.explained)))
-        found = replace(found, tolerates=fault_tolerance.tolerates(now), unhealthy=unhealthy)
-    _mention_slow_work(session, now, logs.result())
+        found = replace(found, tolerates=fault_tolerance.tolerates(state), unhealthy=unhealthy)
+    _mention_slow_work(session, state, logs.result())
     closed = coded(
-        "client-port-closed", client_port.unreached(cluster, session.fleet, now, suspects.result())
+        "client-port-closed", client_port.unreached(cluster, session.fleet, state, suspects.result())
     )
     causes = (*network.advice, *dict.fromkeys(pending.values()))
-    urgent = _urgent_changes(session, now, paused=now.has_quorum and paused.result())
+    urgent = _urgent_changes(session, state, paused=state.has_quorum and paused.result())
     restoring = any(change.code == "restore-unfinished" for change in urgent)
     usual = () if restoring else found.advice  # it would start members with mixed data
     found = replace(found, last_change=session.records.last)
     if has_store(cluster):
-        usual = (*causes, *(_not_ours(session, now) or usual), *closed)
-        found = replace(found, advice=_with_own_advice(session, held, now, usual))
+        usual = (*causes, *(_not_ours(session, state) or usual), *closed)
+        found = replace(found, advice=_with_own_advice(session, held, state, usual))
     else:
         dates = attached.advice(Survey(cluster, None, certificates, {}, datetime.now(UTC)))
-        moved = address_faults(session, now, certificates)
+        moved = address_faults(session, state, certificates)
         found = replace(found, advice=(*(each.advice for each in moved), *dates, *causes, *usual, *closed))
         found = _put_first(found, (), [each.node for each in moved if each.failing_url])
     found = _put_first(found, urgent)
-    found = _with_causes(found, now, find_told_to_stop(session, now, logs.result()), faults.result())
-    if fall := observed_fall(baselines.result(), now):
+    found = _with_causes(found, state, find_told_to_stop(session, state, logs.result()), faults.result())
+    if fall := observed_fall(baselines.result(), state):
         return replace(found, advice=(fall.advice(cluster.name), *found.advice), revision_fell=True)
     return found
 
@@ -134,14 +134,14 @@ def _not_ours(session: Session, state: ClusterState) -> list[Coded]:
 
 
 def _with_own_advice(
-    session: Session, held: Generation | None, now: ClusterState, advice: tuple[Coded, ...]
+    session: Session, held: Generation | None, state: ClusterState, advice: tuple[Coded, ...]
 ) -> tuple[Coded, ...]:
     """Add what concerns our installation, our store and our unfinished tasks."""
     waiting = coded("ca-replacement-unfinished", _waiting(held))
-    first = tuple(_first(session, now))
+    first = tuple(_first(session, state))
     if any(each.code == "destroyed" for each in first):  # it also says what `deploy` would do
         advice = tuple(each for each in advice if each.code != "not-installed")
-    last = (*_schedule(session, now), *_without_tls(session.cluster), *_folder(session))
+    last = (*_schedule(session, state), *_without_tls(session.cluster), *_folder(session))
     return *first, *advice, *waiting, *last
 
 
@@ -168,11 +168,11 @@ def _mention_slow_work(session: Session, state: ClusterState, logs: Mapping[str,
         session.ui.tell(f"note: {names} logged slow work in the last minute: `diagnose` looks for the cause")
 
 
-def _schedule(session: Session, now: ClusterState) -> Iterator[Coded]:
-    if any(host.scheduled for host in now.hosts.values()):
+def _schedule(session: Session, state: ClusterState) -> Iterator[Coded]:
+    if any(host.scheduled for host in state.hosts.values()):
         from .schedule import schedule_faults  # noqa: PLC0415 (slow to load)
 
-        yield from schedule_faults(session, now)
+        yield from schedule_faults(session, state)
 
 
 def _without_tls(cluster: ClusterSpec) -> Iterator[Coded]:
@@ -195,34 +195,34 @@ def _waiting(held: Generation | None) -> tuple[str, ...]:
     return waits(held) if held and held.rotation and held.rotation.state is State.TRUST_BOTH else ()
 
 
-def _first(session: Session, now: ClusterState) -> Iterator[Coded]:
+def _first(session: Session, state: ClusterState) -> Iterator[Coded]:
     """Yield the most urgent advice: wrong names, lost certificates, blank hosts with backups."""
-    wrong = misnamed(session.cluster, now).items()
+    wrong = misnamed(session.cluster, state).items()
     yield from (
-        Coded("wrong-name", f"{name} {what}") for name, what in wrong if not describe_clone(now, name)
+        Coded("wrong-name", f"{name} {what}") for name, what in wrong if not describe_clone(state, name)
     )
-    yield from (Coded("start-unguarded", f"{name}: {what}") for name, what in unguarded(now).items())
-    if now.formed and lost_certificates.gone(session):
+    yield from (Coded("start-unguarded", f"{name}: {what}") for name, what in unguarded(state).items())
+    if state.formed and lost_certificates.gone(session):
         fix = lost_certificates.advise_restore(session.cluster)
         said = f"the certificates of {session.cluster.name} are missing on this computer"
         yield Coded("store-missing", f"{said}: {fix}")
-    if now.has_quorum and lost_certificates.keyless(session):
+    if state.has_quorum and lost_certificates.keyless(session):
         said = "the CA keys are lost, or were never imported, so no certificate can be issued"
         adopted = session.cluster.paths.config == Layout.ADOPTED_CONFIG
         keep = (
             ". To keep the present CA instead, give its key to `adopt --import CERT,KEY`" if adopted else ""
         )
         yield Coded("ca-keys-lost", f"{said}: {lost_certificates.NEW_KEYS}{keep}")
-    blank = now.hosts and len(never_deployed(now)) == len(now.hosts)
-    if blank and (destroyed := destroyed_note(session, now)):
+    blank = state.hosts and len(never_deployed(state)) == len(state.hosts)
+    if blank and (destroyed := destroyed_note(session, state)):
         yield Coded("destroyed", destroyed)
     elif blank and (backups := backups_note(session.cluster)):
         yield Coded("backups-exist", backups)
 
 
-def _served(held: Generation | None, now: ClusterState) -> str:
+def _served(held: Generation | None, state: ClusterState) -> str:
     """Return the laptop's record that the cluster had formed, if no host knows of the cluster any more."""
-    return str(held.formed) if held and held.formed and not (now.formed or now.unreachable) else ""
+    return str(held.formed) if held and held.formed and not (state.formed or state.unreachable) else ""
 
 
 def days_left(seen: NodeCertificates, tls: TlsSpec) -> int | None:

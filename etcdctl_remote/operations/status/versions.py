@@ -62,15 +62,15 @@ def looked_up(session: Session) -> Versions:
     session.require_a_host()
     cluster = session.cluster
     link = cluster.paths.etcd
-    now = settled(session, {node.name: (link,) for node in cluster.nodes}, within=SHORT_SETTLE)
-    if not now.hosts:
-        refuse_unreachable(now)
-    offers = _offers(session, now) if cluster.release.distribution else {}
+    state = settled(session, {node.name: (link,) for node in cluster.nodes}, within=SHORT_SETTLE)
+    if not state.hosts:
+        refuse_unreachable(state)
+    offers = _offers(session, state) if cluster.release.distribution else {}
     nodes = []
     for node in cluster.nodes:
-        host = now.hosts.get(node.name)
+        host = state.hosts.get(node.name)
         if host is None:
-            nodes.append(NodeVersion(node.name, None, now.unreachable.get(node.name, "")))
+            nodes.append(NodeVersion(node.name, None, state.unreachable.get(node.name, "")))
             continue
         runs = version_of(link, host)
         nodes.append(
@@ -80,7 +80,7 @@ def looked_up(session: Session) -> Versions:
         )
     running = {node.name: node.runs for node in nodes if node.runs}
     odd = {node.name: node.odd for node in nodes if node.odd}
-    concerned = running or dict.fromkeys(now.hosts.keys() - odd.keys(), cluster.version)
+    concerned = running or dict.fromkeys(state.hosts.keys() - odd.keys(), cluster.version)
     newest = tuple(versions.newest(line) for line in versions.lines())
     return Versions(
         cluster.name,
@@ -89,18 +89,18 @@ def looked_up(session: Session) -> Versions:
         newest,
         advisories.affecting(concerned),
         tuple(Coded("unknown-version", f"{name} {unreleased_advice(link, odd[name])}") for name in odd)
-        or (tuple(_from_distribution(running, offers)) if offers else _advice(running, now, cluster)),
+        or (tuple(_from_distribution(running, offers)) if offers else _advice(running, state, cluster)),
         tuple(sorted(each for each in {*running.values(), cluster.version} if not versions.listed(each))),
         versions.date(),
     )
 
 
-def _offers(session: Session, now: ClusterState) -> dict[str, Offer]:
+def _offers(session: Session, state: ClusterState) -> dict[str, Offer]:
     """Ask the hosts by the package lists that they have."""
     version = str(session.cluster.version)
-    hosts = {name: session.fleet.hosts[name] for name in now.hosts}
+    hosts = {name: session.fleet.hosts[name] for name in state.hosts}
     found = session.fleet.spread(
-        hosts, lambda host: offer(host, now.hosts[host.name].builds.get(version, ""))
+        hosts, lambda host: offer(host, state.hosts[host.name].builds.get(version, ""))
     )
     return answered(found, "look for etcd packages")[0]
 
@@ -123,13 +123,13 @@ def _from_distribution(running: dict[str, Version], offers: dict[str, Offer]) ->
         )
 
 
-def _advice(running: dict[str, Version], now: ClusterState, cluster: ClusterSpec) -> tuple[Coded, ...]:
+def _advice(running: dict[str, Version], state: ClusterState, cluster: ClusterSpec) -> tuple[Coded, ...]:
     """Say what to do. Say nothing if no reachable node runs etcd but unreachable ones may."""
     if not allows(cluster, "upgrade"):
         return tuple(_for_owner(running))
-    if not running and len(now.hosts) < len(cluster.nodes):
+    if not running and len(state.hosts) < len(cluster.nodes):
         return ()
-    return *coded("downgrade-unfinished", downgrade_notes(now)), *_fix(running, cluster.version)
+    return *coded("downgrade-unfinished", downgrade_notes(state)), *_fix(running, cluster.version)
 
 
 def _for_owner(running: dict[str, Version]) -> Iterator[Coded]:

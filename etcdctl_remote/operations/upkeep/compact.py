@@ -47,24 +47,26 @@ class CompactRequest:
 
 def compact(session: Session, consent: Consent, wanted: CompactRequest) -> Plan:
     """Compact to a revision, or to what was current at an age; return what was planned."""
-    now = observe_members(session)
-    current, revision, by = _revision(session, now, wanted)
+    state = observe_members(session)
+    current, revision, by = _revision(session, state, wanted)
     todo = Plan(f"compact {session.cluster.name} to revision {revision}{by}")
-    if compacted(session, now, revision):
+    if compacted(session, state, revision):
         return todo.with_notes([Fact(f"the history before revision {revision} is already compacted")])
-    todo = replace(todo, stages=(stage(now, revision),)).with_dangers(apiserver(session, now))
-    todo = todo.with_notes([lost(revision, current), *_absent(now)])
-    if carry_out(session, consent, todo, now) and not compacted(session, observe_members(session), revision):
+    todo = replace(todo, stages=(stage(state, revision),)).with_dangers(apiserver(session, state))
+    todo = todo.with_notes([lost(revision, current), *_absent(state)])
+    if carry_out(session, consent, todo, state) and not compacted(
+        session, observe_members(session), revision
+    ):
         raise Failed(f"the history before revision {revision} still exists", "run the task again")
     return todo
 
 
-def _revision(session: Session, now: ClusterState, wanted: CompactRequest) -> tuple[int, int, str]:
+def _revision(session: Session, state: ClusterState, wanted: CompactRequest) -> tuple[int, int, str]:
     """Return the current revision, the target, and the source of the target. Record the first for later runs."""
-    current, cluster_id = reached(now)
+    current, cluster_id = reached(state)
     if wanted.older_than is not None:
-        refuse_wrong_clock(now, "this clock decides which history is old enough; nothing was discarded")
-    if not denied(now):
+        refuse_wrong_clock(state, "this clock decides which history is old enough; nothing was discarded")
+    if not denied(state):
         session.announce(AtRevision(cluster_id, current))
     if wanted.older_than is not None:
         marks = revision_times.known(session.cluster, cluster_id, session.past(), current)
@@ -78,19 +80,19 @@ def _revision(session: Session, now: ClusterState, wanted: CompactRequest) -> tu
     return current, wanted.revision, ""
 
 
-def reached(now: ClusterState) -> tuple[int, int]:
+def reached(state: ClusterState) -> tuple[int, int]:
     """Return the cluster's revision and id. The revision is the median, because one member could report anything."""
-    found = [host.endpoint for host in now.serving.values() if host.endpoint]
+    found = [host.endpoint for host in state.serving.values() if host.endpoint]
     if not found:
         raise Refused("no member reports its revision; nothing was discarded", "see `status`")
     return median_high(endpoint.revision for endpoint in found), found[0].cluster_id
 
 
-def stage(now: ClusterState, revision: int) -> Stage:
+def stage(state: ClusterState, revision: int) -> Stage:
     """Compact through every voter. The first request starts it everywhere; each returns when its member is done."""
     steps = tuple(
         Compact(name, host.installed.client, revision)
-        for name, host in sorted(now.serving.items())
+        for name, host in sorted(state.serving.items())
         if host.installed
     )
     return Stage(f"Discard history before revision {revision}", steps)
@@ -105,9 +107,9 @@ def lost(revision: int, current: int) -> str:
     )
 
 
-def _absent(now: ClusterState) -> Iterator[str]:
+def _absent(state: ClusterState) -> Iterator[str]:
     """Name the members whose compaction cannot be verified. They catch up when they are back."""
-    away = [*now.unreachable, *(name for name, host in now.hosts.items() if not host.health.serves_reads)]
+    away = [*state.unreachable, *(name for name, host in state.hosts.items() if not host.health.serves_reads)]
     if away:
         yield f"{', '.join(sorted(away))}: not checked (no response, or a learner), but will compact automatically"
 
@@ -115,21 +117,21 @@ def _absent(now: ClusterState) -> Iterator[str]:
 # -- what members tell ---------------------------------------------------------------------------
 
 
-def apiserver(session: Session, now: ClusterState) -> tuple[Coded, ...]:
+def apiserver(session: Session, state: ClusterState) -> tuple[Coded, ...]:
     """Warn that a kube-apiserver compacts this cluster, or will; empty if there are no Kubernetes keys."""
     for key in (KUBERNETES, REGISTRY):
-        if _voter(session, now, key).count(key, prefix=key == REGISTRY):
+        if _voter(session, state, key).count(key, prefix=key == REGISTRY):
             said = f"a kube-apiserver uses this cluster ({key} exists) and compacts it, by default every five minutes"
             return (Coded("apiserver", said),)
     return ()
 
 
-def compacted(session: Session, now: ClusterState, revision: int) -> bool:
+def compacted(session: Session, state: ClusterState, revision: int) -> bool:
     """Whether the history before a revision is gone, which makes a read at the previous revision fail."""
     if revision == 1:
         return True
     try:
-        _voter(session, now, KUBERNETES).count(KUBERNETES, revision=revision - 1)
+        _voter(session, state, KUBERNETES).count(KUBERNETES, revision=revision - 1)
     except CommandFailed as error:
         if COMPACTED in error.stderr:
             return True
@@ -137,6 +139,6 @@ def compacted(session: Session, now: ClusterState, revision: int) -> bool:
     return False
 
 
-def _voter(session: Session, now: ClusterState, key: str) -> Requests:
-    node, _ = membership.voter_to_ask(now)
-    return member_on(session.fleet.hosts[node], now.installed[node].client, f"read {key}")
+def _voter(session: Session, state: ClusterState, key: str) -> Requests:
+    node, _ = membership.voter_to_ask(state)
+    return member_on(session.fleet.hosts[node], state.installed[node].client, f"read {key}")

@@ -26,23 +26,23 @@ from ..session.consent import Consent
 from ..session.session import Session
 
 
-def refuse_different(session: Session, consent: Consent, now: ClusterState) -> str:
+def refuse_different(session: Session, consent: Consent, state: ClusterState) -> str:
     """Compare the members' data; raises Refused if it differs. Return a warning about members not compared."""
-    replacing = partial(wording_of(session.cluster, now).say, Remedy.REPLACE, confirm=session.cluster.name)
+    replacing = partial(wording_of(session.cluster, state).say, Remedy.REPLACE, confirm=session.cluster.name)
     silent = {
-        membership.gate_name(now, member): member.id
-        for member in now.members
-        if not any(host.member_id == member.id for host in now.serving.values())
+        membership.gate_name(state, member): member.id
+        for member in state.members
+        if not any(host.member_id == member.id for host in state.serving.values())
     }
     for name, id in silent.items():
-        if CORRUPT in raised(now).get(id, ()):
+        if CORRUPT in raised(state).get(id, ()):
             raise Refused(
                 f"{name} raised the alarm {CORRUPT} and does not respond, so its data cannot be checked",
                 _again(f"run {replacing(name)} to copy the data from the other members"),
             )
-    found = compare_hashes(session, now) if consent.dry_run else compare_serving(session, now)
+    found = compare_hashes(session, state) if consent.dry_run else compare_serving(session, state)
     if found.differs:
-        _refuse(session, consent, now, found)
+        _refuse(session, consent, state, found)
     if not found.serving.isdisjoint(found.skipped):
         raise Refused(
             "not all members could be compared; no alarm was disarmed", "see `compare`", found.skipped
@@ -56,13 +56,13 @@ def refuse_different(session: Session, consent: Consent, now: ClusterState) -> s
     )
 
 
-def _refuse(session: Session, consent: Consent, now: ClusterState, found: Comparison) -> None:
+def _refuse(session: Session, consent: Consent, state: ClusterState, found: Comparison) -> None:
     """Raise an alarm for the first member that differs, if needed, and refuse."""
     if not found.majority:
         raise refusal(found)
-    todo = plan_named_alarm(session, now, found.odd[0])
+    todo = plan_named_alarm(session, state, found.odd[0])
     first = ""
-    if todo and not carry_out(session, consent, todo, now):
+    if todo and not carry_out(session, consent, todo, state):
         first = "without --dry-run, this task first reports the member with the wrong data to etcd; then "
     raise Refused(
         "the members hold different data; no alarm was disarmed",
@@ -71,11 +71,11 @@ def _refuse(session: Session, consent: Consent, now: ClusterState, found: Compar
     )
 
 
-def plan_named_alarm(session: Session, now: ClusterState, name: str) -> Plan:
+def plan_named_alarm(session: Session, state: ClusterState, name: str) -> Plan:
     """Plan an alarm for a member if the only alarm names none. Another member gets the request."""
-    id = now.hosts[name].member_id or NO_ID
-    stands = raised(now)
-    via, _ = membership.voter_to_ask(now, but=[name])
+    id = state.hosts[name].member_id or NO_ID
+    stands = raised(state)
+    via, _ = membership.voter_to_ask(state, but=[name])
     step = RaiseCorruptAlarm(via, name, id, partial(connect, session, via))
     needed = NO_ID in stands and CORRUPT not in stands.get(id, ())
     stages = (Stage("Report the member with the wrong data to etcd", (step,)),) if needed else ()

@@ -58,14 +58,14 @@ def defrag(
     session: Session, consent: Consent, worth: Thresholds, budget: float, nodes: Collection[str] = ()
 ) -> Plan:
     """Defragment the members that are worth it, among all or those named; return what was planned."""
-    now = observe_members(session)
+    state = observe_members(session)
     asked = nodes or [node.name for node in session.cluster.nodes]
-    at = defrag_steps.observe_databases(session, now, asked, DefragLimits.of(session, budget))
+    at = defrag_steps.observe_databases(session, state, asked, DefragLimits.of(session, budget))
     todo = membership.with_risks(plan(session.cluster, at, worth, asked))
     if due := defrag_steps.steps(todo):
-        defrag_steps.refuse_risky_release(now)
+        defrag_steps.refuse_risky_release(state)
         defrag_steps.refuse_no_room(at, todo)
-        defrag_steps.refuse_beyond_probe(due, now)
+        defrag_steps.refuse_beyond_probe(due, state)
         defrag_steps.refuse_long(due, at.known)
 
     def run(session: Session) -> None:
@@ -75,7 +75,7 @@ def defrag(
         defrag_steps.one_by_one(session, lambda: observe_members(session), names, at.known, risks(todo))
 
     if todo:
-        carry_out(session, consent, todo, now, run)
+        carry_out(session, consent, todo, state, run)
     return todo
 
 
@@ -98,12 +98,12 @@ def plan(cluster: ClusterSpec, at: DefragState, worth: Thresholds, asked: Collec
     )
 
 
-def _why_unavailable(now: ClusterState, name: str) -> str:
+def _why_unavailable(state: ClusterState, name: str) -> str:
     """Say why a member cannot be defragmented; empty if it can."""
-    host = now.hosts.get(name)
+    host = state.hosts.get(name)
     if host and host.health.learning:
         return "it is a learner, and etcd does not defragment learners"
-    return conditions.why_unhealthy(now, name)
+    return conditions.why_unhealthy(state, name)
 
 
 def _due(cluster: ClusterSpec, at: DefragState, worth: Thresholds) -> list[str]:

@@ -61,7 +61,7 @@ class DefragState:
 
 
 def observe_databases(
-    session: Session, now: ClusterState, nodes: Collection[str], known: DefragLimits
+    session: Session, state: ClusterState, nodes: Collection[str], known: DefragLimits
 ) -> DefragState:
     """Check the free space and leftover copies on those of these nodes that are healthy.
 
@@ -69,22 +69,22 @@ def observe_databases(
     """
     cluster = session.cluster
     if removed := {
-        name: runs_without_data_advice(cluster, now, host)
-        for name, host in sorted(now.hosts.items())
+        name: runs_without_data_advice(cluster, state, host)
+        for name, host in sorted(state.hosts.items())
         if name in nodes and runs_without_data(cluster, host)
     }:
         raise Refused(
             f"the data of {', '.join(removed)} was removed while etcd was running; no member was defragmented",
-            f"run {rescue_commands(cluster, now, min(removed))}",
+            f"run {rescue_commands(cluster, state, min(removed))}",
             removed,
         )
-    asked = tuple(name for name in now.installed if now.hosts[name].health.ok and name in nodes)
+    asked = tuple(name for name in state.installed if state.hosts[name].health.ok and name in nodes)
     found = session.fleet.each(
-        lambda host: look(host, now.installed[host.name].data), asked, doing="checking free space"
+        lambda host: look(host, state.installed[host.name].data), asked, doing="checking free space"
     )
     if not allows(cluster, "deploy"):  # a copy may be that of the owner's own job, at work
         found = {name: replace(each, left=0) for name, each in found.items()}
-    return DefragState(now, found, known)
+    return DefragState(state, found, known)
 
 
 def remove_leftover_copies(at: DefragState) -> Iterator[Stage]:
@@ -98,22 +98,22 @@ def remove_leftover_copies(at: DefragState) -> Iterator[Stage]:
         yield Stage("Remove leftover copies of the database", steps)
 
 
-def turns(now: ClusterState, nodes: Collection[str], known: DefragLimits) -> Iterator[Stage]:
+def turns(state: ClusterState, nodes: Collection[str], known: DefragLimits) -> Iterator[Stage]:
     """Plan a turn for each of these nodes, with the current leader last."""
-    for name in order(nodes, now):
-        yield from turn(name, now, known)
+    for name in order(nodes, state):
+        yield from turn(name, state, known)
 
 
-def turn(name: str, now: ClusterState, known: DefragLimits) -> Iterator[Stage]:
+def turn(name: str, state: ClusterState, known: DefragLimits) -> Iterator[Stage]:
     """Transfer leadership, defragment, and wait until the member has caught up and has its links."""
-    if name == now.leader:
-        yield from led_by_another(name, now, "is defragmented")
-    follows = [membership.not_leading(name, now.hosts[name].member_id)] if len(now.voters) > 1 else []
+    if name == state.leader:
+        yield from led_by_another(name, state, "is defragmented")
+    follows = [membership.not_leading(name, state.hosts[name].member_id)] if len(state.voters) > 1 else []
     there = conditions.caught_up([name])
     yield Stage(
         f"Defragment {name}",
-        (step(now.hosts[name], known),),
-        gate=planned(Intent(Act.DEFRAGMENT, name), now=now, also=conditions.every(there, *follows)),
+        (step(state.hosts[name], known),),
+        gate=planned(Intent(Act.DEFRAGMENT, name), state=state, also=conditions.every(there, *follows)),
         until=conditions.every(there, conditions.linked(name)),
         deadline=CAUGHT_UP,
         dials=(name,),
@@ -149,15 +149,15 @@ def refuse_no_room(at: DefragState, todo: Plan) -> None:
         raise gather(wrong, "checking free space for a copy of the database")
 
 
-def refuse_risky_release(now: ClusterState) -> None:
+def refuse_risky_release(state: ClusterState) -> None:
     """Refuse versions whose data can diverge if they are killed during a defragmentation."""
-    versions = {name: end.version for name, end in now.endpoints.items()}
+    versions = {name: end.version for name, end in state.endpoints.items()}
     running = {name: Version.leading(version) for name, version in versions.items() if version}
     if bad := [name for name, version in running.items() if advisories.diverges_when_killed(version)]:
         raise Refused(
             "in this etcd version, a member that is killed during a defragmentation may end up with wrong data "
             f"({advisory_table.KILLED}); nothing was changed",
-            wording_on(*now.hosts.values()).say(Remedy.UPGRADE_TO_DEFRAG),
+            wording_on(*state.hosts.values()).say(Remedy.UPGRADE_TO_DEFRAG),
             {name: f"etcd {versions[name]}" for name in bad},
         )
 
@@ -176,10 +176,10 @@ def refuse_long(steps: Sequence[Defragment], known: DefragLimits) -> None:
         )
 
 
-def refuse_beyond_probe(steps: Sequence[Defragment], now: ClusterState) -> None:
+def refuse_beyond_probe(steps: Sequence[Defragment], state: ClusterState) -> None:
     """Refuse if kubelet could kill a member in the middle: its liveness probe waits for the database too."""
     for each in steps:
-        pod = now.installed[each.host].runner
+        pod = state.installed[each.host].runner
         if isinstance(pod, StaticPod) and pod.patience is not None and each.stall > pod.patience:
             raise Refused(
                 f"{each.host} may need {seconds(each.stall)}, but kubelet kills an etcd that is silent for "
@@ -188,9 +188,9 @@ def refuse_beyond_probe(steps: Sequence[Defragment], now: ClusterState) -> None:
             )
 
 
-def api_server_notes(now: ClusterState, nodes: Collection[str]) -> Iterator[str]:
+def api_server_notes(state: ClusterState, nodes: Collection[str]) -> Iterator[str]:
     """Warn that a quorum does not keep every API server of Kubernetes working."""
-    if pods := [name for name in nodes if isinstance(now.installed[name].runner, StaticPod)]:
+    if pods := [name for name in nodes if isinstance(state.installed[name].runner, StaticPod)]:
         yield (
             f"the API server on {', '.join(pods)} uses only the member on its own host, so it stalls for as long as "
             "that member is defragmented. After about 15 s, controllers that use it lose their leases and restart. The task "
@@ -208,21 +208,21 @@ def one_by_one(
     """Run the turns, each planned from a new observation. Only the risks that the operator saw are taken."""
     left = list(nodes)
     while left:
-        now = observe()
-        if silent := [name for name in left if name not in now.serving]:
+        state = observe()
+        if silent := [name for name in left if name not in state.serving]:
             raise Refused(
                 f"{', '.join(silent)} stopped responding; not defragmented: {', '.join(left)}",
                 "see `status`, then run the task again to continue",
             )
-        name = order(left, now)[0]
+        name = order(left, state)[0]
         left.remove(name)
-        todo = Plan(f"defragment {name}", tuple(turn(name, now, known)))
-        refuse_beyond_probe(steps(todo), now)
+        todo = Plan(f"defragment {name}", tuple(turn(name, state, known)))
+        refuse_beyond_probe(steps(todo), state)
         refuse_long(steps(todo), known)
-        known = replace(known, seen=(*known.seen, _taken(session, within(todo, taken), now, name)))
+        known = replace(known, seen=(*known.seen, _taken(session, within(todo, taken), state, name)))
 
 
-def _taken(session: Session, todo: Plan, now: ClusterState, name: str) -> Measurement:
+def _taken(session: Session, todo: Plan, state: ClusterState, name: str) -> Measurement:
     """Run one turn, report the space that it freed, and record its time for later runs."""
     lasted: list[float] = []
 
@@ -231,8 +231,8 @@ def _taken(session: Session, todo: Plan, now: ClusterState, name: str) -> Measur
             lasted.append(event.seconds)
 
     ui = replace(session.ui, listen=broadcast(session.ui.listen, measure))
-    after = replace(session, ui=ui).execute(todo, now) or settled(session)
-    before = now.hosts[name].endpoint
+    after = replace(session, ui=ui).execute(todo, state) or settled(session)
+    before = state.hosts[name].endpoint
     then = after.hosts[name].endpoint
     if before is None or then is None:
         raise Failed(f"{name} was defragmented, but does not report its new size", "see `status`")

@@ -58,15 +58,15 @@ class RebootRequest:
 
 def reboot(session: Session, consent: Consent, request: RebootRequest) -> Plan:
     """Reboot all hosts, or those named; return the plan that was carried out."""
-    want = DesiredState(resolved(session.cluster), require_certificates(session))
+    desired = DesiredState(resolved(session.cluster), require_certificates(session))
     names = [name for name in session.fleet.hosts if not request.nodes or name in request.nodes]
-    boots = session.fleet.each(lambda host: read_boot(host, want.cluster.paths.directories), names)
-    now = session.observer.with_unusable(apply.observe(session, want, links=True))
-    todo = plan(session, want, now, request, boots)
+    boots = session.fleet.each(lambda host: read_boot(host, desired.cluster.paths.directories), names)
+    state = session.observer.with_unusable(apply.observe(session, desired, links=True))
+    todo = plan(session, desired, state, request, boots)
 
     def run(session: Session) -> None:
         try:
-            session.execute(todo, now)
+            session.execute(todo, state)
         except Problem as problem:
             afterwards = _keep_stopped(session) or _AFTERWARDS
             problem.hint = "; ".join(filter(None, (problem.hint, afterwards)))
@@ -77,7 +77,7 @@ def reboot(session: Session, consent: Consent, request: RebootRequest) -> Plan:
 
     if todo:
         todo = todo.with_notes(tokens.restart_notes(session))
-        carry_out(session, consent, todo, now, run)
+        carry_out(session, consent, todo, state, run)
     return todo
 
 
@@ -92,57 +92,61 @@ def _keep_stopped(session: Session) -> str:
 
 
 def plan(
-    session: Session, want: DesiredState, now: ClusterState, request: RebootRequest, boots: Mapping[str, Boot]
+    session: Session,
+    desired: DesiredState,
+    state: ClusterState,
+    request: RebootRequest,
+    boots: Mapping[str, Boot],
 ) -> Plan:
     """Plan the turn of each host. With `if_needed` and no command, one that asks for no reboot has none."""
-    wanted = [node.name for node in want.cluster.nodes if not request.nodes or node.name in request.nodes]
-    lost = [name for name in wanted if name not in now.hosts]
+    wanted = [node.name for node in desired.cluster.nodes if not request.nodes or node.name in request.nodes]
+    lost = [name for name in wanted if name not in state.hosts]
     every = request.command or not request.if_needed
-    due = order((name for name in wanted if name not in lost and (every or boots[name].needs_reboot)), now)
+    due = order((name for name in wanted if name not in lost and (every or boots[name].needs_reboot)), state)
     _refuse_unknown_need(boots if request.if_needed else {})
-    refuse_obstacles(now, due)
-    refuse_non_members(want, now)
-    refuse_unfit(want.cluster, now, due, stopped=True)
-    refuse_too_few(want.cluster, now)
+    refuse_obstacles(state, due)
+    refuse_non_members(desired, state)
+    refuse_unfit(desired.cluster, state, due, stopped=True)
+    refuse_too_few(desired.cluster, state)
     _refuse_hosts({name: boots[name] for name in due})
-    stages = [stage for name in due for stage in _turn(session, want, now, request, name, due)]
+    stages = [stage for name in due for stage in _turn(session, desired, state, request, name, due)]
     spared = [name for name in wanted if name not in (*due, *lost)]
     notes = (
         *([Fact(f"the system asks for no reboot on {', '.join(spared)}")] if spared else []),
-        *_client_notes(want, due),
-        *(f"{name} is left out: {now.unreachable[name]}" for name in lost),
+        *_client_notes(desired, due),
+        *(f"{name} is left out: {state.unreachable[name]}" for name in lost),
     )
-    title = f"reboot {', '.join(due) or 'no host'} of {want.cluster.name}"
+    title = f"reboot {', '.join(due) or 'no host'} of {desired.cluster.name}"
     return Plan(title, tuple(stages), notes, left_out=tuple(lost), incomplete=bool(lost))
 
 
 def _turn(
     session: Session,
-    want: DesiredState,
-    now: ClusterState,
+    desired: DesiredState,
+    state: ClusterState,
     request: RebootRequest,
     name: str,
     due: Sequence[str],
 ) -> Iterator[Stage]:
     """A restart in two halves, with the command and the reboot between them."""
-    stayed = data_stayed(want, now, [name])
-    _, restart = restart_stages(name, now, (), stayed, conditions.caught_up([name]), due)
+    stayed = data_stayed(desired, state, [name])
+    _, restart = restart_stages(name, state, (), stayed, conditions.caught_up([name]), due)
     yield Stage(f"Stop {name}", (*restart.steps[:-1], StopForReboot(name)), gate=restart.gate)
     if request.command:
         yield Stage(f"Patch {name}", (RunCommand(name, PlainLines(request.command), session.ui.tell),))
     host = session.fleet.hosts[name]
-    directories = want.cluster.paths.directories
+    directories = desired.cluster.paths.directories
     needed = cache(lambda: read_boot(host, directories).needs_reboot)
     asks = needed if request.if_needed and request.command else None
     step = Reboot(name, request.within, session.fleet.reconnect, session.guards.lock_again, asks)
-    also = conditions.every(stayed, _has_quorum) if len(now.voters) > 2 else stayed
-    gate = planned(Intent(Act.RESTART, name), now=now, repaired=due, also=also)
+    also = conditions.every(stayed, _has_quorum) if len(state.voters) > 2 else stayed
+    gate = planned(Intent(Act.RESTART, name), state=state, repaired=due, also=also)
     yield replace(restart, title=f"Reboot {name}", steps=(step, StartEtcd(name)), gate=gate)
 
 
-def _has_quorum(now: ClusterState) -> str | None:
+def _has_quorum(state: ClusterState) -> str | None:
     """If another member has failed since the stop, this one is needed at once, and not after a reboot."""
-    return None if now.has_quorum else "the other members have lost their quorum"
+    return None if state.has_quorum else "the other members have lost their quorum"
 
 
 def _refuse_unknown_need(boots: Mapping[str, Boot]) -> None:
@@ -172,8 +176,8 @@ def own_boot() -> str:
     return ""
 
 
-def _client_notes(want: DesiredState, due: Sequence[str]) -> Iterator[str]:
-    rebooted = {want.cluster.node(name).host: name for name in due}
-    for client in want.cluster.clients:
+def _client_notes(desired: DesiredState, due: Sequence[str]) -> Iterator[str]:
+    rebooted = {desired.cluster.node(name).host: name for name in due}
+    for client in desired.cluster.clients:
         if shared := [rebooted[host.host] for host in client.hosts if host.host in rebooted]:
             yield f"the client {client.name} also runs on {', '.join(shared)}; the task waits only for etcd to return"

@@ -59,27 +59,27 @@ class Case:
 def resolve(session: Session, consent: Consent) -> Plan:
     """Resolve every active alarm; return what was planned."""
     observe = partial(observe_members, session)
-    now = observe()
-    case = judged(session.cluster, now)
+    state = observe()
+    case = judged(session.cluster, state)
     if not case.kinds:
         return Plan(
             _title(session.cluster, case),
             notes=(Fact("no alarm is active; to check that the members hold the same data, run `compare`"),),
         )
-    doubt = refuse_different(session, consent, now) if CORRUPT in case.kinds else ""
-    at = defrag_steps.observe_databases(session, _disarmed(now), case.full, DefragLimits.of(session))
-    owner = compact.apiserver(session, now) if case.full else ()
+    doubt = refuse_different(session, consent, state) if CORRUPT in case.kinds else ""
+    at = defrag_steps.observe_databases(session, _disarmed(state), case.full, DefragLimits.of(session))
+    owner = compact.apiserver(session, state) if case.full else ()
     todo = plan(session.cluster, at, case, *coded("not-compared", filter(None, [doubt])), *owner)
-    refuse_short(session.cluster, now, todo)
+    refuse_short(session.cluster, state, todo)
     todo = membership.with_risks(todo)
     if case.full:
-        defrag_steps.refuse_risky_release(now)
+        defrag_steps.refuse_risky_release(state)
 
     def run(session: Session) -> None:
         if first := Plan(todo.title, tuple(_first(at, case))):
             session.execute(first)
         # The first member shows whether shrinking is enough. If not, the others are spared the downtime.
-        nodes = order(case.full, now)
+        nodes = order(case.full, state)
         for some in filter(None, (nodes[:1], nodes[1:])):
             defrag_steps.one_by_one(session, observe, some, at.known, risks(todo))
             refuse_full(session.cluster, observe(), some)
@@ -87,28 +87,28 @@ def resolve(session: Session, consent: Consent) -> Plan:
         if doubt:
             session.ui.tell(doubt)
 
-    carry_out(session, consent, todo, now, run, canary=False)
+    carry_out(session, consent, todo, state, run, canary=False)
     return todo
 
 
-def judged(cluster: ClusterSpec, now: ClusterState) -> Case:
+def judged(cluster: ClusterSpec, state: ClusterState) -> Case:
     """Find the active alarms, and the members whose databases must shrink."""
-    kinds = frozenset(kind for each in raised(now).values() for kind in each)
+    kinds = frozenset(kind for each in raised(state).values() for kind in each)
     full = [
         node.name
         for node in cluster.nodes
-        if (host := now.serving.get(node.name)) and filled(node, host) >= NEARLY
+        if (host := state.serving.get(node.name)) and filled(node, host) >= NEARLY
     ]
     return Case(kinds, tuple(full) if NOSPACE in kinds else ())
 
 
-def _disarmed(now: ClusterState) -> ClusterState:
+def _disarmed(state: ClusterState) -> ClusterState:
     """Return the state without alarms. Under a CORRUPT alarm, a gate allows nothing but a replacement."""
     hosts = {
         name: replace(host, endpoint=replace(host.endpoint, errors=())) if host.endpoint else host
-        for name, host in now.hosts.items()
+        for name, host in state.hosts.items()
     }
-    return replace(now, hosts=hosts)
+    return replace(state, hosts=hosts)
 
 
 def plan(cluster: ClusterSpec, at: DefragState, case: Case, *dangers: Coded) -> Plan:
@@ -140,38 +140,38 @@ def _first(at: DefragState, case: Case) -> Iterator[Stage]:
         yield compact.stage(at.now, compact.reached(at.now)[0])
 
 
-def disarm_stage(now: ClusterState, case: Case) -> Iterator[Stage]:
+def disarm_stage(state: ClusterState, case: Case) -> Iterator[Stage]:
     """Disarm, and check that every voter accepts writes. One that is still too big would raise the alarm again."""
-    yield _disarming(now, agreed=CORRUPT in case.kinds and not case.full)
+    yield _disarming(state, agreed=CORRUPT in case.kinds and not case.full)
     steps = tuple(
         ProveWrites(name, host.installed.client)
-        for name, host in sorted(now.serving.items())
+        for name, host in sorted(state.serving.items())
         if host.installed
     )
     yield Stage("Check that every member accepts writes", steps, until=_no_alarm, deadline=DISARM_DEADLINE)
 
 
-def _disarming(now: ClusterState, *, agreed: bool) -> Stage:
-    node, _ = membership.voter_to_ask(now)
-    return Stage("Disarm the alarms", (DisarmAlarms(node, now.installed[node].client, agreed),))
+def _disarming(state: ClusterState, *, agreed: bool) -> Stage:
+    node, _ = membership.voter_to_ask(state)
+    return Stage("Disarm the alarms", (DisarmAlarms(node, state.installed[node].client, agreed),))
 
 
-def _no_alarm(now: ClusterState) -> str | None:
-    left = sorted({kind for each in raised(now).values() for kind in each})
+def _no_alarm(state: ClusterState) -> str | None:
+    left = sorted({kind for each in raised(state).values() for kind in each})
     return f"the alarm {' and '.join(left)} is still active" if left else None
 
 
-def refuse_short(cluster: ClusterSpec, now: ClusterState, todo: Plan) -> None:
+def refuse_short(cluster: ClusterSpec, state: ClusterState, todo: Plan) -> None:
     """Refuse if a voter is down, so that no other can be defragmented. Advise bringing it back or removing it."""
     closed = any(isinstance(stage.gate, Permit) and stage.gate.lasting_refusals for stage in todo.stages)
-    away = [voter.name for voter in quorum_view(now).voters if not voter.live]
+    away = [voter.name for voter in quorum_view(state).voters if not voter.live]
     if not closed or not away:
         return
-    down = [name for name in away if name in now.hosts and now.hosts[name].data is Data.MEMBER]
+    down = [name for name in away if name in state.hosts and state.hosts[name].data is Data.MEMBER]
     lost = [name for name in away if name not in down]
-    fixes = [wording_of(cluster, now).say(Remedy.START)] if down else []
+    fixes = [wording_of(cluster, state).say(Remedy.START)] if down else []
     if lost:
-        instead = {place.lost: place.command for place in vacancies(cluster, now)}
+        instead = {place.lost: place.command for place in vacancies(cluster, state)}
         removing = ", ".join(instead.get(name) or f"`remove-node --name {name}`" for name in lost)
         fixes.append(f"bring back {' and '.join(lost)} (if permanently lost, run {removing})")
     raise Refused(
@@ -181,16 +181,16 @@ def refuse_short(cluster: ClusterSpec, now: ClusterState, todo: Plan) -> None:
     )
 
 
-def refuse_full(cluster: ClusterSpec, now: ClusterState, nodes: Collection[str]) -> None:
+def refuse_full(cluster: ClusterSpec, state: ClusterState, nodes: Collection[str]) -> None:
     """Refuse to disarm while a database is at its quota: the next write would raise the alarm again."""
     over = {
         node.name: f"{size(host.endpoint.db_size)} of {size(quota_of(node, host) or 0)}"
         for node in cluster.nodes
-        if node.name in nodes and (host := now.hosts.get(node.name)) and host.endpoint and full(node, host)
+        if node.name in nodes and (host := state.hosts.get(node.name)) and host.endpoint and full(node, host)
     }
     if over:
         how = wording_of(cluster).say(Remedy.DELETE_KEYS)
-        raising = dict.fromkeys(advise_raising(now.hosts[name]) for name in over)
+        raising = dict.fromkeys(advise_raising(state.hosts[name]) for name in over)
         fix = f"delete keys ({how}), or {'; '.join(raising)}"
         raise Failed(
             "the keys fill the whole quota even after compaction and defragmentation, so the alarm stays active",

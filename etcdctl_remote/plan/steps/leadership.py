@@ -33,9 +33,9 @@ class MoveLeader:
     def __str__(self) -> str:
         return f"transfer leadership to {self.to}, if {self.host} is the leader"
 
-    def needless(self, now: ClusterState) -> bool:
+    def needless(self, state: ClusterState) -> bool:
         """Whether it was just seen as a follower, and stops next. If it is the leader after all, etcd handles that."""
-        host = now.hosts.get(self.host)
+        host = state.hosts.get(self.host)
         seen = host.endpoint if host else None
         return self.stops and seen is not None and seen.leader not in (0, seen.member_id)
 

@@ -64,26 +64,28 @@ class AttachedObserver(Observer):
         lost = {name: bare(name, problem) for name, problem in silent.items()}
         hints = {name: _advise(problem, ClusterState(hosts)) for name, problem in silent.items()}
         theirs = frozenset(name for name, problem in silent.items() if isinstance(problem, NotOurs))
-        now = case_matched(self.cluster, ClusterState(hosts, lost, began, hints, theirs))
-        return self._links_tried(None, without_split(now))
+        state = case_matched(self.cluster, ClusterState(hosts, lost, began, hints, theirs))
+        return self._links_tried(None, without_split(state))
 
     def refreshed(self, seen: ClusterState) -> ClusterState | None:
         """Our lock means nothing to the owner's tools, so the hosts are always read again."""
         return None
 
-    def examined(self, now: ClusterState) -> ClusterState:
+    def examined(self, state: ClusterState) -> ClusterState:
         def examine(seen: HostState) -> HostState:
             log = self.placement(seen.node).runner.log(self.fleet.hosts[seen.node], LINES)
             return replace(seen, failure=failure_in(seen, log))
 
-        unhealthy = {name: host for name, host in now.hosts.items() if not host.health.ok}
+        unhealthy = {name: host for name, host in state.hosts.items() if not host.health.ok}
         return replace(
-            now, hosts={**now.hosts, **answered(self.fleet.spread(unhealthy, examine), "examine")[0]}
+            state, hosts={**state.hosts, **answered(self.fleet.spread(unhealthy, examine), "examine")[0]}
         )
 
-    def explain(self, now: ClusterState, reason: str) -> Problem:
+    def explain(self, state: ClusterState, reason: str) -> Problem:
         """During a restore `status` reports only that, so the members' logs are quoted here."""
-        causes = {name: host.failure.seen for name, host in self.examined(now).hosts.items() if host.failure}
+        causes = {
+            name: host.failure.seen for name, host in self.examined(state).hosts.items() if host.failure
+        }
         return TimedOut(reason, "`status` says what to do, and `logs` shows etcd's last messages", causes)
 
     def certificates_of(self, host: Host) -> NodeCertificates:
@@ -100,14 +102,14 @@ class AttachedObserver(Observer):
         return [fault for faults in found.values() for fault in faults]
 
     def with_unusable(
-        self, now: ClusterState, on_disk: dict[str, NodeCertificates] | None = None
+        self, state: ClusterState, on_disk: dict[str, NodeCertificates] | None = None
     ) -> ClusterState:
-        hosts = dict(now.hosts)
+        hosts = dict(state.hosts)
         for name, seen in (self.certificates() if on_disk is None else on_disk).items():
             if host := hosts.get(name):
                 own = (each for each in seen.owners if each.role in MEMBER_FILES)
                 hosts[name] = replace(host, overrides=(*host.overrides, *bad_certificates(own)))
-        return replace(now, hosts=hosts)
+        return replace(state, hosts=hosts)
 
     def placement(self, node: str) -> Placement:
         member = self.connections.members[node]

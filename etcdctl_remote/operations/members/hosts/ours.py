@@ -104,22 +104,22 @@ class OurHosts(MemberHosts):
         return Joiner(self.desired, change.new, _once_cleared(change, state).hosts[change.new.name], members)
 
 
-def _refuse_intact(change: Replacement, now: ClusterState) -> None:
+def _refuse_intact(change: Replacement, state: ClusterState) -> None:
     """Refuse a reinstalled host that has kept its member's data: it only needs etcd."""
-    host = now.hosts.get(change.new.name)
+    host = state.hosts.get(change.new.name)
     marker = host.marker if change.same_host and host and has_data_only(host) else None
-    if marker and any(member.id == marker.member_id for member in now.members):
+    if marker and any(member.id == marker.member_id for member in state.members):
         raise Refused(
             f"{change.name} still has its member's data, and only etcd is missing; nothing was changed",
             "run `deploy` to install etcd and start the member with its data",
         )
 
 
-def _clear_host(change: Replacement, now: ClusterState) -> Iterator[Stage]:
+def _clear_host(change: Replacement, state: ClusterState) -> Iterator[Stage]:
     """Stop the old member on the host that stays, and move its data aside; the binaries stay."""
-    if not _has_remains(change, now):
+    if not _has_remains(change, state):
         return
-    host = now.hosts[change.new.name]
+    host = state.hosts[change.new.name]
     cluster = change.old.cluster
     marks = (cluster.paths.marker, cluster.paths.identity, cluster.paths.restore_note)
     # The marker goes last: after an interruption the next run must still know that the host is ours.
@@ -137,16 +137,16 @@ def _data_to_move(cluster: ClusterSpec, host: HostState) -> tuple[str, ...]:
     return (*(path for path, data in data_paths(cluster, host) if data in OURS), *host.former)
 
 
-def _has_remains(change: Replacement, now: ClusterState) -> bool:
+def _has_remains(change: Replacement, state: ClusterState) -> bool:
     """Whether the host stays, is ours, and has remains of the old member."""
-    host = now.hosts.get(change.new.name)
+    host = state.hosts.get(change.new.name)
     cluster = change.old.cluster
     if not change.same_host or host is None or not change.old.owns(host):
         return False
     if change.going:
         return True
     marked = host.marker.member_id if host.marker else host.member_id
-    if successor := member_of(cluster, now, change.new):
+    if successor := member_of(cluster, state, change.new):
         return marked not in (None, successor.id)
     return host.unit.running or host.data in (Data.MEMBER, Data.NO_LOG) or marked is not None
 

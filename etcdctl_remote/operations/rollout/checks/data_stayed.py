@@ -11,30 +11,30 @@ from ..desired_state import DesiredState
 
 
 def data_stayed(
-    want: DesiredState | None, now: ClusterState, nodes: Collection[str], also: Gate | None = None
+    desired: DesiredState | None, state: ClusterState, nodes: Collection[str], also: Gate | None = None
 ) -> Gate:
     """No data of `nodes` has appeared or disappeared since the plan was made, and `also` holds.
 
-    The operator may take minutes to confirm, so the data is checked again right before the step. `want` recognises
+    The operator may take minutes to confirm, so the data is checked again right before the step. `desired` recognises
     the data of a first start, so members that have their data need none.
     """
 
     def gate(later: ClusterState) -> str | None:
-        changed = [what for name in nodes if (what := _changed(want, name, now, later))]
+        changed = [what for name in nodes if (what := _changed(desired, name, state, later))]
         return "; ".join(changed) or (also(later) if also else None)
 
     return gate
 
 
-def _changed(want: DesiredState | None, name: str, now: ClusterState, later: ClusterState) -> str | None:
+def _changed(desired: DesiredState | None, name: str, state: ClusterState, later: ClusterState) -> str | None:
     """Describe how a host's data directories changed, unless its own etcd changed them."""
     if name not in later.hosts:
         return f"{name}: {later.why_unseen(name)}"
-    before = now.hosts[name]
+    before = state.hosts[name]
     after = later.hosts[name]
     if after.health.serves_reads and not before.health.serves_reads and (place := other_data_dir(after)):
         return f"{name}: its unit pointed etcd to {place}, and etcd is now running with the data there"
-    ours = want is not None and after.token == want.generation.token
+    ours = desired is not None and after.token == desired.generation.token
     own_start = ours and (after.unit.running or not before.unit.stopped)
     log_inside = bool(after.installed and after.installed.wal.startswith(f"{after.installed.data}/"))
     for was, is_ in ((before.data, after.data), (before.wal, after.wal)):

@@ -24,9 +24,11 @@ FIRST_START_KEYS = ("ExecStartPre", "EnvironmentFile")
 """The keys by which a founding member's unit tells etcd that its cluster is new."""
 
 
-def unfit_data_directory(want: DesiredState, now: ClusterState) -> dict[str, str]:
+def unfit_data_directory(desired: DesiredState, state: ClusterState) -> dict[str, str]:
     return {
-        name: why for name, host in now.hosts.items() for why in data_directory_faults(want.cluster, host)
+        name: why
+        for name, host in state.hosts.items()
+        for why in data_directory_faults(desired.cluster, host)
     }
 
 
@@ -65,7 +67,7 @@ def data_directory_faults(cluster: ClusterSpec, host: HostState) -> Iterator[str
             )
 
 
-def digest_cleared(want: DesiredState, now: ClusterState) -> dict[str, str]:
+def digest_cleared(desired: DesiredState, state: ClusterState) -> dict[str, str]:
     """Without the digest in its environment, we cannot know what a process was started with.
 
     Only a ready process counts: one that keeps failing may have exited before its environment was read.
@@ -73,34 +75,34 @@ def digest_cleared(want: DesiredState, now: ClusterState) -> dict[str, str]:
     return {
         name: f"etcd runs without ETCDCTL_REMOTE_DIGEST in its environment, because a drop-in clears it "
         f"({' '.join(host.dropins)}). Remove the empty `Environment=` line from the drop-in"
-        for name, host in now.hosts.items()
+        for name, host in state.hosts.items()
         if host.unit.running
         and host.unit.active == "active"
         and host.unit.digest is None
-        and host.token == want.generation.token
+        and host.token == desired.generation.token
         and host.dropins
     }
 
 
-def guard_cleared(want: DesiredState, now: ClusterState) -> dict[str, str]:
+def guard_cleared(desired: DesiredState, state: ClusterState) -> dict[str, str]:
     """A member whose marker is not written or not checked could start without its data."""
-    return unguarded(now)
+    return unguarded(state)
 
 
-def unguarded(now: ClusterState) -> dict[str, str]:
+def unguarded(state: ClusterState) -> dict[str, str]:
     """Find the drop-ins that disable the guard."""
     return {
         name: f"a drop-in disables the check that keeps a member from starting without its data: {_take_out(lines)}"
-        for name, host in now.hosts.items()
+        for name, host in state.hosts.items()
         if (lines := [line for line in host.emptied if _guards(line.key, host)])
     }
 
 
-def first_start_cleared(want: DesiredState, now: ClusterState) -> dict[str, str]:
+def first_start_cleared(desired: DesiredState, state: ClusterState) -> dict[str, str]:
     """Without this setting, a founding member looks for a cluster to join and finds none."""
     return {
         name: f"a drop-in clears the setting that etcd needs for its first start: {_take_out(lines)}"
-        for name, host in now.hosts.items()
+        for name, host in state.hosts.items()
         if host.data is not Data.MEMBER and not host.marker
         if (lines := [line for line in host.emptied if line.key in FIRST_START_KEYS])
     }
@@ -116,32 +118,34 @@ def _take_out(lines: list[ClearedKey]) -> str:
 
 
 @reports("needs-repair")
-def overridden(want: DesiredState, now: ClusterState) -> dict[str, str]:
+def overridden(desired: DesiredState, state: ClusterState) -> dict[str, str]:
     """Settings outside our unit outlast a deploy, and would change the member at its next start."""
     return {
         name: "; ".join(left)
-        for name, host in now.hosts.items()
+        for name, host in state.hosts.items()
         if (left := [str(each) for each in host.overrides if not each.by_deploy])
     }
 
 
-def masked(want: DesiredState, now: ClusterState) -> dict[str, str]:
+def masked(desired: DesiredState, state: ClusterState) -> dict[str, str]:
     """etcd was masked on purpose, and writing the unit would silently undo that."""
-    return {name: describe_masked(host) for name, host in now.hosts.items() if host.unit.enabled == "masked"}
+    return {
+        name: describe_masked(host) for name, host in state.hosts.items() if host.unit.enabled == "masked"
+    }
 
 
-def user_missing(want: DesiredState, now: ClusterState) -> dict[str, str]:
+def user_missing(desired: DesiredState, state: ClusterState) -> dict[str, str]:
     """A user that is created again may get another id, and the running etcd would lose access to its files."""
-    running = (host for host in now.hosts.values() if host.unit.running)
+    running = (host for host in state.hosts.values() if host.unit.running)
     return {host.node: str(found) for host in running for found in missing_account(host)}
 
 
-def log_directory_unwritable(want: DesiredState, now: ClusterState) -> dict[str, str]:
+def log_directory_unwritable(desired: DesiredState, state: ClusterState) -> dict[str, str]:
     return {
         node.name: why
-        for node in want.cluster.nodes
-        if node.name in now.hosts
-        for why in log_directory_faults(want.cluster.user, node.settings, now.hosts[node.name])
+        for node in desired.cluster.nodes
+        if node.name in state.hosts
+        for why in log_directory_faults(desired.cluster.user, node.settings, state.hosts[node.name])
     }
 
 
@@ -156,16 +160,16 @@ def log_directory_faults(user: str, settings: Mapping[str, str], host: HostState
             )
 
 
-def shared_directory_unfit(want: DesiredState, now: ClusterState) -> dict[str, str]:
+def shared_directory_unfit(desired: DesiredState, state: ClusterState) -> dict[str, str]:
     """We do not change a directory that already holds other files, so it must suit our files as it is."""
-    config = want.cluster.paths.config
-    user = want.cluster.user
-    token = want.generation.token
+    config = desired.cluster.paths.config
+    user = desired.cluster.user
+    token = desired.generation.token
     found = [
         (name, path, seen)
-        for name, host in now.hosts.items()
-        if not may_change(want.cluster, host, token)
-        for path in (Layout.RELEASES, config, want.cluster.paths.pki)
+        for name, host in state.hosts.items()
+        if not may_change(desired.cluster, host, token)
+        for path in (Layout.RELEASES, config, desired.cluster.paths.pki)
         if (seen := host.paths.get(path)) and seen.others and not (seen.orphan or seen.holds_files_for(user))
     ]
     return {

@@ -56,57 +56,59 @@ def refuse_adoption(hosts: Mapping[str, HostState]) -> None:
 
 
 @reports("not-installed")
-def undeployed(want: DesiredState, now: ClusterState) -> dict[str, str]:
+def undeployed(desired: DesiredState, state: ClusterState) -> dict[str, str]:
     return {
         name: "etcdctl-remote has not installed etcd on this host: run `deploy` first"
-        for name, host in now.hosts.items()
+        for name, host in state.hosts.items()
         if host.installed is None
     }
 
 
 @reports("not-ours")
-def foreign_process(want: DesiredState, now: ClusterState) -> dict[str, str]:
-    cluster = want.cluster
-    token = want.generation.token
-    return {name: ownership.foreign_process_reason(cluster, host, token) for name, host in now.hosts.items()}
+def foreign_process(desired: DesiredState, state: ClusterState) -> dict[str, str]:
+    cluster = desired.cluster
+    token = desired.generation.token
+    return {
+        name: ownership.foreign_process_reason(cluster, host, token) for name, host in state.hosts.items()
+    }
 
 
 @reports("not-ours")
-def other_cluster(want: DesiredState, now: ClusterState) -> dict[str, str]:
-    cluster = want.cluster
-    held = want.generation
-    return {name: ownership.wrong_identity_reason(cluster, held, now, name) for name in now.hosts}
+def other_cluster(desired: DesiredState, state: ClusterState) -> dict[str, str]:
+    cluster = desired.cluster
+    held = desired.generation
+    return {name: ownership.wrong_identity_reason(cluster, held, state, name) for name in state.hosts}
 
 
 @reports("unknown-data")
-def foreign_data(want: DesiredState, now: ClusterState) -> dict[str, str]:
-    return {name: _foreign_data(want, now, name) for name in now.hosts}
+def foreign_data(desired: DesiredState, state: ClusterState) -> dict[str, str]:
+    return {name: _foreign_data(desired, state, name) for name in state.hosts}
 
 
 @reports("unknown-data")
-def foreign_to_restore(want: DesiredState, now: ClusterState) -> dict[str, str]:
+def foreign_to_restore(desired: DesiredState, state: ClusterState) -> dict[str, str]:
     """Describe the data on hosts that belong to another cluster, or to an unknown one.
 
     An interrupted restore onto a blank host leaves data and its note, but perhaps no unit yet.
     """
-    token = want.generation.token
-    cluster = want.cluster
+    token = desired.generation.token
+    cluster = desired.cluster
     found = {}
-    for name, host in now.hosts.items():
+    for name, host in state.hosts.items():
         restoring = cluster.paths.restore_note in host.paths and Data.UNKNOWN not in (host.data, host.wal)
-        data = "" if host.token == token or restoring else _foreign_data(want, now, name)
+        data = "" if host.token == token or restoring else _foreign_data(desired, state, name)
         found[name] = ownership.other_cluster_reason(cluster, host, token) or data
     return found
 
 
-def _foreign_data(want: DesiredState, now: ClusterState, name: str) -> str:
+def _foreign_data(desired: DesiredState, state: ClusterState, name: str) -> str:
     """Describe data that is not, or may not be, ours. The reinstalled host of a member gets advice of its own."""
-    host = now.hosts[name]
-    peer = want.cluster.peer_url(want.cluster.node(name))
-    listed = at(now.members, peer)
+    host = state.hosts[name]
+    peer = desired.cluster.peer_url(desired.cluster.node(name))
+    listed = at(state.members, peer)
     if not listed or host.data is not Data.MEMBER or host.installed or host.marker or host.foreign:
-        return ownership.foreign_data_reason(want.cluster, host, want.generation.token)
-    paths = want.cluster.paths
+        return ownership.foreign_data_reason(desired.cluster, host, desired.generation.token)
+    paths = desired.cluster.paths
     old = {paths.data: "member"} | ({paths.wal: "*wal"} if paths.wal else {})
     aside = " && ".join(
         f"mkdir -m 700 {path}/moved-aside.old && mv {path}/{what} {path}/moved-aside.old/"
@@ -119,21 +121,21 @@ def _foreign_data(want: DesiredState, now: ClusterState, name: str) -> str:
 
 
 @reports("wrong-data")
-def other_members_data(want: DesiredState, now: ClusterState) -> dict[str, str]:
-    return {name: describe_other_data(now, host) for name, host in now.hosts.items()}
+def other_members_data(desired: DesiredState, state: ClusterState) -> dict[str, str]:
+    return {name: describe_other_data(state, host) for name, host in state.hosts.items()}
 
 
 @reports("several-clusters")
-def two_clusters(want: DesiredState, now: ClusterState) -> dict[str, str]:
-    return advise_other_clusters(now)
+def two_clusters(desired: DesiredState, state: ClusterState) -> dict[str, str]:
+    return advise_other_clusters(state)
 
 
 @reports("wrong-data")
-def former_member(names: Collection[str], want: DesiredState, now: ClusterState) -> dict[str, str]:
+def former_member(names: Collection[str], desired: DesiredState, state: ClusterState) -> dict[str, str]:
     """A member that was removed or has lost its data cannot rejoin under its old id."""
     seen = {}
-    for name, host in ((name, now.hosts[name]) for name in names):
-        mine = at(now.members, want.cluster.peer_url(want.cluster.node(name)))
+    for name, host in ((name, state.hosts[name]) for name in names):
+        mine = at(state.members, desired.cluster.peer_url(desired.cluster.node(name)))
         marked = host.marker.member_id if host.marker else host.member_id
         if host.data is Data.MEMBER and marked is not None and (mine is None or mine.id != marked):
             seen[name] = (
@@ -142,30 +144,30 @@ def former_member(names: Collection[str], want: DesiredState, now: ClusterState)
             )
         elif mine and lost_data(mine, host):
             seen[name] = (
-                f"was member {mine.id:x}, but {data_loss.describe_missing(want.cluster, host)}. "
+                f"was member {mine.id:x}, but {data_loss.describe_missing(desired.cluster, host)}. "
                 f"Run `replace-node --name {name}`. If its disk is just not mounted, mount it instead"
             )
     return seen
 
 
 @reports("data-lost")
-def wiped(want: DesiredState, now: ClusterState) -> dict[str, str]:
+def wiped(desired: DesiredState, state: ClusterState) -> dict[str, str]:
     """Find members that lost their data or log. A reinstalled host has no marker, so the member list counts too."""
-    paths = want.cluster.paths
+    paths = desired.cluster.paths
     seen = {}
-    for name, host in now.hosts.items():
+    for name, host in state.hosts.items():
         lost = [(paths.data, host.data)] if host.data is not Data.MEMBER else []
         lost += [(paths.wal, host.wal)] if paths.wal and host.wal is not Data.MEMBER else []
-        member = None if host.marker else member_of(want.cluster, now, want.cluster.node(name))
+        member = None if host.marker else member_of(desired.cluster, state, desired.cluster.node(name))
         id = host.marker.member_id if host.marker else member.id if member and member.started else None
-        if lost and data_loss.runs_without_data(want.cluster, host):
-            seen[name] = data_loss.runs_without_data_advice(want.cluster, now, host)
+        if lost and data_loss.runs_without_data(desired.cluster, host):
+            seen[name] = data_loss.runs_without_data_advice(desired.cluster, state, host)
         elif lost and (fix := hidden_data(host)):
             seen[name] = f"was a member, but {fix}"
         elif lost and id is not None:
             what = " and ".join(f"{path} {data_loss.HOLDS[data]}" for path, data in lost)
-            fix = data_loss.advise_replacement(want.cluster, now, name)
-            if now.uncertain:
+            fix = data_loss.advise_replacement(desired.cluster, state, name)
+            if state.uncertain:
                 fix = f"replace it with {command_for_lost_data(host)}"
             seen[name] = f"was member {id:x}, but {what}. {data_loss.NEVER_START} {fix}"
     return seen

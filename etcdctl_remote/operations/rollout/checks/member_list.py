@@ -14,39 +14,39 @@ from ..desired_state import DesiredState
 
 
 @reports("member-change-unfinished")
-def interrupted(want: DesiredState, now: ClusterState) -> dict[str, str]:
+def interrupted(desired: DesiredState, state: ClusterState) -> dict[str, str]:
     """Name the unfinished removal or replacement that explains why a node differs from the member list."""
-    pending = pending_change.advice(want.cluster, now)
-    return {name: line for name, line in pending.items() if name in undeployable(want, now)}
+    pending = pending_change.advice(desired.cluster, state)
+    return {name: line for name, line in pending.items() if name in undeployable(desired, state)}
 
 
 @reports("members-differ")
-def unexplained(want: DesiredState, now: ClusterState) -> dict[str, str]:
+def unexplained(desired: DesiredState, state: ClusterState) -> dict[str, str]:
     """Return the differences that no unfinished task explains: the usual advice could undo such a task."""
-    pending = interrupted(want, now)
-    return {name: what for name, what in undeployable(want, now).items() if name not in pending}
+    pending = interrupted(desired, state)
+    return {name: what for name, what in undeployable(desired, state).items() if name not in pending}
 
 
-def undeployable(want: DesiredState, now: ClusterState) -> dict[str, str]:
+def undeployable(desired: DesiredState, state: ClusterState) -> dict[str, str]:
     """Return the differences that the plan does not resolve; a wrong address comes before all others."""
-    going = moving(want, now)
-    found = {name: what for name, what in differences(want, now).items() if name not in going}
-    away = misplaced_voters(want.cluster, now)
+    going = moving(desired, state)
+    found = {name: what for name, what in differences(desired, state).items() if name not in going}
+    away = misplaced_voters(desired.cluster, state)
     return {name: what for name, what in found.items() if name in away} or found
 
 
-def moving(want: DesiredState, now: ClusterState) -> dict[str, Member]:
+def moving(desired: DesiredState, state: ClusterState) -> dict[str, Member]:
     """Find the voters that get a new peer URL: those in `want.moving`, and all whose port changes."""
     return {
         name: member
-        for name, member in misplaced_voters(want.cluster, now).items()
-        if name in want.moving or other_port(want.cluster, want.cluster.node(name), member)
+        for name, member in misplaced_voters(desired.cluster, state).items()
+        if name in desired.moving or other_port(desired.cluster, desired.cluster.node(name), member)
     }
 
 
-def misplaced_voters(cluster: ClusterSpec, now: ClusterState) -> dict[str, Member]:
+def misplaced_voters(cluster: ClusterSpec, state: ClusterState) -> dict[str, Member]:
     """Find the voters that are listed at another peer URL than the inventory gives their nodes."""
-    found = ((node, member_of(cluster, now, node)) for node in cluster.nodes)
+    found = ((node, member_of(cluster, state, node)) for node in cluster.nodes)
     return {
         node.name: member
         for node, member in found
@@ -57,9 +57,9 @@ def misplaced_voters(cluster: ClusterSpec, now: ClusterState) -> dict[str, Membe
     }
 
 
-def refuse_misplaced(cluster: ClusterSpec, now: ClusterState) -> None:
+def refuse_misplaced(cluster: ClusterSpec, state: ClusterState) -> None:
     """Refuse while voters are not at their inventory addresses: a new member would not find them."""
-    if away := misplaced_voters(cluster, now):
+    if away := misplaced_voters(cluster, state):
         raise Refused(
             f"the inventory has a new address for {', '.join(away)}; nothing was changed",
             "; ".join(
@@ -69,9 +69,9 @@ def refuse_misplaced(cluster: ClusterSpec, now: ClusterState) -> None:
         )
 
 
-def misnamed(cluster: ClusterSpec, now: ClusterState) -> dict[str, str]:
+def misnamed(cluster: ClusterSpec, state: ClusterState) -> dict[str, str]:
     """Find the nodes whose hosts run a member of this cluster with another name."""
-    marks = {name: host.marker for name, host in now.hosts.items() if host.marker}
+    marks = {name: host.marker for name, host in state.hosts.items() if host.marker}
     return {
         name: f"is member {mark.name}, not {name}: {advise_name(cluster, name, mark.name)}"
         for name, mark in marks.items()
@@ -80,26 +80,26 @@ def misnamed(cluster: ClusterSpec, now: ClusterState) -> dict[str, str]:
 
 
 @reports("members-differ")
-def differences(want: DesiredState, now: ClusterState) -> dict[str, str]:
+def differences(desired: DesiredState, state: ClusterState) -> dict[str, str]:
     """Give advice for nodes that are not members, members that are not nodes, and members at other URLs."""
-    if not now.members:
+    if not state.members:
         return {}
-    cluster = want.cluster
-    displaced = _displaced(want, now)
-    others = [member for member in now.members if member not in displaced.values()]
+    cluster = desired.cluster
+    displaced = _displaced(desired, state)
+    others = [member for member in state.members if member not in displaced.values()]
     seen: dict[str, str] = {}
     for node in cluster.nodes:
         name = node.name
         peer = cluster.peer_url(node)
-        if (member := at(others, peer)) and (what := _unfit(want, now, node, member)):
+        if (member := at(others, peer)) and (what := _unfit(desired, state, node, member)):
             seen[name] = what
         elif own := displaced.get(name):
             seen[name] = (
                 f"its peer URL is {peer} in the inventory, but {' '.join(own.peer_urls)} in the member list: "
                 f"{advise_peer_url(cluster, node, own)}"
             )
-        elif at(now.members, peer) is None:
-            seen[name] = f"{peer} is not in the member list: run `{_task(now, name)} --name {name}`"
+        elif at(state.members, peer) is None:
+            seen[name] = f"{peer} is not in the member list: run `{_task(state, name)} --name {name}`"
     wanted = {cluster.peer_url(node) for node in cluster.nodes}
     for member in others:
         name = member.name or f"{member.id:x}"
@@ -111,37 +111,37 @@ def differences(want: DesiredState, now: ClusterState) -> dict[str, str]:
     return seen
 
 
-def _unfit(want: DesiredState, now: ClusterState, node: NodeSpec, member: Member) -> str:
+def _unfit(desired: DesiredState, state: ClusterState, node: NodeSpec, member: Member) -> str:
     """Say why a deploy cannot run the member that is listed at a node's address; empty if it can."""
-    host = now.hosts[node.name]
-    if removed := _former(now, host):
+    host = state.hosts[node.name]
+    if removed := _former(state, host):
         return (
             f"is member {member.id:x} in the member list, but has the data of the removed member {removed:x}: run "
             f"`replace-node --name {node.name}` to move this data aside and add it as a new member"
         )
     blank = host.data is not Data.MEMBER and host.marker is None
-    return _unstarted(want, now, node.name, member) if blank and not member.started else ""
+    return _unstarted(desired, state, node.name, member) if blank and not member.started else ""
 
 
-def _former(now: ClusterState, host: HostState) -> int | None:
+def _former(state: ClusterState, host: HostState) -> int | None:
     """Return the id of the removed member whose data the host has; another cluster's data is not judged here."""
-    if host.written_by and host.written_by[0] not in now.cluster_ids:
+    if host.written_by and host.written_by[0] not in state.cluster_ids:
         return None
-    return host.holds if all(member.id != host.holds for member in now.members) else None
+    return host.holds if all(member.id != host.holds for member in state.members) else None
 
 
-def _unstarted(want: DesiredState, now: ClusterState, name: str, member: Member) -> str:
+def _unstarted(desired: DesiredState, state: ClusterState, name: str, member: Member) -> str:
     """Say why a deploy does not start a member for the first time; empty for a founding member.
 
     etcd derives the cluster id from the founding members: started with another list, it founds another cluster.
     """
-    cluster, founding = want.bootstrap_ids(want.cluster.node(name))
+    cluster, founding = desired.bootstrap_ids(desired.cluster.node(name))
     if member.id != founding:
         return (
             f"was added as member {member.id:x} but never started: "
             f"run `add-node --name {name}` to finish adding it"
         )
-    if now.cluster_ids and cluster not in now.cluster_ids:
+    if state.cluster_ids and cluster not in state.cluster_ids:
         return (
             "is a founding member that never started, and the inventory's nodes have changed since. Starting it now "
             f"would create a second cluster. Run `replace-node --name {name}` to add it as a new member"
@@ -149,19 +149,19 @@ def _unstarted(want: DesiredState, now: ClusterState, name: str, member: Member)
     return ""
 
 
-def _task(now: ClusterState, name: str) -> str:
+def _task(state: ClusterState, name: str) -> str:
     """Name the task for a node that is not listed: `replace-node` if it has been a member."""
-    listed = any(member.name == name for member in now.members)
-    return "replace-node" if listed else task_to_join(now.hosts[name])
+    listed = any(member.name == name for member in state.members)
+    return "replace-node" if listed else task_to_join(state.hosts[name])
 
 
-def _displaced(want: DesiredState, now: ClusterState) -> dict[str, Member]:
+def _displaced(desired: DesiredState, state: ClusterState) -> dict[str, Member]:
     """Find the nodes whose member, matched by id, has another peer URL than the inventory's."""
     found = {}
-    for node in want.cluster.nodes:
-        host = now.hosts[node.name]
+    for node in desired.cluster.nodes:
+        host = state.hosts[node.name]
         id = host.marker.member_id if host.marker and host.member_id is None else host.member_id
-        member = next((member for member in now.members if member.id == id), None)
-        if member and want.cluster.peer_url(node) not in member.peer_urls:
+        member = next((member for member in state.members if member.id == id), None)
+        if member and desired.cluster.peer_url(node) not in member.peer_urls:
             found[node.name] = member
     return found

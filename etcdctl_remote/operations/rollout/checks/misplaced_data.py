@@ -19,26 +19,28 @@ MOVING = f'{page("docs/files.md")}, "Move the data to another disk"'
 BACK = f"change the inventory back to match the host. To move data, see {MOVING}"
 
 
-def misplaced(want: DesiredState, now: ClusterState) -> dict[str, str]:
+def misplaced(desired: DesiredState, state: ClusterState) -> dict[str, str]:
     """Explain for each host why a deploy would separate the member from its data."""
-    later = deferred(want, now)
+    later = deferred(desired, state)
     return {
         name: what
-        for name in now.hosts
-        if name not in later and (what := _misplaced(want.cluster, now, name))
+        for name in state.hosts
+        if name not in later and (what := _misplaced(desired.cluster, state, name))
     }
 
 
-def deferred(want: DesiredState, now: ClusterState) -> dict[str, str]:
+def deferred(desired: DesiredState, state: ClusterState) -> dict[str, str]:
     """Return the replacements to postpone while other members are down: etcd adds no member meanwhile."""
-    if not want.defer_replacements:
+    if not desired.defer_replacements:
         return {}
-    found = {name: what for name, host in now.hosts.items() if (what := _elsewhere(want.cluster, now, host))}
-    down = any(not host.health.serves_reads for name, host in now.hosts.items() if name not in found)
+    found = {
+        name: what for name, host in state.hosts.items() if (what := _elsewhere(desired.cluster, state, host))
+    }
+    down = any(not host.health.serves_reads for name, host in state.hosts.items() if name not in found)
     return found if down else {}
 
 
-def retrying_elsewhere(now: ClusterState) -> tuple[str, ...]:
+def retrying_elsewhere(state: ClusterState) -> tuple[str, ...]:
     """Name the members that systemd may be starting in a directory without their data.
 
     A start that is in progress when the others come back would join from there, with its id and an empty log.
@@ -46,7 +48,7 @@ def retrying_elsewhere(now: ClusterState) -> tuple[str, ...]:
     """
     return tuple(
         name
-        for name, host in now.hosts.items()
+        for name, host in state.hosts.items()
         if not host.unit.stopped and host.unit.active != "active"
         if host.wrong_dir or host.unit.needs_reload or other_data_dir(host)
     )
@@ -62,22 +64,22 @@ def without(todo: Plan, later: Mapping[str, str]) -> Plan:
     return replace(todo, stages=tuple(each for each in stages if each.steps), notes=(*todo.notes, *notes))
 
 
-def _misplaced(cluster: ClusterSpec, now: ClusterState, name: str) -> str | None:
-    host = now.hosts[name]
+def _misplaced(cluster: ClusterSpec, state: ClusterState, name: str) -> str | None:
+    host = state.hosts[name]
     if Data.MEMBER not in (host.data, host.wal):
         return None
     if host.wrong_dir and host.wrong_dir.by:
         return str(missing_files(host))
-    return _elsewhere(cluster, now, host) or moved(cluster, host)
+    return _elsewhere(cluster, state, host) or moved(cluster, host)
 
 
-def _elsewhere(cluster: ClusterSpec, now: ClusterState, host: HostState) -> str:
+def _elsewhere(cluster: ClusterSpec, state: ClusterState, host: HostState) -> str:
     """Advise replacing a member that has continued in another directory."""
     if Data.MEMBER not in (host.data, host.wal) or (host.wrong_dir and host.wrong_dir.by):
         return ""
     if host.health.serves_reads and (place := other_data_dir(host)):
         return _outdated_data(host, place)
-    if in_place(cluster, host) or not _some_in_place(cluster, now):
+    if in_place(cluster, host) or not _some_in_place(cluster, state):
         return ""
     return f"{_outdated_data(host, host.installed.data if host.installed else '')}. Or {BACK}"
 
@@ -90,9 +92,9 @@ def _outdated_data(host: HostState, place: str) -> str:
     return f"{seen}. Run `replace-node --name {host.node}` to add it as a new member that uses the inventory's directories"
 
 
-def _some_in_place(cluster: ClusterSpec, now: ClusterState) -> bool:
+def _some_in_place(cluster: ClusterSpec, state: ClusterState) -> bool:
     """Whether a healthy member uses the inventory's directories. Then they are right, and others can be replaced."""
-    return any(in_place(cluster, host) for host in now.serving.values())
+    return any(in_place(cluster, host) for host in state.serving.values())
 
 
 def in_place(cluster: ClusterSpec, host: HostState) -> bool:

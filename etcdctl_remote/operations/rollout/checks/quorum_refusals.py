@@ -14,52 +14,52 @@ from ....values.codes import Coded
 from ..desired_state import DesiredState
 
 
-def denied(want: DesiredState, now: ClusterState) -> Refused:
+def denied(desired: DesiredState, state: ClusterState) -> Refused:
     """Refuse a rolling restart when etcd's auth hides which members have caught up."""
     return Refused(
-        f"{want.cluster.name}: members must restart, but etcd's auth keeps etcdctl-remote from checking their health; "
+        f"{desired.cluster.name}: members must restart, but etcd's auth keeps etcdctl-remote from checking their health; "
         "nothing was changed",
-        auth.advise_users(now.denied, want.cluster.paths.etcdctl),
-        {name: auth.denial(name, now.hosts[name]) for name in now.denied},
+        auth.advise_users(state.denied, desired.cluster.paths.etcdctl),
+        {name: auth.denial(name, state.hosts[name]) for name in state.denied},
     )
 
 
-def stop_by_hand(want: DesiredState, now: ClusterState, names: Collection[str]) -> Refused:
+def stop_by_hand(desired: DesiredState, state: ClusterState, names: Collection[str]) -> Refused:
     """The gate stops no member while there may be a quorum, not even one that has never come up."""
     return Refused(
-        f"{want.cluster.name}: etcd must be stopped on {', '.join(names)} to fix its unit, but deploy stops no member "
-        f"while the quorum is unknown (no clear response from {', '.join(now.uncertain)}); nothing was changed",
+        f"{desired.cluster.name}: etcd must be stopped on {', '.join(names)} to fix its unit, but deploy stops no member "
+        f"while the quorum is unknown (no clear response from {', '.join(state.uncertain)}); nothing was changed",
         f"stop it yourself: run `sudo systemctl stop etcd` on {', '.join(names)}, then `deploy`",
         dict.fromkeys(names, "etcd is not serving clients, and systemd keeps starting it with a wrong unit"),
     )
 
 
-def _why_unhealthy(want: DesiredState, now: ClusterState, name: str) -> str:
-    return describe_cause(want.cluster, now, name) or conditions.why_unhealthy(now, name)
+def _why_unhealthy(desired: DesiredState, state: ClusterState, name: str) -> str:
+    return describe_cause(desired.cluster, state, name) or conditions.why_unhealthy(state, name)
 
 
-def lost_quorum(want: DesiredState, now: ClusterState) -> Refused:
+def lost_quorum(desired: DesiredState, state: ClusterState) -> Refused:
     """List the unhealthy members and the task that helps. An unknown quorum is reported as unknown."""
-    reasons = {name: why for name in sorted(now.hosts) if (why := _why_unhealthy(want, now, name))}
-    if now.uncertain:
+    reasons = {name: why for name in sorted(state.hosts) if (why := _why_unhealthy(desired, state, name))}
+    if state.uncertain:
         hint = (
             "see `health` and `logs`. A client certificate or a permission may be missing, or the members may need "
             "more time"
         )
-        if now.denied:
+        if state.denied:
             hint = (
                 "run `start` to start the members that are down. To get access: "
-                f"{auth.advise_users(now.denied, want.cluster.paths.etcdctl)}"
+                f"{auth.advise_users(state.denied, desired.cluster.paths.etcdctl)}"
             )
-        said = f"{want.cluster.name}: cannot determine whether there is a quorum"
+        said = f"{desired.cluster.name}: cannot determine whether there is a quorum"
         return Refused(Coded("quorum-unknown", f"{said}; nothing was changed"), hint, reasons)
-    said = Coded("no-quorum", f"{want.cluster.name} has lost its quorum; nothing was changed")
-    if majority_readdressed(want.cluster, now):
-        return Refused(said, advise_start(want.cluster, now), reasons)
-    enough = len(with_data(now)) >= quorum(now.size(len(want.cluster.nodes)))
-    hint = "run `start`" if enough else advise_recovery(want.cluster, now)
-    if enough and any(host.data is Data.MEMBER and host.installed is None for host in now.hosts.values()):
-        gone = " ".join(sorted(name for name, host in now.hosts.items() if host.data is not Data.MEMBER))
+    said = Coded("no-quorum", f"{desired.cluster.name} has lost its quorum; nothing was changed")
+    if majority_readdressed(desired.cluster, state):
+        return Refused(said, advise_start(desired.cluster, state), reasons)
+    enough = len(with_data(state)) >= quorum(state.size(len(desired.cluster.nodes)))
+    hint = "run `start`" if enough else advise_recovery(desired.cluster, state)
+    if enough and any(host.data is Data.MEMBER and host.installed is None for host in state.hosts.values()):
+        gone = " ".join(sorted(name for name, host in state.hosts.items() if host.data is not Data.MEMBER))
         hint = (
             f"put back the data of {gone}, then run `deploy`. If the data is lost, remove {gone} from the inventory "
             f"for one deploy, which installs and starts the other members. Then replace {gone}"

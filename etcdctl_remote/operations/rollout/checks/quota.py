@@ -11,11 +11,11 @@ from ....values.quantities import size
 from ..desired_state import DesiredState
 
 
-def quota_too_small(want: DesiredState, now: ClusterState) -> dict[str, str]:
+def quota_too_small(desired: DesiredState, state: ClusterState) -> dict[str, str]:
     """Find members whose quota would be lowered to less than their database needs."""
     seen = {}
-    for node in want.cluster.nodes:
-        host = now.hosts.get(node.name)
+    for node in desired.cluster.nodes:
+        host = state.hosts.get(node.name)
         wanted = quota(node.settings.get(FLAG, "0"))
         if host is None or host.endpoint is None or wanted is None:
             continue

@@ -53,46 +53,46 @@ def unknown_release(desired: DesiredState, state: ClusterState) -> dict[str, str
 
 
 @reports("other-version")
-def other_minor(names: Collection[str], want: DesiredState, now: ClusterState) -> dict[str, str]:
+def other_minor(names: Collection[str], desired: DesiredState, state: ClusterState) -> dict[str, str]:
     """A new member must start with the oldest minor version that the others run, even during an upgrade.
 
     That is the cluster's version, and etcd rejects members below it.
     """
-    link = want.cluster.paths.etcd
-    others = [host for name, host in now.serving.items() if name not in names]
+    link = desired.cluster.paths.etcd
+    others = [host for name, host in state.serving.items() if name not in names]
     known = sorted({version for host in others if (version := version_of(link, host))})
     fit = [version for version in known if version.line == known[0].line]
-    if not fit or want.cluster.version in fit:
+    if not fit or desired.cluster.version in fit:
         return {}
     seen = (
-        f"members run etcd {' and '.join(map(str, known))}, but the inventory asks for {want.cluster.version}. Set "
+        f"members run etcd {' and '.join(map(str, known))}, but the inventory asks for {desired.cluster.version}. Set "
         f"version {fit[-1]} in the inventory so that the node can join, then run the task again"
     )
     return dict.fromkeys(names, seen)
 
 
 @reports("downgrade-unfinished")
-def during_downgrade(names: Collection[str], want: DesiredState, now: ClusterState) -> dict[str, str]:
+def during_downgrade(names: Collection[str], desired: DesiredState, state: ClusterState) -> dict[str, str]:
     """During a downgrade etcd rejects a new member of the newer version. By then the old member would be removed."""
-    line = version_conditions.line_of(version_conditions.going_back(now))
-    if line in ("", want.cluster.version.line):
+    line = version_conditions.line_of(version_conditions.going_back(state))
+    if line in ("", desired.cluster.version.line):
         return {}
     seen = (
-        f"etcd {want.cluster.version} cannot join while a downgrade to {line} is in progress. Finish it with "
-        f"`downgrade --to {line}`, or cancel it with `upgrade --to {want.cluster.version}`. If a member is lost, "
+        f"etcd {desired.cluster.version} cannot join while a downgrade to {line} is in progress. Finish it with "
+        f"`downgrade --to {line}`, or cancel it with `upgrade --to {desired.cluster.version}`. If a member is lost, "
         "remove it with `remove-node --name NODE` before that"
     )
     return dict.fromkeys(names, seen)
 
 
-def unreleased(want: DesiredState, now: ClusterState) -> dict[str, str]:
+def unreleased(desired: DesiredState, state: ClusterState) -> dict[str, str]:
     """Name members that run an unreleased version, such as a release candidate or a custom build."""
-    link = want.cluster.paths.etcd
-    runs = {name: release_of(link, host) for name, host in now.hosts.items()}
+    link = desired.cluster.paths.etcd
+    runs = {name: release_of(link, host) for name, host in state.hosts.items()}
     return {
         name: unreleased_advice(link, release)
         for name, release in runs.items()
-        if release and version_of(link, now.hosts[name]) is None
+        if release and version_of(link, state.hosts[name]) is None
     }
 
 

@@ -15,12 +15,12 @@ from ....plan.steps.restore import PrepareData, SwapData
 from ....values.codes import Coded
 
 
-def refuse_unlinked_log(todo: Plan, now: ClusterState) -> None:
+def refuse_unlinked_log(todo: Plan, state: ClusterState) -> None:
     """Without its link, an adopted log looks like the files of others: it would be neither used nor moved."""
     moving = {step.host for step in todo.steps if isinstance(step, DeleteData | MoveAside | SwapData)}
     unlinked = {
         name: hidden_data(host)
-        for name, host in now.hosts.items()
+        for name, host in state.hosts.items()
         if name in moving and host.installed and host.unlinked_log
     }
     if unlinked:

@@ -37,16 +37,16 @@ Check = Callable[[DesiredState, ClusterState], Mapping[str, str]]
 """Returns a sentence for every host that fails it: what was seen, and what to do. An empty one passes."""
 
 
-def refuse_unsafe(want: DesiredState, now: ClusterState, *, any_release: bool = False) -> None:
+def refuse_unsafe(desired: DesiredState, state: ClusterState, *, any_release: bool = False) -> None:
     """Refuse foreign data, another cluster, wiped members, version and membership differences.
 
     A task that changes versions passes `any_release`. It then cannot move a member to another port.
     """
-    refuse_unreachable(now)
-    refuse_adoption(now.hosts)
-    lost_certificates.refuse_lost(want, now)
-    refuse_vanished(want, now)
-    refuse_unfinished(want.cluster, read_note(want.cluster, now))
+    refuse_unreachable(state)
+    refuse_adoption(state.hosts)
+    lost_certificates.refuse_lost(desired, state)
+    refuse_vanished(desired, state)
+    refuse_unfinished(desired.cluster, read_note(desired.cluster, state))
     checks: tuple[Check, ...] = (
         interrupted,
         foreign_process,
@@ -67,86 +67,90 @@ def refuse_unsafe(want: DesiredState, now: ClusterState, *, any_release: bool = 
         *(() if any_release else (unknown_release, other_release)),
         differences if any_release else unexplained,
     )
-    _refuse(f"deploy to {want.cluster.name} would be unsafe", checks, want, now)
+    _refuse(f"deploy to {desired.cluster.name} would be unsafe", checks, desired, state)
 
 
-def refuse_non_members(want: DesiredState, now: ClusterState) -> None:
+def refuse_non_members(desired: DesiredState, state: ClusterState) -> None:
     """Refuse to give certificates to a host that is not, or not yet, a member of this cluster."""
     checks = (undeployed, foreign_process, other_cluster, two_clusters, other_members_data, misplaced)
-    _refuse(f"not every host is a member of {want.cluster.name}", checks, want, now)
+    _refuse(f"not every host is a member of {desired.cluster.name}", checks, desired, state)
 
 
-def refuse_unfit_hosts(want: DesiredState, now: ClusterState, names: Collection[str]) -> None:
+def refuse_unfit_hosts(desired: DesiredState, state: ClusterState, names: Collection[str]) -> None:
     """Refuse to add hosts that have the data or process of another cluster, or of an earlier member."""
-    if unseen := {name: now.why_unseen(name) for name in names if name not in now.hosts}:
-        refuse_unreachable(replace(now, unreachable=unseen))
-    lost_certificates.refuse_lost(want, now)
-    title = f"cannot add {', '.join(names)} to {want.cluster.name}"
+    if unseen := {name: state.why_unseen(name) for name in names if name not in state.hosts}:
+        refuse_unreachable(replace(state, unreachable=unseen))
+    lost_certificates.refuse_lost(desired, state)
+    title = f"cannot add {', '.join(names)} to {desired.cluster.name}"
     own = (foreign_process, foreign_data, other_cluster, misplaced, *host_setup.SETUP)
     checks = [partial(_among, check, names) for check in own]
     known = partial(former_member, names), partial(other_minor, names), partial(during_downgrade, names)
-    _refuse(title, (*checks, *known, two_clusters, unreleased, tls_differs_everywhere), want, now)
+    _refuse(title, (*checks, *known, two_clusters, unreleased, tls_differs_everywhere), desired, state)
 
 
-def refuse_wiped(want: DesiredState, now: ClusterState) -> None:
+def refuse_wiped(desired: DesiredState, state: ClusterState) -> None:
     """Refuse members without their data before checking addresses: a blank host has no address to compare."""
-    _refuse(f"not every member of {want.cluster.name} has its data", (wiped,), want, now)
+    _refuse(f"not every member of {desired.cluster.name} has its data", (wiped,), desired, state)
 
 
-def refuse_unrestorable(want: DesiredState, now: ClusterState) -> None:
+def refuse_unrestorable(desired: DesiredState, state: ClusterState) -> None:
     """Refuse hosts where a restore would touch another cluster's files.
 
     Our own data may be lost or damaged. The hosts' versions may differ, because all get the inventory's.
     """
-    refuse_unreachable(now)
-    lost_certificates.refuse_lost(want, now)
+    refuse_unreachable(state)
+    lost_certificates.refuse_lost(desired, state)
     checks = (foreign_process, foreign_to_restore, misplaced, *host_setup.SETUP, unreleased, unknown_release)
-    _refuse(f"{want.cluster.name} cannot be restored onto these hosts", (*checks, loses_tls), want, now)
+    _refuse(
+        f"{desired.cluster.name} cannot be restored onto these hosts", (*checks, loses_tls), desired, state
+    )
 
 
-def _among(check: Check, names: Collection[str], want: DesiredState, now: ClusterState) -> Mapping[str, str]:
+def _among(
+    check: Check, names: Collection[str], desired: DesiredState, state: ClusterState
+) -> Mapping[str, str]:
     """Ask a check about these hosts only."""
-    return check(want, replace(now, hosts={name: now.hosts[name] for name in names}))
+    return check(desired, replace(state, hosts={name: state.hosts[name] for name in names}))
 
 
-def _refuse(message: str, checks: Iterable[Check], want: DesiredState, now: ClusterState) -> None:
+def _refuse(message: str, checks: Iterable[Check], desired: DesiredState, state: ClusterState) -> None:
     seen: dict[str, list[str]] = {}
     for check in checks:
-        for host, what in check(want, now).items():
+        for host, what in check(desired, state).items():
             if what:
                 seen.setdefault(host, []).append(what)
     if seen:
         hosts = {
-            host: Coded("cloned-host", describe_clone(now, host)) or quoting(what[0], "; ".join(what))
+            host: Coded("cloned-host", describe_clone(state, host)) or quoting(what[0], "; ".join(what))
             for host, what in sorted(seen.items())
         }
         raise unchanged(Refused(message, "follow the advice for each host", hosts))
 
 
-def refuse_unreachable(now: ClusterState) -> None:
+def refuse_unreachable(state: ClusterState) -> None:
     """Stop if a host has become unreachable since we connected: its state is unknown."""
-    if now.unreachable:
-        lost = dict(sorted(now.unreachable.items()))
-        fixes = "; ".join(dict.fromkeys(now.hints.values())) or "run the task again"
+    if state.unreachable:
+        lost = dict(sorted(state.unreachable.items()))
+        fixes = "; ".join(dict.fromkeys(state.hints.values())) or "run the task again"
         raise unchanged(Unreachable("not every host could be checked", fixes, lost))
 
 
-def refuse_vanished(want: DesiredState, now: ClusterState) -> None:
+def refuse_vanished(desired: DesiredState, state: ClusterState) -> None:
     """If a cluster once ran and no host remembers it, its data is lost or not mounted. It is never new."""
-    ran = want.generation.formed
-    if ran is None or now.formed:
+    ran = desired.generation.formed
+    if ran is None or state.formed:
         return
-    marker = want.cluster.paths.marker
+    marker = desired.cluster.paths.marker
     raise Refused(
-        f"no host shows that it was ever a member ({marker}), but certs/{want.cluster.name} records "
-        f"{want.cluster.name} as {ran}. A deploy would start an empty cluster; nothing was changed",
+        f"no host shows that it was ever a member ({marker}), but certs/{desired.cluster.name} records "
+        f"{desired.cluster.name} as {ran}. A deploy would start an empty cluster; nothing was changed",
         "if the disks are not mounted, mount them. If the data is lost, run `restore --from latest`. For a new, empty "
-        f"cluster, first run `destroy --confirm {want.cluster.name}` or move certs/{want.cluster.name} aside",
+        f"cluster, first run `destroy --confirm {desired.cluster.name}` or move certs/{desired.cluster.name} aside",
         {
             name: "; ".join(
                 f"{path} {HOLDS.get(data, 'holds the data of an unknown cluster')}"
-                for path, data in data_paths(want.cluster, host)
+                for path, data in data_paths(desired.cluster, host)
             )
-            for name, host in sorted(now.hosts.items())
+            for name, host in sorted(state.hosts.items())
         },
     )

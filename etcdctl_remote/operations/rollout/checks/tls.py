@@ -18,27 +18,27 @@ TWO_SCHEMES = {"3.4": Version(3, 4, 25), "3.5": Version(3, 5, 8)}
 
 
 @reports("tls-differs")
-def tls_differs(want: DesiredState, now: ClusterState) -> dict[str, str]:
-    return {name: _difference(want, now, host) for name, host in now.hosts.items()}
+def tls_differs(desired: DesiredState, state: ClusterState) -> dict[str, str]:
+    return {name: _difference(desired, state, host) for name, host in state.hosts.items()}
 
 
-def tls_differs_everywhere(want: DesiredState, now: ClusterState) -> dict[str, str]:
+def tls_differs_everywhere(desired: DesiredState, state: ClusterState) -> dict[str, str]:
     """For a new member. A deploy that a lost host has stopped half-way must not keep it from being replaced."""
-    found = tls_differs(want, now)
-    return found if all(found[name] for name in now.serving) else {}
+    found = tls_differs(desired, state)
+    return found if all(found[name] for name in state.serving) else {}
 
 
-def _difference(want: DesiredState, now: ClusterState, host: HostState) -> str:
-    wanted = want.cluster.tls
+def _difference(desired: DesiredState, state: ClusterState, host: HostState) -> str:
+    wanted = desired.cluster.tls
     runs = host.unit.tls
     listed = host.installed.listed if host.installed else ()
-    if not now.has_quorum and wanted.peers == "on" and any("=http://" in each for each in listed):
+    if not state.has_quorum and wanted.peers == "on" and any("=http://" in each for each in listed):
         return "its peers do not use TLS, and turning it on needs a quorum: set `tls.peers: off`, then run `start`"
     if runs is None:
         return ""
     if runs.peers == "on" and wanted.peers == "off":
         return "uses TLS with its peers, and that cannot be turned off again: set `tls.peers: on`"
-    if not want.enables_tls and (
+    if not desired.enables_tls and (
         runs.clients != wanted.clients or (runs.peers, wanted.peers) == ("off", "on")
     ):
         return f"runs with `tls.clients: {runs.clients}` and peers {runs.peers}, unlike the inventory: run `deploy` first"
@@ -46,20 +46,20 @@ def _difference(want: DesiredState, now: ClusterState, host: HostState) -> str:
 
 
 @reports("tls-differs")
-def new_without_tls(want: DesiredState, now: ClusterState) -> dict[str, str]:
-    plain = not now.formed and want.cluster.tls != TlsSpec()
+def new_without_tls(desired: DesiredState, state: ClusterState) -> dict[str, str]:
+    plain = not state.formed and desired.cluster.tls != TlsSpec()
     said = "a new cluster always has TLS: remove `tls` from the inventory. For a running etcd, use `adopt`"
-    return dict.fromkeys(now.hosts if plain else (), said)
+    return dict.fromkeys(state.hosts if plain else (), said)
 
 
 @reports("tls-differs")
-def loses_tls(want: DesiredState, now: ClusterState) -> dict[str, str]:
+def loses_tls(desired: DesiredState, state: ClusterState) -> dict[str, str]:
     """For a rebuild, which writes all units anew. An inventory from before TLS would bring plain http back."""
-    wanted = want.cluster.tls
+    wanted = desired.cluster.tls
     order = get_args(ClientTls)
     found = {}
-    for name, config in now.installed.items():
-        has = now.hosts[name].unit.tls or TlsSpec(
+    for name, config in state.installed.items():
+        has = state.hosts[name].unit.tls or TlsSpec(
             "both" if config.endpoint.startswith("https:") else "off",
             "on" if any("=https:" in each for each in config.listed) else "off",
         )
@@ -70,16 +70,16 @@ def loses_tls(want: DesiredState, now: ClusterState) -> dict[str, str]:
             found[name] = (
                 f"has more TLS than the inventory: set `tls: {{clients: {has.clients}, peers: {peers}}}`"
             )
-    return found if 2 * len(found) >= len(now.installed) else {}
+    return found if 2 * len(found) >= len(state.installed) else {}
 
 
 @reports("known-bugs")
-def two_schemes(want: DesiredState, now: ClusterState) -> dict[str, str]:
-    version = want.cluster.version
-    clients = want.cluster.tls.clients
+def two_schemes(desired: DesiredState, state: ClusterState) -> dict[str, str]:
+    version = desired.cluster.version
+    clients = desired.cluster.tls.clients
     broken = clients in ("both", "preferred") and version < TWO_SCHEMES.get(version.line, version)
     said = (
         f"etcd {version} can fail to start with http and https on one port: set `tls.clients: off` again, run "
         f"`upgrade --to {versions.newest(version.line)}`, then set `tls.clients: {clients}`"
     )
-    return dict.fromkeys(now.hosts if broken else (), said)
+    return dict.fromkeys(state.hosts if broken else (), said)

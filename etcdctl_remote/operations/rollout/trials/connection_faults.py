@@ -36,48 +36,50 @@ def wrong_certificates(session: Session, on_disk: Mapping[str, NodeCertificates]
 
 
 def connection_faults(
-    session: Session, now: ClusterState, on_disk: Mapping[str, NodeCertificates], *, expired: bool
+    session: Session, state: ClusterState, on_disk: Mapping[str, NodeCertificates], *, expired: bool
 ) -> ConnectionFaults:
     """Test the connections that look broken. A wrong or `expired` certificate explains every failed handshake."""
     held = session.certs.readable()
-    if held is None and fault_tolerance.broken_links(now):
+    if held is None and fault_tolerance.broken_links(state):
         return ConnectionFaults(
-            (Coded("no-peer-link", f"{fault_tolerance.describe(now)}: see `logs --level warn`"),)
+            (Coded("no-peer-link", f"{fault_tolerance.describe(state)}: see `logs --level warn`"),)
         )
-    if held is None or any(host.copy_of for host in now.hosts.values()):
+    if held is None or any(host.copy_of for host in state.hosts.values()):
         return ConnectionFaults()
-    causes = dict(uncertified_addresses(session.cluster, now, on_disk)) | wrong_certificates(session, on_disk)
+    causes = dict(uncertified_addresses(session.cluster, state, on_disk)) | wrong_certificates(
+        session, on_disk
+    )
     leaves = not (causes or expired)
-    apart = _apart(session, held, now, leaves=leaves)
-    found = (*apart, *_blocked(session, held, now, leaves=leaves))
+    apart = _apart(session, held, state, leaves=leaves)
+    found = (*apart, *_blocked(session, held, state, leaves=leaves))
     names = [each for each in found if each.check == NAMES]
     lines = [f"{each.node}: {each.message}" for each in dict.fromkeys((*names, *found))]
-    if (cut := fault_tolerance.broken_links(now)) and not (causes or names):
+    if (cut := fault_tolerance.broken_links(state)) and not (causes or names):
         fix = "open that port" if apart else f"see `logs --node {min(link.one for link in cut)}`"
-        lines.insert(0, f"{fault_tolerance.describe(now)}: {fix}")
+        lines.insert(0, f"{fault_tolerance.describe(state)}: {fix}")
     advice = (*dict.fromkeys(causes.values()), *coded("no-peer-link", lines))
-    return ConnectionFaults(advice, (*causes, *(now.stalled if names else ())))
+    return ConnectionFaults(advice, (*causes, *(state.stalled if names else ())))
 
 
-def _apart(session: Session, held: Generation, now: ClusterState, *, leaves: bool) -> tuple[Finding, ...]:
+def _apart(session: Session, held: Generation, state: ClusterState, *, leaves: bool) -> tuple[Finding, ...]:
     """Test the peer port between healthy members that have no link."""
     nodes = {
-        name for cut in fault_tolerance.broken_links(now) for name in (cut.one, cut.other)
-    } & now.hosts.keys()
+        name for cut in fault_tolerance.broken_links(state) for name in (cut.one, cut.other)
+    } & state.hosts.keys()
     if not nodes:
         return ()
-    return checks.cut_off(session.cluster, held, session.fleet, nodes, list(now.serving), leaves=leaves)
+    return checks.cut_off(session.cluster, held, session.fleet, nodes, list(state.serving), leaves=leaves)
 
 
-def _blocked(session: Session, held: Generation, now: ClusterState, *, leaves: bool) -> tuple[Finding, ...]:
+def _blocked(session: Session, held: Generation, state: ClusterState, *, leaves: bool) -> tuple[Finding, ...]:
     """Test the peer connections of members that run, are unhealthy, and have no fault on their own host."""
     running = [
         name
-        for name, host in now.hosts.items()
-        if host.unit.running and not find_cause(session.cluster, now, name)
+        for name, host in state.hosts.items()
+        if host.unit.running and not find_cause(session.cluster, state, name)
     ]
-    unhealthy = [name for name in now.stalled if name in running]
-    if not unhealthy or len(running) < quorum(now.size(len(session.cluster.nodes))):
+    unhealthy = [name for name in state.stalled if name in running]
+    if not unhealthy or len(running) < quorum(state.size(len(session.cluster.nodes))):
         return ()
     fleet = replace(session.fleet, hosts={name: session.fleet.hosts[name] for name in running})
     found = checks.cut_off(session.cluster, held, fleet, unhealthy, leaves=leaves)

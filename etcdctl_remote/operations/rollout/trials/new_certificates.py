@@ -29,8 +29,8 @@ from ..desired_state import DesiredState
 
 def refuse_rejected_leaves(
     session: Session,
-    want: DesiredState,
-    now: ClusterState,
+    desired: DesiredState,
+    state: ClusterState,
     nodes: Collection[str],
     restarting: Collection[str] = (),
 ) -> None:
@@ -39,26 +39,26 @@ def refuse_rejected_leaves(
     A node in `restarting` may restart only to trust other CAs, so it is tested only if its certificates change.
     """
     every = (*nodes, *restarting)
-    refuse_invalid_leaves(want, now, every)
+    refuse_invalid_leaves(desired, state, every)
     held = session.certs.held()
 
     def tried_on(host: Host) -> list[str]:
-        if host.name not in nodes and _shown_already(want, now, host):
+        if host.name not in nodes and _shown_already(desired, state, host):
             return []
-        return _tried(want, held, now, host)
+        return _tried(desired, held, state, host)
 
-    if hosts := [name for name in dict.fromkeys(every) if name in now.hosts]:
+    if hosts := [name for name in dict.fromkeys(every) if name in state.hosts]:
         _refuse(session.fleet.each(tried_on, hosts=hosts, doing="test the new certificates"))
 
 
 def refuse_invalid_leaves(
-    want: DesiredState, now: ClusterState, nodes: Collection[str] | None = None
+    desired: DesiredState, state: ClusterState, nodes: Collection[str] | None = None
 ) -> None:
     """Refuse certificates that are invalid, in themselves or by their node's clock. Makes no connection."""
-    hosts = {name: host for name, host in now.hosts.items() if nodes is None or name in nodes}
+    hosts = {name: host for name, host in state.hosts.items() if nodes is None or name in nodes}
     if hosts:
-        refuse_wrong_clock(now)
-    _refuse({name: list(_unfit(want, name, host)) for name, host in hosts.items()})
+        refuse_wrong_clock(state)
+    _refuse({name: list(_unfit(desired, name, host)) for name, host in hosts.items()})
 
 
 def _refuse(wrong: Mapping[str, list[str]]) -> None:
@@ -71,17 +71,17 @@ def _refuse(wrong: Mapping[str, list[str]]) -> None:
         )
 
 
-def _unfit(want: DesiredState, name: str, host: HostState) -> Iterator[str]:
+def _unfit(desired: DesiredState, name: str, host: HostState) -> Iterator[str]:
     """List what is wrong with a node's certificates, in themselves or by its clock."""
-    profiles = node_profiles(want.cluster, want.cluster.node(name))
+    profiles = node_profiles(desired.cluster, desired.cluster.node(name))
     clock = _clock(host)
     for kind in Kind:
-        leaf = want.generation.leaf(name, kind)
-        credential = want.generation.credential(name, kind)
+        leaf = desired.generation.leaf(name, kind)
+        credential = desired.generation.credential(name, kind)
         yield from (f"{kind.value}: {what}" for what in _wrong(leaf, credential, clock))
         if lacking := lacking_names(leaf, profiles[kind]):
             yield f"{kind.value}: the certificate is not valid for {', '.join(lacking)}"
-        bundle = want.generation.peer_ca_bundle if kind is Kind.PEER else want.generation.ca_bundle
+        bundle = desired.generation.peer_ca_bundle if kind is Kind.PEER else desired.generation.ca_bundle
         if not chain.leads_to(leaf.certificate, credential.carried, chain.load(bundle)):
             yield f"{kind.value}: the certificate is not signed by a CA in the bundle"
 
@@ -107,7 +107,7 @@ def _clock(host: HostState) -> datetime:
     return datetime.now(UTC) + timedelta(seconds=ahead)
 
 
-def _tried(want: DesiredState, held: Generation | None, now: ClusterState, host: Host) -> list[str]:
+def _tried(desired: DesiredState, held: Generation | None, state: ClusterState, host: Host) -> list[str]:
     """Connect from one host to every healthy member with its new certificates, and list the rejections.
 
     A rejection does not count if the present certificate is rejected too, for example because it has expired.
@@ -116,12 +116,12 @@ def _tried(want: DesiredState, held: Generation | None, now: ClusterState, host:
     wrong = []
     tries = {
         (address, port, kind, who): started(
-            shown, host, address, port, want.generation.credential(host.name, kind), "/version"
+            shown, host, address, port, desired.generation.credential(host.name, kind), "/version"
         )
-        for address, port, kind, who in _connections(want, now, host.name)
+        for address, port, kind, who in _connections(desired, state, host.name)
     }
     for (address, port, kind, who), tried in tries.items():
-        new = want.generation.credential(host.name, kind)
+        new = desired.generation.credential(host.name, kind)
         served, _ = tried.result()
         if served.accepted:
             continue
@@ -136,32 +136,34 @@ def _tried(want: DesiredState, held: Generation | None, now: ClusterState, host:
     return wrong
 
 
-def _shown_already(want: DesiredState, now: ClusterState, host: Host) -> bool:
+def _shown_already(desired: DesiredState, state: ClusterState, host: Host) -> bool:
     """Whether a member already serves its desired certificates on both ports."""
-    own = as_running(want.cluster, now.hosts[host.name])
+    own = as_running(desired.cluster, state.hosts[host.name])
     ports = {Kind.SERVER: own.ports.client, Kind.PEER: own.ports.peer}
     plain = {Kind.SERVER: own.tls.plain_clients, Kind.PEER: own.tls.plain_peers}
     bind = own.node(host.name).bind
     return all(
-        shown(host, bind, port, want.generation.credential(host.name, kind), "/version")[0].fingerprint
-        == want.generation.leaf(host.name, kind).fingerprint
+        shown(host, bind, port, desired.generation.credential(host.name, kind), "/version")[0].fingerprint
+        == desired.generation.leaf(host.name, kind).fingerprint
         for kind, port in ports.items()
         if not plain[kind]
     )
 
 
-def _connections(want: DesiredState, now: ClusterState, name: str) -> Iterator[tuple[str, int, Kind, str]]:
+def _connections(
+    desired: DesiredState, state: ClusterState, name: str
+) -> Iterator[tuple[str, int, Kind, str]]:
     """List a node's connections and the certificate of each: its own client port, and the others' peer ports."""
-    for other in [node.name for node in want.cluster.nodes]:
-        if (host := now.serving.get(other)) is None:
+    for other in [node.name for node in desired.cluster.nodes]:
+        if (host := state.serving.get(other)) is None:
             continue
-        there = as_running(want.cluster, host)
+        there = as_running(desired.cluster, host)
         node = there.node(other)
         ports = there.ports
         if other == name and not there.tls.plain_clients:
             address = node.bind
             if lost_address(host):  # it still listens on the loopback
-                address = urlsplit(now.installed[name].endpoint).hostname or address
+                address = urlsplit(state.installed[name].endpoint).hostname or address
             yield address, ports.client, Kind.SERVER, "its own gateway"
             yield address, ports.client, Kind.CLIENT, "its own client port"
         elif other != name and not there.tls.plain_peers:

@@ -46,34 +46,37 @@ class TrialHost:
 
 
 def trial_starts(
-    want: DesiredState, now: ClusterState, names: Collection[str], places: Mapping[str, str] | None = None
+    desired: DesiredState,
+    state: ClusterState,
+    names: Collection[str],
+    places: Mapping[str, str] | None = None,
 ) -> Iterator[TrialStart]:
     """Yield a trial start for each of these nodes, on its own host or on the one that `places` names for it."""
-    for node in want.cluster.nodes:
+    for node in desired.cluster.nodes:
         if node.name in names:
-            there = want.cluster.node((places or {}).get(node.name, node.name))
-            host = now.hosts[there.name]
-            place = TrialHost(there, _lacking(want, there.name, host))
-            yield _start(want, now, want.spec(node, host, formed=True), place)
+            there = desired.cluster.node((places or {}).get(node.name, node.name))
+            host = state.hosts[there.name]
+            place = TrialHost(there, _lacking(desired, there.name, host))
+            yield _start(desired, state, desired.spec(node, host, formed=True), place)
 
 
-def installed(want: DesiredState, now: ClusterState, spec: HostSpec) -> TrialStart:
+def installed(desired: DesiredState, state: ClusterState, spec: HostSpec) -> TrialStart:
     """Return the trial start for a host where everything was just installed, and etcd never ran."""
-    return _start(want, now, spec, TrialHost(want.cluster.node(spec.node), first=True))
+    return _start(desired, state, spec, TrialHost(desired.cluster.node(spec.node), first=True))
 
 
 def refuse_unstartable(
-    session: Session, want: DesiredState, now: ClusterState, names: Collection[str]
+    session: Session, desired: DesiredState, state: ClusterState, names: Collection[str]
 ) -> None:
     """Refuse settings that etcd rejects, before any member is touched.
 
     If a host lacks the version or the user, another host tests its settings. If no host has both, nothing is tested.
     """
-    version = str(want.cluster.version)
-    able = [name for name, host in now.hosts.items() if version in host.releases and host.user_exists]
+    version = str(desired.cluster.version)
+    able = [name for name, host in state.hosts.items() if version in host.releases and host.user_exists]
     places = {name: name if name in able else able[0] for name in names if able}
     asked: dict[str, list[TrialStart]] = {}
-    for step in trial_starts(want, now, tuple(places), places):
+    for step in trial_starts(desired, state, tuple(places), places):
         asked.setdefault(step.host, []).append(step)
 
     def ask(host: Host) -> None:
@@ -83,18 +86,18 @@ def refuse_unstartable(
     session.fleet.each(ask, tuple(asked), doing="checking that etcd accepts its settings")
 
 
-def _start(want: DesiredState, now: ClusterState, spec: HostSpec, place: TrialHost) -> TrialStart:
+def _start(desired: DesiredState, state: ClusterState, spec: HostSpec, place: TrialHost) -> TrialStart:
     """Plan one trial. It always uses TLS: every host has certificates, even if its member does not use them yet."""
-    cluster = replace(want.cluster, tls=TlsSpec())
+    cluster = replace(desired.cluster, tls=TlsSpec())
     there = place.node
     node = cluster.node(spec.node)
-    flags = hostspec.flags(cluster, node, want.membership(node))
+    flags = hostspec.flags(cluster, node, desired.membership(node))
     current = cluster.paths.certificates
     pki = PKI if place.certificates else current
     own = spec.node == there.name
     dirs = cluster.paths.directories
     made = (cluster.paths.config, *dirs, *logs.directories(flags))
-    given = given_first(spec, now.hosts[there.name])
+    given = given_first(spec, state.hosts[there.name])
     pending = () if place.first else made if own else None
     return TrialStart(
         there.name,
@@ -109,9 +112,9 @@ def _start(want: DesiredState, now: ClusterState, spec: HostSpec, place: TrialHo
         pki=pki,
         certificates=place.certificates,
         writes=(*(f"{path}/." for path in dirs if path not in given), *logs.files(flags)) if own else (),
-        peers=() if want.generation.pending else tuple(_serving(want, now, there.name)),
+        peers=() if desired.generation.pending else tuple(_serving(desired, state, there.name)),
         first=place.first,
-        adopting=bool(now.hosts[there.name].old_unit),
+        adopting=bool(state.hosts[there.name].old_unit),
     )
 
 
@@ -161,29 +164,29 @@ def _alone(version: Version, flags: Mapping[str, str]) -> tuple[str, ...]:
     return (*quick, "--logger=zap", "--log-level=info", *form, f"--{unseen}=true")
 
 
-def _lacking(want: DesiredState, name: str, host: HostState) -> tuple[FileSpec, ...]:
+def _lacking(desired: DesiredState, name: str, host: HostState) -> tuple[FileSpec, ...]:
     """Return the desired certificates that a host lacks. Unsigned stand-ins get a bundle that trusts them."""
-    files = want.generation.node_files(name)
-    current = want.cluster.paths.certificates
+    files = desired.generation.node_files(name)
+    current = desired.cluster.paths.certificates
     link = host.paths.get(current)
     gone = any(path.startswith(f"{current}/") for path in host.missing)
     if link and link.target == hostspec.generation(files) and not gone:
         return ()
     return tuple(
-        FileSpec(f"{PKI}/{file}", _trusting(want, file, content), 0o640, group=want.cluster.user)
+        FileSpec(f"{PKI}/{file}", _trusting(desired, file, content), 0o640, group=desired.cluster.user)
         for file, content in files.items()
     )
 
 
-def _trusting(want: DesiredState, file: str, content: bytes | Secret) -> bytes | Secret:
+def _trusting(desired: DesiredState, file: str, content: bytes | Secret) -> bytes | Secret:
     if isinstance(content, Secret) or not file.endswith("ca.crt"):
         return content
-    return content + want.generation.placeholder_trust
+    return content + desired.generation.placeholder_trust
 
 
-def _serving(want: DesiredState, now: ClusterState, but: str) -> Iterator[str]:
+def _serving(desired: DesiredState, state: ClusterState, but: str) -> Iterator[str]:
     """List the peer URLs of the other healthy members that use TLS."""
-    for node in want.cluster.nodes:
-        host = now.serving.get(node.name)
-        if host and node.name != but and not (there := as_running(want.cluster, host)).tls.plain_peers:
+    for node in desired.cluster.nodes:
+        host = state.serving.get(node.name)
+        if host and node.name != but and not (there := as_running(desired.cluster, host)).tls.plain_peers:
             yield url(node.advertised, there.ports.peer)

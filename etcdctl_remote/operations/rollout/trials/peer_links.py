@@ -24,28 +24,28 @@ from ..lost_certificates import require_certificates
 RENEW = " (`rotate-certs` renews expired certificates)"
 
 
-def refuse_partitioned(session: Session, generation: Generation, now: ClusterState) -> None:
+def refuse_partitioned(session: Session, generation: Generation, state: ClusterState) -> None:
     """Refuse if an unhealthy member and its peers cannot reach each other. Free if all members are healthy.
 
-    `now` must be stable, so that a member that has just restarted is healthy again.
+    `state` must be stable, so that a member that has just restarted is healthy again.
     """
-    names = now.stalled
+    names = state.stalled
     if not names:
         return
     found = checks.cut_off(session.cluster, generation, session.fleet, names)
-    refusal = judge(now, found, session.observe()) if found else None
+    refusal = judge(state, found, session.observe()) if found else None
     if refusal:
         raise refusal
 
 
-def refuse_unreachable_peers(session: Session, now: ClusterState, todo: Plan) -> None:
+def refuse_unreachable_peers(session: Session, state: ClusterState, todo: Plan) -> None:
     """Refuse a plan that restarts healthy members if they and their peers could not reconnect. Takes about 0.3 s.
 
     If the plan changes certificates, problems with the present ones are ignored. If it moves members, the task has
     checked the new addresses instead. The test needs our certificates, so another tool's members are left to the gate.
     """
     steps = [step for step in todo.steps if not isinstance(step, RestartByRunner)]
-    serving = list(now.serving)
+    serving = list(state.serving)
     restarting = {step.host for step in steps if isinstance(step, RestartEtcd) and step.host in serving}
     if not restarting or len(serving) == 1 or any(isinstance(step, MoveMember) for step in steps):
         return
@@ -98,6 +98,6 @@ def _by_node(found: Iterable[Finding]) -> dict[str, str]:
     return seen
 
 
-def _stalled_pids(now: ClusterState) -> Mapping[str, int]:
+def _stalled_pids(state: ClusterState) -> Mapping[str, int]:
     """Return the process id of each member that is running but unhealthy."""
-    return {name: now.hosts[name].unit.pid for name in now.stalled}
+    return {name: state.hosts[name].unit.pid for name in state.stalled}
