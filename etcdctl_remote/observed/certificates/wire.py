@@ -96,12 +96,12 @@ def shown(
             error=f"{host.name} cannot connect to {address} port {port}: timed out; check its firewall"
         ), ""
     except OSError as failure:
-    try:
         return Served(error=worded(failure)), ""
+    try:
         stream = stream_over(tunnel, None if plain else offering(own), address, seconds)
         stream.handshake()
-        pem = b"" if plain else _pem(stream.certificate or b"")
         carried = _behind(stream.chain)
+        pem = b"" if plain else _pem(stream.certificate or b"")
         stream.begin()
         _ask(stream, path)
         text = body_of(stream)
