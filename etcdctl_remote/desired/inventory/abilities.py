@@ -20,10 +20,10 @@ def allows(cluster: ClusterSpec, task: str) -> bool:
 
 
 def has_store(cluster: ClusterSpec) -> bool:
-    """Whether its certificates come from our certificate store."""
+    """Whether the cluster's certificates come from our certificate store."""
     return cluster.managed
 
 
 def has_programs(cluster: ClusterSpec) -> bool:
-    """Whether its hosts keep a release of ours, with etcdctl and etcdutl."""
+    """Whether the cluster's hosts keep a release of ours, with etcdctl and etcdutl."""
     return cluster.managed

@@ -16,7 +16,7 @@ from . import init, words
 _SECTION = re.compile(r"\[([\w.-]+)(?::(vars|children))?\]\s*([#;].*)?")
 _RANGE = re.compile(r"\[([0-9]{1,3}):([0-9]{1,3})\]|\[([a-z]):([a-z])\]")
 _HOST = re.compile(r"[\w.:\[\]-]+")
-_MOST = 5000
+_MOST_HOSTS = 5000
 """Hosts that one pattern may stand for."""
 
 Variables = dict[str, Any]
@@ -32,9 +32,9 @@ class Group:
 
 
 def refuse(text: str, data: object, path: Path) -> None:
-    """Raise UsageError with the way to convert it, if this text, which YAML read as `data`, is Ansible's."""
+    """Refuse an Ansible inventory, and say how to convert it. `data` is `text` as YAML has read it."""
     groups: dict[str, Group] = {}
-    _read_yaml(_map(data), groups)
+    _read_yaml(_as_map(data), groups)
     if not any(group.hosts for group in groups.values()):
         groups = _read_ini(text)
     if hosts := _etcd_hosts(groups):
@@ -46,15 +46,18 @@ def refuse(text: str, data: object, path: Path) -> None:
 def _read_yaml(data: dict[str, Any], groups: dict[str, Group]) -> None:
     for name, body in data.items():
         group = groups.setdefault(name, Group())
-        hosts, variables, children = (_map(_map(body).get(key)) for key in ("hosts", "vars", "children"))
-        for pattern, own in hosts.items():
-            _add(group, pattern, _map(own))
+        sections = _as_map(body)
+        hosts = _as_map(sections.get("hosts"))
+        variables = _as_map(sections.get("vars"))
+        children = _as_map(sections.get("children"))
+        for pattern, host_variables in hosts.items():
+            _add_hosts(group, pattern, _as_map(host_variables))
         group.variables |= variables
         group.children += children
         _read_yaml(children, groups)
 
 
-def _map(value: object) -> dict[str, Any]:
+def _as_map(value: object) -> dict[str, Any]:
     return value if isinstance(value, dict) else {}
 
 
@@ -63,7 +66,9 @@ def _read_ini(text: str) -> dict[str, Group]:
     group = Group()
     kind = None
     groups = {"ungrouped": group}
-    for line in (line for line in map(str.strip, text.splitlines()) if line[:1] not in "#;"):
+    for line in map(str.strip, text.splitlines()):
+        if not line or line.startswith(("#", ";")):
+            continue
         if section := _SECTION.fullmatch(line):
             group = groups.setdefault(section[1], Group())
             kind = section[2]
@@ -75,23 +80,23 @@ def _read_ini(text: str) -> dict[str, Group]:
         else:
             try:
                 pattern, *pairs = shlex.split(line, comments=True)
-                own = dict(pair.split("=", 1) for pair in pairs)
+                host_variables = dict(pair.split("=", 1) for pair in pairs)
             except ValueError:
                 return {}
             if not _HOST.fullmatch(pattern) or pattern.endswith(":"):
                 return {}
-            _add(group, pattern, own)
+            _add_hosts(group, pattern, host_variables)
     dotted = all("." in host and words.HOST_NAME.fullmatch(host) for host in group.hosts)
     return groups if len(groups) > 1 or "ansible_" in text or dotted else {}
 
 
-def _add(group: Group, pattern: str, own: Variables) -> None:
+def _add_hosts(group: Group, pattern: str, host_variables: Variables) -> None:
     """Add the hosts of a pattern such as `etcd[1:3].example.org:2222`."""
     if port := re.fullmatch(r"((?:[^:]|\[.*\])+):([0-9]+)", pattern[:300]):
         pattern = port[1]
-        own = {"ansible_port": port[2], **own}
-    for host in itertools.islice(_expanded(pattern[:300]), _MOST):
-        group.hosts.setdefault(host, {}).update(own)
+        host_variables = {"ansible_port": port[2], **host_variables}
+    for host in itertools.islice(_expanded(pattern[:300]), _MOST_HOSTS):
+        group.hosts.setdefault(host, {}).update(host_variables)
 
 
 def _expanded(pattern: str) -> Iterator[str]:
@@ -99,51 +104,63 @@ def _expanded(pattern: str) -> Iterator[str]:
     if span is None:
         yield pattern
         return
-    if span[1]:
-        parts = [str(n).zfill(len(span[1])) for n in range(int(span[1]), int(span[2]) + 1)]
+    first_number, last_number, first_letter, last_letter = span.groups()
+    if first_number:
+        numbers = range(int(first_number), int(last_number) + 1)
+        parts = [str(number).zfill(len(first_number)) for number in numbers]
     else:
-        parts = list(map(chr, range(ord(span[3]), ord(span[4]) + 1)))
+        parts = [chr(code) for code in range(ord(first_letter), ord(last_letter) + 1)]
     for part in parts:
         yield from _expanded(pattern[: span.start()] + part + pattern[span.end() :])
 
 
 def _etcd_hosts(groups: dict[str, Group]) -> dict[str, Variables]:
     """Return the hosts of the group `etcd`, or else of groups with that word, or else all, with their variables."""
-    inside = {name: _members(groups, name) for name in groups}
-    inside["all"] = [host for group in groups.values() for host in group.hosts]
-    chosen = inside.get("etcd") or [
-        host for name in groups if "etcd" in name.lower() for host in inside[name]
+    hosts_by_group = {name: _members(groups, name) for name in groups}
+    hosts_by_group["all"] = [host for group in groups.values() for host in group.hosts]
+    chosen = hosts_by_group.get("etcd") or [
+        host for name in groups if "etcd" in name.lower() for host in hosts_by_group[name]
     ]
     # A group's variables override those of the groups that contain it, and a host's own override all.
-    order = sorted(groups, key=lambda name: (name != "all", -len(inside[name]), -len(groups[name].children)))
-    found: dict[str, Variables] = {}
-    for host in list(dict.fromkeys(chosen or inside["all"]))[:51]:
-        layers = [groups[name].variables for name in order if host in inside[name]]
+    order = sorted(
+        groups, key=lambda name: (name != "all", -len(hosts_by_group[name]), -len(groups[name].children))
+    )
+    variables_by_host: dict[str, Variables] = {}
+    for host in list(dict.fromkeys(chosen or hosts_by_group["all"]))[:51]:
+        layers = [groups[name].variables for name in order if host in hosts_by_group[name]]
         layers += [group.hosts.get(host, {}) for group in groups.values()]
-        found[host] = {
+        variables_by_host[host] = {
             key.replace("ansible_ssh_", "ansible_"): str(value)
             for layer in layers
             for key, value in layer.items()
             if value is not None and "{{" not in str(value)
         }
-    return found
+    return variables_by_host
 
 
 def _members(groups: dict[str, Group], name: str) -> list[str]:
+    """List the hosts of a group and of all groups below it."""
     names = [name]
-    for each in names:
-        names += [child for child in groups[each].children if child in groups and child not in names]
-    return [host for each in names for host in groups[each].hosts]
+    for group_name in names:
+        names += [child for child in groups[group_name].children if child in groups and child not in names]
+    return [host for group_name in names for host in groups[group_name].hosts]
+
+
+def _unused_names() -> tuple[str, str]:
+    """Return a cluster name and a file name that this folder does not use yet."""
+    cluster = "etcd"
+    file = "inventory.yaml"
+    number = 1
+    while Path(file).exists() or Path("certs", cluster).exists():
+        number += 1
+        cluster = f"etcd-{number}"
+        file = f"{cluster}.yaml"
+    return cluster, file
 
 
 def _advice(hosts: dict[str, Variables]) -> str:
-    """Spell the command. Its file and its cluster's name are not yet used in this folder."""
-    choices = (
-        (f"etcd-{n}", f"etcd-{n}.yaml") if n > 1 else ("etcd", "inventory.yaml") for n in itertools.count(1)
-    )
-    cluster, file = next(
-        pair for pair in choices if not (Path(pair[1]).exists() or Path("certs", pair[0]).exists())
-    )
+    """Name the `init` command that writes an inventory for these hosts."""
+    cluster, file = _unused_names()
     flags = _flags(hosts)
     try:
         init.new_inventory(
@@ -157,7 +174,10 @@ def _advice(hosts: dict[str, Variables]) -> str:
     command = f"`init --cluster {cluster} {given} --inventory {file}`"
     if len(flags) == 1:
         return f"write one with a --node for each etcd host, for example {command}"
-    jump = any(re.search("Proxy|-J", own.get("ansible_common_args", "")) for own in hosts.values())
+    jump = any(
+        re.search("Proxy|-J", host_variables.get("ansible_common_args", ""))
+        for host_variables in hosts.values()
+    )
     return f"write it with {command}" + ("; then set your jump host as `ssh.jump` in it" if jump else "")
 
 
@@ -165,16 +185,20 @@ def _flags(hosts: dict[str, Variables]) -> dict[str, list[str]]:
     """Return the values of the flags of `init`. `ip` and `etcd_member_name` are Kubespray's variables."""
     flags: dict[str, list[str]] = {"node": [], "ssh": []}
     for flag, key in (("user", "ansible_user"), ("key", "ansible_private_key_file")):
-        values = {own.get(key, "") for own in hosts.values()}
+        values = {host_variables.get(key, "") for host_variables in hosts.values()}
         flags[flag] = list(values - {""}) if len(values) == 1 else []
-    for number, (host, own) in enumerate(hosts.items(), 1):
-        name = own.get("etcd_member_name") or (host if words.is_host_name(host) else f"n{number}")
-        dialled = own.get("ansible_host", host)
-        port = own.get("ansible_port", "22")
-        address = own.get("ip", dialled)
-        user = "" if flags["user"] else own.get("ansible_user", "")
+    for number, (host, host_variables) in enumerate(hosts.items(), 1):
+        name = host_variables.get("etcd_member_name") or (host if words.is_host_name(host) else f"n{number}")
+        dialled = host_variables.get("ansible_host", host)
+        port = host_variables.get("ansible_port", "22")
+        address = host_variables.get("ip", dialled)
+        user = "" if flags["user"] else host_variables.get("ansible_user", "")
         flags["node"].append(f"{name}={address}")
         if user or port != "22" or dialled != address:
-            where = f"[{dialled}]" if ":" in dialled else dialled
-            flags["ssh"].append(f"{name}={user and f'{user}@'}{where}{'' if port == '22' else f':{port}'}")
+            target = f"[{dialled}]" if ":" in dialled else dialled
+            if user:
+                target = f"{user}@{target}"
+            if port != "22":
+                target = f"{target}:{port}"
+            flags["ssh"].append(f"{name}={target}")
     return flags

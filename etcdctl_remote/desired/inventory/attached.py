@@ -50,16 +50,16 @@ def errors(data: object) -> Iterator[Finding]:
     given = data if isinstance(data, Mapping) else {}
     if given.get("managed") is not False:
         for key in given.keys() & ONLY_ATTACHED:
-            yield (
+            yield Finding(
                 (key,),
-                True,
                 f"`{key}` needs `managed: false`; to take the cluster over, keep that and run `adopt`",
+                key=True,
             )
         return
     for key in given.keys() & ONLY_MANAGED:
-        yield (key,), True, f"`{key}` has no effect with `managed: false`; remove it"
+        yield Finding((key,), f"`{key}` has no effect with `managed: false`; remove it", key=True)
     if given.get("cluster_id") is None:
-        yield ("managed",), True, "`managed: false` needs `cluster_id`; see `help attached`"
+        yield Finding(("managed",), "`managed: false` needs `cluster_id`; see `help attached`", key=True)
     attach = mapping(data, "attach")
     if (attach.get("cert") is None) != (attach.get("key") is None):
-        yield ("attach",), True, "only one of `cert` and `key` is set; expected both"
+        yield Finding(("attach",), "only one of `cert` and `key` is set; expected both", key=True)

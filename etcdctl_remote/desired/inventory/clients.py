@@ -27,27 +27,31 @@ def errors(data: object) -> Iterator[Finding]:
         mapping(data, "settings"),
         *(mapping(node, "settings") for node in mapping(data, "nodes").values()),
     ]
-    if auth and any(each.get("auth-token") is not None for each in settings):
-        yield ("auth",), True, "`auth: true` sets up JWT tokens itself; remove `auth-token` from `settings`"
-    unnamed = mapping(data, "tls").get("clients") in (False, "off") or any(
-        each.get("client-cert-auth") in (False, "false") for each in settings
-    )
+    if auth and any(layer.get("auth-token") is not None for layer in settings):
+        yield Finding(
+            ("auth",), "`auth: true` sets up JWT tokens itself; remove `auth-token` from `settings`", key=True
+        )
+    without_tls = mapping(data, "tls").get("clients") in (False, "off")
+    without_certificates = any(layer.get("client-cert-auth") in (False, "false") for layer in settings)
     for path, client in _clients(data):
+        _, name = path
         kind = client.get("kind")
-        if path[1] in mapping(data, "nodes"):
-            yield path, True, f"`{path[1]}` is the name of a node; choose another name for the client"
-        if auth and kind == "apiserver" and unnamed:
-            yield (*path, "kind"), False, f"{_WITH_PASSWORDS}; turn on TLS and `client-cert-auth` first"
+        if name in mapping(data, "nodes"):
+            yield Finding(
+                path, f"`{name}` is the name of a node; choose another name for the client", key=True
+            )
+        if auth and kind == "apiserver" and (without_tls or without_certificates):
+            yield Finding((*path, "kind"), f"{_WITH_PASSWORDS}; turn on TLS and `client-cert-auth` first")
         if auth and kind not in _WITHOUT_PREFIX and client.get("prefix") in (None, []):
-            yield (
+            yield Finding(
                 path,
-                True,
                 'with `auth`, a client may use only the keys under its `prefix`; add one, or "" for all',
+                key=True,
             )
         if client.get("reload") == STATIC_POD and not client.get("ready"):
-            yield (*path, "reload"), False, _NEEDS_READY
-        yield from _place(path, client)
-    yield from _twice(data)
+            yield Finding((*path, "reload"), _NEEDS_READY)
+        yield from _destination(path, client)
+    yield from _duplicates(data)
 
 
 def warnings(data: object) -> Iterator[Finding]:
@@ -55,31 +59,34 @@ def warnings(data: object) -> Iterator[Finding]:
     for path, client in _clients(data):
         given = client.get("prefix")
         if given and client.get("kind") == "apiserver":
-            yield (
+            yield Finding(
                 (*path, "prefix"),
-                True,
                 "an API server compacts, so it gets the role root: `prefix` has no effect",
+                key=True,
             )
-        for prefix in given if isinstance(given, list) else [given]:
+        prefixes = given if isinstance(given, list) else [given]
+        for prefix in prefixes:
             if isinstance(prefix, str) and prefix and not prefix.endswith("/"):
                 text = (
                     f"the prefix {prefix} also allows keys such as {prefix}-other/x; did you mean {prefix}/?"
                 )
-                yield (*path, "prefix"), False, text
+                yield Finding((*path, "prefix"), text)
 
 
-def _place(path: Path, client: Mapping[str, object]) -> Iterator[Finding]:
-    to = client.get("to")
-    if client.get("hosts") and isinstance(to, str):
+def _destination(path: Path, client: Mapping[str, object]) -> Iterator[Finding]:
+    directory = client.get("to")
+    if client.get("hosts") and isinstance(directory, str):
         try:
-            words.own_path(to)
+            words.own_path(directory)
         except ValueError as error:
-            yield (*path, "to"), False, str(error).replace("only etcd uses", "only this client uses")
+            yield Finding((*path, "to"), str(error).replace("only etcd uses", "only this client uses"))
     if not client.get("hosts") and client.get("group"):
-        yield (*path, "group"), True, "`group` needs `hosts`: on this computer, only you can read the files"
+        yield Finding(
+            (*path, "group"), "`group` needs `hosts`: on this computer, only you can read the files", key=True
+        )
 
 
-def _twice(data: object) -> Iterator[Finding]:
+def _duplicates(data: object) -> Iterator[Finding]:
     """Find a host that is described in two ways, and a directory of two clients."""
     described: dict[str, object] = {}
     used: dict[tuple[str, str], str | int] = {}
@@ -87,14 +94,16 @@ def _twice(data: object) -> Iterator[Finding]:
         for name, host in mapping(client, "hosts").items():
             if described.setdefault(name, host) != host:
                 text = f"another client describes the host {name} differently; write the same for both"
-                yield (*path, "hosts", name), True, text
-        to = client.get("to")
+                yield Finding((*path, "hosts", name), text, key=True)
+        directory = client.get("to")
+        if not isinstance(directory, str):
+            continue
+        _, client_name = path
         for name in mapping(client, "hosts") or [""]:
-            if isinstance(to, str) and (first := used.setdefault((name, to.rstrip("/")), path[1])) != path[1]:
-                yield (
-                    (*path, "to"),
-                    False,
-                    f"the client `{first}` has this directory too; expected one for each",
+            first = used.setdefault((name, directory.rstrip("/")), client_name)
+            if first != client_name:
+                yield Finding(
+                    (*path, "to"), f"the client `{first}` has this directory too; expected one for each"
                 )
 
 

@@ -17,19 +17,19 @@ def parse_duration(text: str, flag: str, least: timedelta = timedelta()) -> time
 
     The unit is required: a bare number could mean days or seconds.
     """
-    count = read_duration(text.strip(), "s")
-    if count is not None and count < least.total_seconds():
+    seconds = read_duration(text.strip(), "s")
+    if seconds is not None and seconds < least.total_seconds():
         raise UsageError(f"{flag} {text} is too short", f"the minimum is {duration(least)}")
-    if count is None or count % 60:
+    if seconds is None or seconds % 60:
         raise UsageError(f"{flag} {text!r} is not a duration in whole minutes", f"use {FORMS}")
-    if count > _LONGEST.total_seconds():
+    if seconds > _LONGEST.total_seconds():
         raise UsageError(f"{flag} {text!r} is too long", "use at most five digits, for example 400d (days)")
-    return timedelta(seconds=count)
+    return timedelta(seconds=seconds)
 
 
 def duration(span: timedelta) -> str:
     """Write a duration in the largest unit that gives a whole number, as `parse_duration` reads it."""
-    return next(
-        (f"{span // unit}{name}" for name, unit in _UNITS.items() if span and not span % unit),
-        f"{span // _UNITS['m']}m",
-    )
+    for name, unit in _UNITS.items():
+        if span and not span % unit:
+            return f"{span // unit}{name}"
+    return f"{span // _UNITS['m']}m"

@@ -33,8 +33,8 @@ Data = dict[str, Any]
 class Edit:
     """One change: its effect on the data, its place in the text, and how to make it by hand."""
 
-    meant: Callable[[Data], None]
-    cuts: Sequence[TextEdit]
+    change_data: Callable[[Data], None]
+    text_edits: Sequence[TextEdit]
     at: MapEntry | None
     by_hand: str
 
@@ -60,7 +60,8 @@ class Document:
         if nodes is None or _map_of(nodes):
             return _find_entry(_map_of(nodes), name)
         for item in yamltext.items(self.text, nodes.value):
-            named, short = (_find_entry(_map_of(item), key) for key in ("name", name))
+            named = _find_entry(_map_of(item), "name")  # as in `- {name: n1, ip: …}`
+            short = _find_entry(_map_of(item), name)  # as in `- n1: …`
             if named and named.value.value == name:
                 return item
             if short and not named:
@@ -99,19 +100,24 @@ def set_version(path: Path, version: Version, *, without: str = "", trial: bool 
 
 
 def _also_without(document: Document, edit: Edit, setting: str) -> Edit:
-    """The last setting takes `settings` along."""
+    """Extend an edit so that it removes a setting, and also the key `settings` if no other setting is left."""
     last = len(document.data["settings"]) == 1
 
-    def meant(data: Data) -> None:
-        edit.meant(data)
+    def change_data(data: Data) -> None:
+        edit.change_data(data)
         del data["settings"][setting]
         if last:
             del data["settings"]
 
     parent = document.root if last else _map_of(document.top("settings"))
     entry = _find_entry(parent, "settings" if last else setting)
-    cuts = [yamltext.dropped(document.text, parent, entry)] if parent and entry else []
-    return Edit(meant, (*edit.cuts, *cuts), edit.at, f"{edit.by_hand}, and `settings` without `{setting}`")
+    text_edits = [yamltext.dropped(document.text, parent, entry)] if parent and entry else []
+    return Edit(
+        change_data,
+        (*edit.text_edits, *text_edits),
+        edit.at,
+        f"{edit.by_hand}, and `settings` without `{setting}`",
+    )
 
 
 def set_cluster_id(path: Path, id: int) -> None:
@@ -121,11 +127,11 @@ def set_cluster_id(path: Path, id: int) -> None:
 
 
 def _new_value(document: Document, key: str, value: str) -> Edit:
-    def meant(data: Data) -> None:
+    def change_data(data: Data) -> None:
         data[key] = value
 
     place = document.top(key)
-    return Edit(meant, _reworded(place, value), place, f'{key}: "{value}"')
+    return Edit(change_data, _value_edits(place, value), place, f'{key}: "{value}"')
 
 
 def drop_node(path: Path, name: str, *, trial: bool = False) -> bool:
@@ -137,14 +143,14 @@ def drop_node(path: Path, name: str, *, trial: bool = False) -> bool:
     if name not in document.data["nodes"]:
         return False
 
-    def meant(data: Data) -> None:
+    def change_data(data: Data) -> None:
         del data["nodes"][name]
 
     place = document.node(name)
     nodes = document.top("nodes")
     entry = document.listed(name)
-    cuts = [yamltext.dropped(document.text, nodes.value, entry)] if nodes and entry else []
-    return _write(document, Edit(meant, cuts, place, f"`nodes` without `{name}`"), trial=trial)
+    text_edits = [yamltext.dropped(document.text, nodes.value, entry)] if nodes and entry else []
+    return _write(document, Edit(change_data, text_edits, place, f"`nodes` without `{name}`"), trial=trial)
 
 
 def set_address(
@@ -158,50 +164,59 @@ def set_address(
     node = document.data["nodes"].get(name)
     if words.is_host_name(str(_address(node) or "")):
         address = str(_address(node))
-    wanted = _names(node) if names is None else list(names)
-    if (_address(node), _names(node)) == (address, wanted):
+    new_names = _names(node) if names is None else list(names)
+    if (_address(node), _names(node)) == (address, new_names):
         return False
 
-    def meant(data: Data) -> None:
+    def change_data(data: Data) -> None:
         node = data["nodes"].get(name)
-        new = {**node, "address": address} if isinstance(node, dict) else {"address": address}
-        new = {key: value for key, value in new.items() if key != "names"} if not wanted else new
-        new = {**new, "names": wanted} if wanted else new
-        data["nodes"][name] = new if isinstance(node, dict) or wanted else address
+        if not isinstance(node, dict):
+            data["nodes"][name] = {"address": address, "names": new_names} if new_names else address
+            return
+        new_node = {**node, "address": address, "names": new_names}
+        if not new_names:
+            del new_node["names"]
+        data["nodes"][name] = new_node
 
     place = document.node(name)
-    more = f" and `names: {yamltext.listed(wanted)}`" if wanted else ""
-    changed = wanted if wanted != _names(node) else None
-    cuts = (
-        _readdressed(document.text, place, address, changed)
+    names_hint = f" and `names: {yamltext.listed(new_names)}`" if new_names else ""
+    changed_names = new_names if new_names != _names(node) else None
+    text_edits = (
+        _address_edits(document.text, place, address, changed_names)
         if place and name in document.data["nodes"]
         else []
     )
-    edit = Edit(meant, cuts, place, f"`{name}` with the address {quoted(address)}{more}")
+    edit = Edit(change_data, text_edits, place, f"`{name}` with the address {quoted(address)}{names_hint}")
     return _write(document, edit, trial=trial)
 
 
-def _readdressed(text: str, place: MapEntry, address: str, names: Sequence[str] | None) -> Sequence[TextEdit]:
+def _address_edits(
+    text: str, place: MapEntry, address: str, names: Sequence[str] | None
+) -> Sequence[TextEdit]:
     """Edit a node that is a bare address or a map. If `names` is None, the names stay as they are."""
-    inner = _map_of(place)
-    listed = yamltext.listed(names or ())
-    if inner is None:
-        new = f"{{address: {quoted(address)}, names: {listed}}}"
+    node_map = _map_of(place)
+    names_text = yamltext.listed(names or ())
+    if node_map is None:
+        new = f"{{address: {quoted(address)}, names: {names_text}}}"
         return (
-            [TextEdit(place.value.start_mark.index, place.end, new)] if names else _reworded(place, address)
+            [TextEdit(place.value.start_mark.index, place.end, new)]
+            if names
+            else _value_edits(place, address)
         )
-    old = _find_entry(inner, "address") or _find_entry(inner, "ip")
-    found = _find_entry(inner, "names")
-    cuts = _reworded(old, address)
-    if not (old or _find_entry(inner, "interface")) and (old := _find_entry(inner, "host")):
-        cuts = [yamltext.inserted(text, inner, old, f"address: {quoted(address)}")]
-    if names is None or old is None:
-        return cuts
-    if found is None:
-        return [*cuts, yamltext.inserted(text, inner, old, f"names: {listed}")]
+    address_entry = _find_entry(node_map, "address") or _find_entry(node_map, "ip")
+    names_entry = _find_entry(node_map, "names")
+    text_edits = _value_edits(address_entry, address)
+    if address_entry is None and _find_entry(node_map, "interface") is None:
+        address_entry = _find_entry(node_map, "host")
+        if address_entry:
+            text_edits = [yamltext.inserted(text, node_map, address_entry, f"address: {quoted(address)}")]
+    if names is None or address_entry is None:
+        return text_edits
+    if names_entry is None:
+        return [*text_edits, yamltext.inserted(text, node_map, address_entry, f"names: {names_text}")]
     if not names:
-        return [*cuts, yamltext.dropped(text, inner, found)]
-    return [*cuts, *yamltext.relisted(text, found, listed)]
+        return [*text_edits, yamltext.dropped(text, node_map, names_entry)]
+    return [*text_edits, *yamltext.relisted(text, names_entry, names_text)]
 
 
 def rewrite(path: Path, text: str, copy: Path) -> None:
@@ -226,8 +241,8 @@ def line_of(path: Path, name: str) -> str:
 
 def _find_entry(node: MappingNode | None, key: str) -> MapEntry | None:
     """Find a key of a map; None if it is missing."""
-    found = yamltext.entries(node) if node else []
-    return next((entry for entry in found if entry.key.value == key), None)
+    entries = yamltext.entries(node) if node else []
+    return next((entry for entry in entries if entry.key.value == key), None)
 
 
 def _map_of(entry: MapEntry | None) -> MappingNode | None:
@@ -235,7 +250,7 @@ def _map_of(entry: MapEntry | None) -> MappingNode | None:
     return entry.value if entry and isinstance(entry.value, MappingNode) else None
 
 
-def _reworded(entry: MapEntry | None, text: str) -> list[TextEdit]:
+def _value_edits(entry: MapEntry | None, text: str) -> list[TextEdit]:
     """Give a key another value, if it has one plain value."""
     value = entry.value if entry else None
     return [yamltext.reworded(value, text)] if isinstance(value, ScalarNode) else []
@@ -261,47 +276,47 @@ def read_document(path: Path) -> Document:
 
 def _write(document: Document, edit: Edit, *, trial: bool = False) -> bool:
     """Write the edited text if it has exactly the intended change. A `trial` only checks that it could."""
-    text = _edited(document, edit)
+    text = _edit_and_verify(document, edit)
     folder = document.path.resolve().parent
     if not os.access(folder, os.W_OK):
-        raise _by_hand(document, edit, f"{folder} is not writable")
+        raise _cannot_edit(document, edit, f"{folder} is not writable")
     if trial:
         return True
     try:
         _replace(document, text)
     except OSError as error:
-        raise _by_hand(document, edit, error.strerror or str(error)) from error
+        raise _cannot_edit(document, edit, error.strerror or str(error)) from error
     return True
 
 
-def _edited(document: Document, edit: Edit) -> str:
+def _edit_and_verify(document: Document, edit: Edit) -> str:
     """Return the edited text if it has exactly the intended change; nothing is written."""
     wanted = copy.deepcopy(document.data)
-    edit.meant(wanted)
-    text = yamltext.applied(document.text, edit.cuts)
+    edit.change_data(wanted)
+    text = yamltext.applied(document.text, edit.text_edits)
     try:
         reader.parse(text, document.path)
     except errors.UsageError as error:
-        raise _by_hand(
+        raise _cannot_edit(
             document, edit, f"the result would not be a valid inventory: {error.message}"
         ) from error
     if reader.read_tree(text).data != wanted:
-        raise _by_hand(
+        raise _cannot_edit(
             document, edit, "with this YAML style, the edit would not make exactly the intended change"
         )
     return text
 
 
-def _by_hand(document: Document, edit: Edit, why: str) -> errors.Failed:
+def _cannot_edit(document: Document, edit: Edit, why: str) -> errors.Failed:
     line = edit.at.key.start_mark.line + 1 if edit.at else 1
-    seen = document.text.splitlines()[line - 1].strip()
+    line_text = document.text.splitlines()[line - 1].strip()
     return errors.Failed(
         f"{document.path}:{line}: cannot edit this line, so the file is unchanged: {why}",
-        f"edit line {line} (`{seen}`) by hand, so that the file has {edit.by_hand}",
+        f"edit line {line} (`{line_text}`) by hand, so that the file has {edit.by_hand}",
     )
 
 
-def _given(descriptor: int, before: os.stat_result) -> None:
+def _copy_owner(descriptor: int, before: os.stat_result) -> None:
     """Give the new file the old one's owner and group, if permitted: only root can change the owner."""
     for owner, group in ((-1, before.st_gid), (before.st_uid, -1)):
         with suppress(PermissionError):
@@ -313,12 +328,12 @@ def _replace(document: Document, text: str) -> None:
     target = document.path.resolve()
     before = target.stat()
 
-    def unless_changed(partial: Path, path: Path) -> None:
+    def rename_unless_changed(partial: Path, path: Path) -> None:
         if path.read_bytes() != document.encoding.encode(document.text):
             raise OSError("another process is changing the file")
         partial.replace(path)
 
-    with durable.atomic(target, rename=unless_changed) as file:
+    with durable.atomic(target, rename=rename_unless_changed) as file:
         file.write(document.encoding.encode(text))
-        _given(file.fileno(), before)
+        _copy_owner(file.fileno(), before)
         os.fchmod(file.fileno(), before.st_mode & 0o7777)

@@ -25,9 +25,9 @@ def whole(path: Path, most: int = LARGEST) -> bytes:
     with path.open("rb") as file:
         content = file.read(most + 1)
     if len(content) > most:
-        seen = size(max(path.stat().st_size, len(content)))
+        file_size = size(max(path.stat().st_size, len(content)))
         raise OSError(
-            errno.EFBIG, f"the file is too large ({seen}, the limit is {size(most)}); check the path"
+            errno.EFBIG, f"the file is too large ({file_size}, the limit is {size(most)}); check the path"
         )
     return content
 

@@ -61,19 +61,18 @@ def new_inventory(
     """Write an inventory for nodes given as `name=address`; UsageError lists every mistake."""
     mistakes: list[str] = []
     release = version or str(versions.newest())
-    _try(versions.wanted, release, "--version", mistakes)
-    pairs = [_pair(node, mistakes) for node in nodes]
+    _check_flag(versions.wanted, release, "--version", mistakes)
+    pairs = [_parse_node(node, mistakes) for node in nodes]
     if cluster:
-        _try(words.name, cluster, "--cluster", mistakes)
+        _check_flag(words.name, cluster, "--cluster", mistakes)
     else:
         mistakes.append("--cluster is missing; name the cluster with --cluster NAME")
     if login.user:
-        _try(words.login, login.user, "--user", mistakes)
+        _check_flag(words.login, login.user, "--user", mistakes)
     lines = _nodes(pairs, login.ssh, mistakes)
-    for what, values in (
-        ("name", [name.casefold() for name, _ in pairs]),
-        ("address", [a for _, a in pairs]),
-    ):
+    names = [name.casefold() for name, _ in pairs]
+    addresses = [address for _, address in pairs]
+    for what, values in (("name", names), ("address", addresses)):
         mistakes += [f"--node: {what} {value} is given twice" for value in _repeated(values)]
     if len(pairs) > 1:
         # The reader refuses these too, but with a line number and with advice for a cluster that already runs.
@@ -112,37 +111,47 @@ def _nodes(pairs: Sequence[tuple[str, str]], ssh: Sequence[str], mistakes: list[
         except ValueError as error:
             mistakes.append(f"--ssh {given}: {error}")
             continue
-        own = [f"user: {quoted(target.user)}"] if target.user else []
-        own += [f"port: {target.port}"] if target.port else []
-        address = dict(pairs)[name]
-        parts = [f"address: {quoted(address)}"]
-        parts += [f"host: {quoted(target.host)}"] if target.host != address else []
-        parts += [f"ssh: {{{', '.join(own)}}}"] if own else []
-        values[name] = f"{{{', '.join(parts)}}}"
+        values[name] = _node_map(dict(pairs)[name], target)
     return [f"  {quoted(name)}: {value}" for name, value in values.items()]
+
+
+def _node_map(address: str, target: SshTarget) -> str:
+    """Write a node with its SSH keys, as a YAML map on one line."""
+    ssh_keys = []
+    if target.user:
+        ssh_keys.append(f"user: {quoted(target.user)}")
+    if target.port:
+        ssh_keys.append(f"port: {target.port}")
+    keys = [f"address: {quoted(address)}"]
+    if target.host != address:
+        keys.append(f"host: {quoted(target.host)}")
+    if ssh_keys:
+        keys.append("ssh: {" + ", ".join(ssh_keys) + "}")
+    return "{" + ", ".join(keys) + "}"
 
 
 def json_schema() -> dict[str, Any]:
     """Describe the inventory for editors (`# yaml-language-server: $schema=…`)."""
-    found = schema.Inventory.model_json_schema()
+    generated = schema.Inventory.model_json_schema()
     flags = {"enum": sorted(set(settings.flags()) - set(OWNED))}
-    for holder in (found, found["$defs"]["Node"]):
+    for holder in (generated, generated["$defs"]["Node"]):
         holder["properties"]["settings"]["propertyNames"] = flags
-    return {"$schema": SCHEMA, **found}
+    return {"$schema": SCHEMA, **generated}
 
 
-def _pair(text: str, mistakes: list[str]) -> tuple[str, str]:
+def _parse_node(text: str, mistakes: list[str]) -> tuple[str, str]:
     name, equals, address = text.partition("=")
     if not equals:
         mistakes.append(f"--node {text}: expected NAME=ADDRESS")
         return text, text
     where = f"--node {text}"
-    return _try(words.name, name.strip(), where, mistakes), _try(
-        words.advertised, address.strip().strip("[]"), where, mistakes
-    )
+    name = _check_flag(words.name, name.strip(), where, mistakes)
+    address = _check_flag(words.advertised, address.strip().strip("[]"), where, mistakes)
+    return name, address
 
 
-def _try(check: Any, text: str, where: str, mistakes: list[str]) -> str:
+def _check_flag(check: Any, text: str, where: str, mistakes: list[str]) -> str:
+    """Return the value as `check` normalises it. A wrong value is added to `mistakes`, and returned as given."""
     try:
         return str(check(text))
     except ValueError as error:

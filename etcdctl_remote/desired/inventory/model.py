@@ -184,7 +184,7 @@ class ExternalSpec:
     trust: Path
     peer_trust: Path | None = None
     folder: Path | None = None
-    """Requests wait here; None with a command."""
+    """Where requests wait to be signed; None if a command signs them."""
     command: tuple[str, ...] = ()
     """Takes a request on its standard input and writes the chain to its standard output."""
     peer_command: tuple[str, ...] = ()
@@ -252,7 +252,7 @@ class ClientSpec:
     """The directory of its files: on its hosts, or on this computer if it has none."""
     kind: ClientKind = "grpc"
     hosts: tuple[NodeSpec, ...] = ()
-    """Of each, only the name and the way of SSH count."""
+    """Only `name`, `host` and `ssh` of these hosts are used."""
     group: str | None = None
     prefixes: tuple[str, ...] = ()
     access: Literal["readwrite", "read"] = "readwrite"
@@ -261,7 +261,7 @@ class ClientSpec:
 
     @property
     def uses_gateway(self) -> bool:
-        """Whether it uses etcd's JSON gateway, which takes no user from a certificate."""
+        """Whether the client uses etcd's JSON gateway, which takes no user from a certificate."""
         return self.kind in ("patroni", "gateway")
 
 
@@ -302,14 +302,14 @@ class ClusterSpec:
     managed: bool = True
     """False for an attached cluster: another tool runs its members."""
     cluster_id: int | None = None
-    """By which an attached cluster is recognised."""
+    """The ID by which an attached cluster is recognised."""
     restored_ids: frozenset[int] = frozenset()
-    """Its ids before and after our restores, as its hosts have recorded them."""
+    """An attached cluster's IDs before and after our restores, as its hosts have recorded them."""
     attach: AttachSpec = AttachSpec()
 
     @property
     def releases(self) -> str:
-        """The directory on its hosts where we unpack etcd."""
+        """The directory on the hosts where we unpack etcd."""
         return Layout.RELEASES if self.managed else Layout.RESTORE_RELEASES
 
     @property
@@ -322,9 +322,9 @@ class ClusterSpec:
         """Find a node by its name; KeyError if there is none."""
         return {node.name: node for node in self.nodes}[name]
 
-    def with_addresses(self, found: Mapping[str, str]) -> ClusterSpec:
+    def with_addresses(self, addresses: Mapping[str, str]) -> ClusterSpec:
         """Fill in the addresses that hosts reported, by node name."""
-        nodes = tuple(replace(node, address=node.address or found.get(node.name)) for node in self.nodes)
+        nodes = tuple(replace(node, address=node.address or addresses.get(node.name)) for node in self.nodes)
         return replace(self, nodes=nodes)
 
     def peer_url(self, node: NodeSpec) -> str:
@@ -353,4 +353,7 @@ class ClusterSpec:
 
 def url(host: str, port: int, *, plain: bool = False) -> str:
     """An https URL, or a `plain` http one, with brackets around an IPv6 address."""
-    return f"{'http' if plain else 'https'}://{f'[{host}]' if ':' in host else host}:{port}"
+    scheme = "http" if plain else "https"
+    if ":" in host:
+        host = f"[{host}]"
+    return f"{scheme}://{host}:{port}"

@@ -11,33 +11,39 @@ def normalise(tree: Tree) -> None:
     """Rewrite the nodes and hosts in the tree. Every part keeps its line and column."""
     if not isinstance(tree.data, dict):
         return
-    _normalise(tree, tree.data, ("nodes",))
+    _normalise_section(tree, tree.data, ("nodes",))
     clients = tree.data.get("clients")
-    for name, client in clients.items() if isinstance(clients, dict) else ():
+    if not isinstance(clients, dict):
+        return
+    for name, client in clients.items():
         if isinstance(client, dict):
             if isinstance(client.get("hosts"), str):
                 client["hosts"] = [client["hosts"]]
-            _normalise(tree, client, ("clients", name, "hosts"))
+            _normalise_section(tree, client, ("clients", name, "hosts"))
 
 
-def _normalise(tree: Tree, parent: dict[Any, Any], at: Path) -> None:
-    nodes = parent.get(at[-1])
+def _normalise_section(tree: Tree, parent: dict[Any, Any], section: Path) -> None:
+    key = section[-1]
+    nodes = parent.get(key)
     if isinstance(nodes, list):
-        nodes = parent[at[-1]] = _by_name(tree, at, nodes)
-    for name, node in nodes.items() if isinstance(nodes, dict) else ():
+        nodes = _convert_list(tree, section, nodes)
+        parent[key] = nodes
+    if not isinstance(nodes, dict):
+        return
+    for name, node in nodes.items():
         if isinstance(node, dict):
-            _find_address(tree, (*at, name), node)
+            _fill_address(tree, (*section, name), node)
 
 
-def _by_name(tree: Tree, at: Path, items: list[Any]) -> dict[str, Any]:
+def _convert_list(tree: Tree, section: Path, items: list[Any]) -> dict[str, Any]:
     """Convert items such as `{name: n1, ip: …}` or `n1: …` to a map. A client's host may be a bare name."""
     nodes: dict[str, Any] = {}
     for index, item in enumerate(items):
-        path: Path = (*at, index)
+        path: Path = (*section, index)
         name = str(index + 1)
         node = item
         place = tree.at(path)
-        if isinstance(item, str) and at[-1] == "hosts":
+        if isinstance(item, str) and section[-1] == "hosts":
             name = item
             node = None
         elif isinstance(item, dict) and isinstance(item.get("name"), str | int):
@@ -49,23 +55,21 @@ def _by_name(tree: Tree, at: Path, items: list[Any]) -> dict[str, Any]:
             ((name, node),) = item.items()
             path = (*path, name)
         else:
-            text = (
-                f"item {name} of `{at[-1]}` has no name; expected for example `{{name: n1, ip: 10.0.0.11}}`"
-            )
+            text = f"item {name} of `{section[-1]}` has no name; expected for example `{{name: n1, ip: 10.0.0.11}}`"
             tree.mistakes.append(tree.mistake(path, text))
         if name in nodes:
-            first = tree.keys[*at, name][0]
+            first_line, _ = tree.keys[*section, name]
             tree.mistakes.append(
-                tree.mistake(path, f"`{name}` is given twice, first on line {first}; remove one")
+                tree.mistake(path, f"`{name}` is given twice, first on line {first_line}; remove one")
             )
             continue
-        tree.copy_places(path, (*at, name))
+        tree.copy_places(path, (*section, name))
         nodes[name] = node
-        tree.keys[*at, name] = place
+        tree.keys[*section, name] = place
     return nodes
 
 
-def _find_address(tree: Tree, path: Path, node: dict[str, Any]) -> None:
+def _fill_address(tree: Tree, path: Path, node: dict[str, Any]) -> None:
     """Take `ip` as the address. A node with neither, and no `interface`, is at its `advertise` or its `host`."""
     if "ip" in node and "address" in node:
         tree.mistakes.append(

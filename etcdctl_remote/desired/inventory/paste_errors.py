@@ -1,6 +1,6 @@
 """Text that looks right but is not valid YAML, left by web pages, word processors, templates and git.
 
-The parser reports only the consequence, often a line later. So if such a slip is near an error, it is reported instead.
+The parser reports only the consequence, often a line later. So a paste error near that line is reported instead.
 """
 
 from __future__ import annotations
@@ -35,25 +35,33 @@ _COMMENT = re.compile(r"(^|\s)#.*")
 
 
 def explained(mistakes: Iterable[Mistake], text: str) -> list[Mistake]:
-    """Replace the errors that a slip causes with the slip itself."""
+    """Replace the mistakes that a paste error causes with the paste error itself."""
     lines = [_COMMENT.sub("", line) for line in re.split("\r\n|\r|\n", text)]
-    by_line = {at: found for at, line in enumerate(lines, 1) if (found := _mistake(at, line))}
-    said: list[Mistake] = []
+    by_line = {}
+    for number, line in enumerate(lines, 1):
+        if paste_error := _paste_error(number, line):
+            by_line[number] = paste_error
+    reported: list[Mistake] = []
     for mistake in mistakes:
         if not mistake.unread:
-            said.append(by_line.get(mistake.line, mistake))
-        elif {mistake.line, _above(lines, mistake.line)} & by_line.keys():
-            said += by_line.values()  # the parser stopped here, so report all slips at once
+            reported.append(by_line.get(mistake.line, mistake))
+        elif {mistake.line, _line_above(lines, mistake.line)} & by_line.keys():
+            reported += by_line.values()  # the parser stopped here, so report all paste errors at once
         else:
-            said.append(mistake)
-    return said
+            reported.append(mistake)
+    return reported
 
 
-def _mistake(at: int, line: str) -> Mistake | None:
-    hits = ((pattern.search(line), text) for pattern, text in PATTERNS)
-    return next((Mistake(at, hit.end() or 1, text) for hit, text in hits if hit), None)
+def _paste_error(line_number: int, line: str) -> Mistake | None:
+    for pattern, text in PATTERNS:
+        if match := pattern.search(line):
+            return Mistake(line_number, match.end() or 1, text)
+    return None
 
 
-def _above(lines: list[str], at: int) -> int:
+def _line_above(lines: list[str], line_number: int) -> int:
     """Return the number of the nearest line above that is not empty."""
-    return next((above for above in range(min(at - 1, len(lines)), 0, -1) if lines[above - 1].strip()), 0)
+    for above in range(min(line_number - 1, len(lines)), 0, -1):
+        if lines[above - 1].strip():
+            return above
+    return 0

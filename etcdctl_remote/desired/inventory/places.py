@@ -77,7 +77,7 @@ def parse(text: str) -> StoreAddress:
     except ValueError:
         raise ValueError(f"{text!r} is not a valid URL; expected {KINDS[kind]}") from None
     if kind == "sftp":
-        return _server(
+        return _check_server(
             text, StoreAddress(kind, parts.hostname or "", unquote(parts.path), parts.username, port)
         )
     if port or parts.username or not _NAME.fullmatch(parts.netloc) or parts.fragment:
@@ -87,22 +87,24 @@ def parse(text: str) -> StoreAddress:
     return StoreAddress(kind, parts.netloc, unquote(parts.path).strip("/"), options=options)
 
 
-def _server(text: str, found: StoreAddress) -> StoreAddress:
-    if not found.host or found.host.startswith("-") or "?" in text or "#" in text:
+def _check_server(text: str, address: StoreAddress) -> StoreAddress:
+    if not address.host or address.host.startswith("-") or "?" in text or "#" in text:
         raise ValueError(f"{text!r} does not name a server; expected {KINDS['sftp']}")
-    if len(found.path) < 2:
+    if len(address.path) < 2:
         raise ValueError(
             f"{text!r} does not name a folder; expected {KINDS['sftp']}, with /~/path for one in the home directory"
         )
-    return found
+    return address
 
 
 def _refuse_other_options(kind: str, options: Mapping[str, str]) -> None:
     known = OPTIONS if kind == "s3" else ()
     if unknown := [name for name in options if name not in known]:
-        may = f"only {' and '.join(known)}" if known else "no options"
+        expected = f"only {' and '.join(known)}" if known else "no options"
         secret = "; keys and tokens come from the environment" if "s3" in kind else ""
-        raise ValueError(f"unknown option `{unknown[0]}` after the `?` of {kind}://…; expected {may}{secret}")
+        raise ValueError(
+            f"unknown option `{unknown[0]}` after the `?` of {kind}://…; expected {expected}{secret}"
+        )
     if "endpoint" in options and not _ENDPOINT.fullmatch(options["endpoint"]):
         raise ValueError(
             f"the endpoint {options['endpoint']!r} is not a valid URL; expected https://host[:port]"
@@ -111,33 +113,36 @@ def _refuse_other_options(kind: str, options: Mapping[str, str]) -> None:
 
 def copying(address: str, name: str) -> str:
     """Return the command that copies a file from a URL into the current folder, with that storage's own tool."""
-    at = parse(address)
-    if at.kind == "sftp":
-        host = f"{at.user}@{at.host}" if at.user else at.host
-        port = ("-P", str(at.port)) if at.port else ()
-        return shlex.join(("scp", *port, f"{host}:{at.path.removeprefix('/~/').rstrip('/')}/{name}", "."))
-    file = f"{at.path}/{name}".lstrip("/")
-    if at.kind == "az":
-        words = ("az", "storage", "blob", "download", "-c", at.host, "-n", file, "-f", name)
-        return f'{shlex.join(words)} --account-name "$AZURE_STORAGE_ACCOUNT_NAME"'
-    tool = ("aws", "s3") if at.kind == "s3" else ("gcloud", "storage")
+    store = parse(address)
+    if store.kind == "sftp":
+        host = f"{store.user}@{store.host}" if store.user else store.host
+        port = ("-P", str(store.port)) if store.port else ()
+        return shlex.join(("scp", *port, f"{host}:{store.path.removeprefix('/~/').rstrip('/')}/{name}", "."))
+    file = f"{store.path}/{name}".lstrip("/")
+    if store.kind == "az":
+        argv = ("az", "storage", "blob", "download", "-c", store.host, "-n", file, "-f", name)
+        return f'{shlex.join(argv)} --account-name "$AZURE_STORAGE_ACCOUNT_NAME"'
+    tool = ("aws", "s3") if store.kind == "s3" else ("gcloud", "storage")
     flags = {"endpoint": "--endpoint-url", "region": "--region"}
-    options = [word for option, value in at.options.items() for word in (flags[option], value)]
-    return shlex.join((*tool, "cp", f"{at.kind}://{at.host}/{file}", ".", *options))
+    options = [word for option, value in store.options.items() for word in (flags[option], value)]
+    return shlex.join((*tool, "cp", f"{store.kind}://{store.host}/{file}", ".", *options))
 
 
 def errors(backup: Mapping[str, object]) -> Iterator[Finding]:
     """List contradictions under `backup`. Values of the wrong type are left to the schema."""
     keep = backup.get("keep")
-    policy = asdict(KeepSpec())
-    if isinstance(keep, Mapping) and not any(words.number(keep.get(*each)) for each in policy.items()):
-        yield (
+    defaults = asdict(KeepSpec())
+    if isinstance(keep, Mapping) and not any(
+        words.number(keep.get(period, default)) for period, default in defaults.items()
+    ):
+        yield Finding(
             ("backup", "keep"),
-            True,
             "this would keep no backups; set at least one count above 0, such as `last: 7`",
+            key=True,
         )
     to = backup.get("to")
     given = to if isinstance(to, list) else []
-    for number, each in enumerate(given):
-        if isinstance(each, str) and each.rstrip("/") in [str(other).rstrip("/") for other in given[:number]]:
-            yield ("backup", "to", number), False, f"{each} is given twice; remove one"
+    for number, location in enumerate(given):
+        earlier = [str(other).rstrip("/") for other in given[:number]]
+        if isinstance(location, str) and location.rstrip("/") in earlier:
+            yield Finding(("backup", "to", number), f"{location} is given twice; remove one")

@@ -33,7 +33,7 @@ HINT = f"fix the inventory; {page('docs/inventory.md')} describes every key"
 
 def load(path: Path) -> ClusterSpec:
     """Read an inventory file; UsageError lists everything wrong with it."""
-    return parse(_text(path), path)
+    return parse(_read_text(path), path)
 
 
 def refuse_unknown(nodes: Collection[str], cluster: ClusterSpec) -> None:
@@ -48,31 +48,34 @@ def refuse_unknown(nodes: Collection[str], cluster: ClusterSpec) -> None:
 
 def mistakes_at(path: Path, releases: Iterable[Version], without: str = "") -> list[str]:
     """List what would be wrong with an inventory if its `version` were one of these, and it were `without` a setting."""
-    text = _text(path)
+    text = _read_text(path)
     parse(text, path)
     tree = read_tree(text)
     (tree.data.get("settings") or {}).pop(without, None)
     first: dict[tuple[int, int], Mistake] = {}
     for version in releases:
         tree.data["version"] = str(version)
-        for found in checks.mistakes(tree)[0]:
-            first.setdefault((found.line, found.column), replace(found, text=f"etcd {version}: {found.text}"))
+        mistakes, _ = checks.mistakes(tree)
+        for mistake in mistakes:
+            with_version = replace(mistake, text=f"etcd {version}: {mistake.text}")
+            first.setdefault((mistake.line, mistake.column), with_version)
     return list(_lines(path, first.values()))
 
 
-def _text(path: Path) -> str:
+def _read_text(path: Path) -> str:
     try:
-        return decoded(whole(path, LARGEST))[0]
+        text, _ = decoded(whole(path, LARGEST))
     except FileNotFoundError as error:
         hint = "give its path with -i, or create one with `init --cluster NAME --node NAME=ADDRESS`"
         raise errors.UsageError(f"{path}: inventory file not found", hint) from error
     except UnicodeDecodeError as error:
-        raise errors.UsageError(f"{path}:{_undecoded(error)}", "save it as UTF-8") from error
+        raise errors.UsageError(f"{path}:{_describe_bad_byte(error)}", "save it as UTF-8") from error
     except OSError as error:
         raise errors.UsageError(f"{path}: cannot be read: {error.strerror}") from error
+    return text
 
 
-def _undecoded(error: UnicodeDecodeError) -> str:
+def _describe_bad_byte(error: UnicodeDecodeError) -> str:
     """Say where a file is not valid text, for example at an umlaut in an old code page, or in a binary file."""
     before = error.object[: error.start].decode(error.encoding, "replace")
     line = before.count("\n") + 1
@@ -90,14 +93,14 @@ def parse(text: str, path: Path) -> ClusterSpec:
     if not isinstance(tree.data, dict):
         if not tree.mistakes:
             tree.mistakes.append(Mistake(1, 1, "not an inventory; expected `cluster`, `version` and `nodes`"))
-        raise _usage(path, paste_errors.explained(tree.mistakes, text))
+        raise _bad_inventory(path, paste_errors.explained(tree.mistakes, text))
     if number := tree.written.get(("version",)):
         tree.data["version"] = number  # as typed, because advice to put 3.6 in quotes would not help
-    model, wrong = _validate(tree)
-    across, warnings = checks.mistakes(tree)
-    found = tree.mistakes + wrong + across
-    if found or model is None:
-        raise _usage(path, paste_errors.explained(found, text))
+    model, schema_mistakes = _validate(tree)
+    mistakes_across_keys, warnings = checks.mistakes(tree)
+    mistakes = tree.mistakes + schema_mistakes + mistakes_across_keys
+    if mistakes or model is None:
+        raise _bad_inventory(path, paste_errors.explained(mistakes, text))
     return cluster_spec(model, path, tuple(_lines(path, warnings)))
 
 
@@ -108,7 +111,7 @@ def read_tree(text: str) -> Tree:
     return tree
 
 
-def _usage(path: Path, mistakes: list[Mistake]) -> errors.UsageError:
+def _bad_inventory(path: Path, mistakes: list[Mistake]) -> errors.UsageError:
     error = errors.BadInventory("\n".join(_lines(path, mistakes)), HINT)
     error.mistakes = tuple(_printable(redacted_quotes(each.text)) for each in mistakes)
     return error
@@ -130,29 +133,31 @@ def _validate(tree: Tree) -> tuple[schema.Inventory | None, list[Mistake]]:
     try:
         return schema.Inventory.model_validate(tree.data), []
     except pydantic.ValidationError as error:
-        return None, [_mistake(tree, found, schema.Inventory) for found in error.errors()]
+        return None, [_mistake(tree, details, schema.Inventory) for details in error.errors()]
 
 
-def _mistake(tree: Tree, found: Any, model: type[schema.Inventory]) -> Mistake:
+def _mistake(tree: Tree, error: Any, model: type[schema.Inventory]) -> Mistake:
     """Turn one of pydantic's errors into a sentence: what is wrong; what was expected."""
-    loc = _place(tree, tuple(found["loc"]))
-    kind = found["type"]
+    loc = _path_in_file(tree, tuple(error["loc"]))
+    kind = error["type"]
     key = str(loc[-1]) if loc else ""
     if kind == "extra_forbidden":
         known = _keys(model, loc[:-1])
-        elsewhere = _home(model, key, loc)
+        elsewhere = _advise_move(model, key, loc)
         hint = elsewhere or meant(key, known, f"one of {', '.join(known)}")
         return tree.mistake(loc, f"unknown key `{key}`; {hint}", key=True)
     if kind == "missing":
-        return tree.mistake(loc[:-1], f"`{key}` is missing; expected {_described(model, loc)}")
+        return tree.mistake(loc[:-1], f"`{key}` is missing; expected {_key_description(model, loc)}")
     if kind == "value_error":
-        return tree.mistake(loc, str(found["ctx"]["error"]), key="[key]" in found["loc"])
+        return tree.mistake(loc, str(error["ctx"]["error"]), key="[key]" in error["loc"])
     while loc and loc not in tree.values:
         loc = loc[:-1]
-    return tree.mistake(loc, f"{_seen(tree, loc)}; expected {_expected(found, tree.written.get(loc, ''))}")
+    return tree.mistake(
+        loc, f"{_describe_value(tree, loc)}; expected {_expected(error, tree.written.get(loc, ''))}"
+    )
 
 
-def _place(tree: Tree, loc: tuple[str | int, ...]) -> tuple[str | int, ...]:
+def _path_in_file(tree: Tree, loc: tuple[str | int, ...]) -> tuple[str | int, ...]:
     """Drop what pydantic adds to a path: the names of union branches and the word for keys."""
     path: tuple[str | int, ...] = ()
     for part in loc:
@@ -172,7 +177,7 @@ _SECTIONS = tuple(
 _BRANCHES = frozenset({"str", "int", "float", "bool", "none"})
 
 
-def _seen(tree: Tree, path: tuple[str | int, ...]) -> str:
+def _describe_value(tree: Tree, path: tuple[str | int, ...]) -> str:
     """Describe the value at this path, as the file spells it."""
     value: Any = tree.data
     for part in path:
@@ -184,12 +189,12 @@ def _seen(tree: Tree, path: tuple[str | int, ...]) -> str:
     return f"{name} is {kinds.get(type(value)) or tree.written.get(path, value)}"
 
 
-def _expected(found: Any, seen: str) -> str:
-    kind = found["type"]
-    context = found.get("ctx", {})
+def _expected(error: Any, written: str) -> str:
+    kind = error["type"]
+    context = error.get("ctx", {})
     if kind == "string_type":
-        value = found["input"]
-        return f'text: write it in quotes, "{seen}"' if isinstance(value, int | float) else "text"
+        value = error["input"]
+        return f'text: write it in quotes, "{written}"' if isinstance(value, int | float) else "text"
     kinds = {
         "int_type": "a whole number",
         "float_type": "a number",
@@ -207,7 +212,7 @@ def _expected(found: Any, seen: str) -> str:
     for bound, sign in bounds.items():
         if bound in context:
             return f"{sign} {context[bound]}"
-    return str(found["msg"]).removeprefix("Input should be ")
+    return str(error["msg"]).removeprefix("Input should be ")
 
 
 def _keys(model: type[Any], path: tuple[str | int, ...]) -> list[str]:
@@ -225,28 +230,30 @@ def _submodel(annotation: Any) -> type[Any] | None:
     if hasattr(annotation, "model_fields"):
         return annotation  # type: ignore[no-any-return]
     inner = [_submodel(part) for part in getattr(annotation, "__args__", ())]
-    return next((found for found in inner if found), None)
+    return next((model for model in inner if model), None)
 
 
-def _home(model: type[Any], key: str, loc: tuple[str | int, ...]) -> str:
+def _advise_move(model: type[Any], key: str, loc: tuple[str | int, ...]) -> str:
     """Say where a misplaced key belongs: in the only section at this level that has it, or else at the top level."""
-    here = loc[:-1]
-    inside = {section: _keys(model, (*here, section)) for section in _keys(model, here)}
-    homes = [section for section, keys in inside.items() if key in keys]
-    above = model.model_fields.get(key) if here else None
-    if len(homes) == 1:
-        other = f" (at the top level, `{key}` is the {above.description})" if above else ""
-        return f"move it under `{homes[0]}`{other}"
+    parent = loc[:-1]
+    keys_by_section = {section: _keys(model, (*parent, section)) for section in _keys(model, parent)}
+    sections = [section for section, keys in keys_by_section.items() if key in keys]
+    top_level_field = model.model_fields.get(key) if parent else None
+    if len(sections) == 1:
+        other = (
+            f" (at the top level, `{key}` is the {top_level_field.description})" if top_level_field else ""
+        )
+        return f"move it under `{sections[0]}`{other}"
     section, _, inner = re.sub("[-_.]", " ", key, count=1).partition(" ")
-    if inner in inside.get(section, ()):
+    if inner in keys_by_section.get(section, ()):
         return f"write it as `{inner}` under `{section}`"
-    if above:
+    if top_level_field:
         return "move it to the top level"
-    flag = "settings" in inside and key in settings.flags() and key not in OWNED
-    return "move it under `settings`" if flag else ""
+    is_setting = "settings" in keys_by_section and key in settings.flags() and key not in OWNED
+    return "move it under `settings`" if is_setting else ""
 
 
-def _described(model: type[Any], loc: tuple[str | int, ...]) -> str:
+def _key_description(model: type[Any], loc: tuple[str | int, ...]) -> str:
     fields = model.model_fields if len(loc) == 1 else {}
-    found = fields.get(str(loc[-1]))
-    return str(found.description) if found else "it here"
+    field = fields.get(str(loc[-1]))
+    return str(field.description) if field else "it here"

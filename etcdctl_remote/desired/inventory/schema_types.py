@@ -14,14 +14,14 @@ from . import places, words
 from .durations import FORMS, parse_duration
 
 
-def _listed(value: object) -> object:
+def _split_hops(value: object) -> object:
     """Convert a comma-separated string of jump hosts, or `none`, to a list."""
     if isinstance(value, str):
         return [] if value == "none" else [part.strip() for part in value.split(",")]
     return value
 
 
-def _release(text: str) -> str:
+def _check_version(text: str) -> str:
     versions.wanted(text)
     return text.removeprefix("v")
 
@@ -48,7 +48,7 @@ def section(value: object) -> object:
     return {} if value is None else value
 
 
-def _several(value: object) -> object:
+def _as_list(value: object) -> object:
     """Convert a single string to a list."""
     return [value] if isinstance(value, str) else value
 
@@ -58,14 +58,14 @@ def _stripped(value: object) -> object:
     return value.strip() if isinstance(value, str) else value
 
 
-def _with_unit(value: object) -> object:
+def _require_unit(value: object) -> object:
     """Ask for the unit of a bare number. The usual advice, to put it in quotes, would lead to a second error."""
     if isinstance(value, int | float) and not isinstance(value, bool):
         raise ValueError(f"{value} has no unit; expected {FORMS}")
     return value
 
 
-def _span(text: str) -> str:
+def _check_duration(text: str) -> str:
     try:
         if parse_duration(text, ""):
             return text
@@ -75,11 +75,13 @@ def _span(text: str) -> str:
 
 
 def switch(value: object) -> object:
-    """YAML reads a bare `on` or `off` as true or false."""
-    return ("on" if value else "off") if isinstance(value, bool) else value
+    """Convert true and false back to `on` and `off`, which YAML reads as booleans."""
+    if not isinstance(value, bool):
+        return value
+    return "on" if value else "off"
 
 
-def _own_first(entries: list[str]) -> list[str]:
+def _require_own_address_first(entries: list[str]) -> list[str]:
     if entries and entries[0] not in (words.OWN_ADDRESS, *words.EVERYWHERE):
         raise ValueError(
             f"the first entry is {entries[0]!r}; expected `{words.OWN_ADDRESS}`, {' or '.join(words.EVERYWHERE)}, "
@@ -100,7 +102,7 @@ def _pattern(regex: str) -> Any:
 
 
 Name = Annotated[str, AfterValidator(words.name), _pattern(words.NAME.pattern)]
-Release_ = Annotated[str, AfterValidator(_release), _pattern(r"v?\d+\.\d+\.\d+")]
+Release_ = Annotated[str, AfterValidator(_check_version), _pattern(r"v?\d+\.\d+\.\d+")]
 SshHost = Annotated[str, AfterValidator(words.ssh_host)]
 Advertised = Annotated[str, AfterValidator(words.advertised)]
 Alternative = Annotated[str, AfterValidator(words.alternative)]
@@ -116,23 +118,25 @@ Archive = Annotated[str, AfterValidator(words.archive)]
 LocalPath = Annotated[str, AfterValidator(words.local_path)]
 Source = Annotated[str, AfterValidator(words.source), _pattern(words.SOURCE.pattern)]
 Recipient = Annotated[str, AfterValidator(words.recipient), _pattern(words.RECIPIENT.pattern)]
-Span = Annotated[str, AfterValidator(_span), BeforeValidator(_with_unit), _pattern("([0-9.]+ ?[a-z]+ ?)+")]
+Span = Annotated[
+    str, AfterValidator(_check_duration), BeforeValidator(_require_unit), _pattern("([0-9.]+ ?[a-z]+ ?)+")
+]
 Place = Annotated[str, AfterValidator(places.place)]
 Places = Annotated[
-    list[Place], BeforeValidator(_several, json_schema_input_type=Place | list[Place]), Field(min_length=1)
+    list[Place], BeforeValidator(_as_list, json_schema_input_type=Place | list[Place]), Field(min_length=1)
 ]
 ClientName = Annotated[str, AfterValidator(words.client), _pattern(words.NAME.pattern)]
 Line = Annotated[str, AfterValidator(words.line)]
 CommandLine = Annotated[Line, BeforeValidator(_stripped), Field(min_length=1)]
-Texts = Annotated[list[Line], BeforeValidator(_several, json_schema_input_type=str | list[str])]
+Texts = Annotated[list[Line], BeforeValidator(_as_list, json_schema_input_type=str | list[str])]
 Listener = Annotated[str, AfterValidator(words.listener)]
-Listeners = Annotated[list[Listener], AfterValidator(_own_first)]
+Listeners = Annotated[list[Listener], AfterValidator(_require_own_address_first)]
 Count = Annotated[int, Field(ge=0, le=10000), _number()]
 Argv = Annotated[list[LocalPath], Field(min_length=1)]
 Port = Annotated[int, Field(ge=1, le=65535), _number()]
 Days = Annotated[int, Field(ge=1, le=36500), _number("days")]
 Seconds = Annotated[float, Field(gt=0, le=600), _number("seconds")]
-Hops = Annotated[list[Hop], BeforeValidator(_listed, json_schema_input_type=str | list[str])]
+Hops = Annotated[list[Hop], BeforeValidator(_split_hops, json_schema_input_type=str | list[str])]
 SCALAR = {"type": ["string", "number", "boolean", "null"]}
 LIST = {"type": "array", "items": SCALAR}
 GATES = {"type": "object", "additionalProperties": {"type": "boolean"}}

@@ -13,7 +13,7 @@ _HOST_AND_PORT = re.compile(r"(?P<host>[^:\[\]]+|\[[^\[\]]+\])(:(?P<port>[0-9]{1
 
 @dataclass(frozen=True)
 class SshTarget:
-    """None leaves the user or the port to other settings."""
+    """A host that SSH connects to. A user or port of None is taken from other settings."""
 
     host: str
     user: str | None = None
@@ -50,7 +50,7 @@ class SshTarget:
 
     @property
     def ssh_section(self) -> dict[str, str | int]:
-        """The `ssh` of its node in an inventory."""
+        """The user and the port, as the `ssh` section of a node in an inventory."""
         return {key: value for key, value in (("user", self.user), ("port", self.port)) if value}
 
     def node_keys(self, address: str) -> dict[str, object]:

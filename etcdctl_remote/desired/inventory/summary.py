@@ -20,27 +20,31 @@ _PLAIN = re.compile(r"[0-9.]+[a-z]{0,2}|true|false")
 def summary(cluster: ClusterSpec) -> dict[str, str]:
     """Return the keys that have a value."""
     shared = cluster.pki.shared
-    found = {
+    recipients = shared.recipients if shared else ()
+    node_names = [name for node in cluster.nodes for name in node.names]
+    values = {
         "version": str(cluster.version),
         "user": cluster.user,
         "auth": "" if cluster.auth is None else str(cluster.auth).lower(),
         "pki.key": cluster.pki.key,
-        "pki.names": _hashed(*cluster.pki.names, *(name for node in cluster.nodes for name in node.names)),
+        "pki.names": _hashed(*cluster.pki.names, *node_names),
         **{f"tls.{name}": value for name, value in asdict(cluster.tls).items()},
         **{f"ports.{name}": str(value or "") for name, value in asdict(cluster.ports).items()},
         **{f"listen.{name}": _hashed(*value) for name, value in asdict(cluster.listen).items()},
         **{f"service.{name}": _hashed(*value) for name, value in cluster.service.items()},
         **{f"nodes.{node.name}": "listed" for node in cluster.nodes},
         **{f"clients.{client.name}": _access(client) for client in cluster.clients},
-        **{recipient_key(each): "listed" for each in (shared.recipients if shared else ())},
+        **{recipient_key(recipient): "listed" for recipient in recipients},
         **dict(_settings(cluster)),
     }
-    return {key: value for key, value in found.items() if value}
+    return {key: value for key, value in values.items() if value}
 
 
 def recipient_key(recipient: str) -> str:
     """Name a public key by its last characters, so that a person can find it. The comment of an SSH key is ignored."""
-    return RECIPIENT + re.sub("[^A-Za-z0-9]", "_", recipient.split()[:2][-1][-12:])
+    without_comment = recipient.split()[:2]
+    key = without_comment[-1]
+    return RECIPIENT + re.sub("[^A-Za-z0-9]", "_", key[-12:])
 
 
 def _settings(cluster: ClusterSpec) -> Iterator[tuple[str, str]]:

@@ -57,11 +57,11 @@ LISTENER = re.compile(
 
 def listener(text: str) -> str:
     """Check an entry of `listen`."""
-    found = LISTENER.fullmatch(text)
-    named = found and (
-        found["host"] in (OWN_ADDRESS, "localhost") or is_ip_address(found["host"].strip("[]"))
+    match = LISTENER.fullmatch(text)
+    valid_host = match and (
+        match["host"] in (OWN_ADDRESS, "localhost") or is_ip_address(match["host"].strip("[]"))
     )
-    if not (found and named and 0 < int(found["port"] or 1) < 65536):
+    if not (match and valid_host and 0 < int(match["port"] or 1) < 65536):
         raise ValueError(
             f"{text!r} is not something to listen on; expected [http://]HOST[:PORT], where HOST is `{OWN_ADDRESS}`, "
             "`localhost` or an IP address (IPv6 in brackets)"
@@ -69,7 +69,7 @@ def listener(text: str) -> str:
     return text
 
 
-def _fits(pattern: re.Pattern[str], text: str, what: str) -> str:
+def _require_match(pattern: re.Pattern[str], text: str, what: str) -> str:
     """Return the text if all of it matches; else raise ValueError with `what` it should be."""
     if not pattern.fullmatch(text):
         raise ValueError(f"{text!r} is not {what}")
@@ -88,7 +88,7 @@ def number(value: object, unit: str = "") -> object:
 
 def name(text: str) -> str:
     """Check a cluster or member name."""
-    return _fits(NAME, text, "a valid name; expected 1 to 63 letters, digits, `.`, `_` or `-`")
+    return _require_match(NAME, text, "a valid name; expected 1 to 63 letters, digits, `.`, `_` or `-`")
 
 
 def client(text: str) -> str:
@@ -108,19 +108,19 @@ def line(text: str) -> str:
 def address(text: str) -> str:
     """Check and normalise an address that etcd can bind."""
     try:
-        found = ipaddress.ip_address(text)
+        ip = ipaddress.ip_address(text)
     except ValueError:
         hint = "" if is_host_name(text) else ", without port or prefix"
         raise ValueError(f"{text!r} is not an IP address; expected IPv4 or IPv6{hint}") from None
-    first = int(found) >> 24 if found.version == 4 else 1
-    odd = found.is_unspecified or found.is_multicast or getattr(found, "scope_id", None)
-    if odd or not 0 < first < 224:  # 0.0.0.0/8 and 240.0.0.0/4 belong to no host
+    first_octet = int(ip) >> 24 if ip.version == 4 else 1
+    special = ip.is_unspecified or ip.is_multicast or getattr(ip, "scope_id", None)
+    if special or not 0 < first_octet < 224:  # 0.0.0.0/8 and 240.0.0.0/4 belong to no host
         raise ValueError(f"{text} is not the address of a single host; expected a unicast address")
-    if found.is_link_local:
+    if ip.is_link_local:
         raise ValueError(
             f"{text} is link-local, so other hosts cannot connect to it; expected a routable address"
         )
-    return str(found)
+    return str(ip)
 
 
 def loopback_refused(text: str) -> str:
@@ -135,7 +135,7 @@ def ssh_host(text: str) -> str:
     if "@" in text:
         raise ValueError(f"{text!r} includes a user; write only the host, and put the user under `ssh.user`")
     what = "a host; expected an address, a host name or an OpenSSH alias (a port goes under `ssh.port`)"
-    return _fits(SSH_HOST, text, what)
+    return _require_match(SSH_HOST, text, what)
 
 
 def advertised(text: str) -> str:
@@ -162,24 +162,24 @@ def host_name(text: str) -> str:
 
 def hop(text: str) -> str:
     """Check one jump host."""
-    return _fits(HOP, text, "a jump host; expected [user@]host[:port]")
+    return _require_match(HOP, text, "a jump host; expected [user@]host[:port]")
 
 
 def interface(text: str) -> str:
     """Check the name of a network interface."""
-    return _fits(INTERFACE, text, "an interface; expected a name such as eth0 or wg0")
+    return _require_match(INTERFACE, text, "an interface; expected a name such as eth0 or wg0")
 
 
 def user(text: str) -> str:
     """Check the system user that etcd runs as."""
-    return _fits(USER, text, "a system user; expected lower-case letters, digits, `_`, `-`")
+    return _require_match(USER, text, "a system user; expected lower-case letters, digits, `_`, `-`")
 
 
 def login(text: str) -> str:
     """Check the user that SSH logs in as."""
     if ":" in text:
         raise ValueError("this must not contain a password; expected only the login name")
-    return _fits(LOGIN, text, "a login name; expected letters, digits, `.`, `_`, `-`, `@`")
+    return _require_match(LOGIN, text, "a login name; expected letters, digits, `.`, `_`, `-`, `@`")
 
 
 def remote_path(text: str) -> str:
@@ -269,7 +269,7 @@ def recipient(text: str) -> str:
     """Check the format of an age recipient. It is fully validated only when something is encrypted for it."""
     if text.startswith("AGE-SECRET-KEY-"):
         raise ValueError("this is a secret age identity; expected its public key, age1…")
-    return _fits(RECIPIENT, text, "a recipient; expected age1… or an SSH public key (ed25519, rsa)")
+    return _require_match(RECIPIENT, text, "a recipient; expected age1… or an SSH public key (ed25519, rsa)")
 
 
 def is_host_name(text: str) -> bool:
@@ -288,7 +288,7 @@ def is_local(host: str) -> bool:
 
 
 def is_ip_address(text: str) -> bool:
-    """Whether it is an IPv4 or IPv6 address."""
+    """Whether the text is an IPv4 or IPv6 address."""
     try:
         ipaddress.ip_address(text)
     except ValueError:
@@ -297,5 +297,5 @@ def is_ip_address(text: str) -> bool:
 
 
 def _looks_numeric(text: str) -> bool:
-    """Whether it looks like an IP address, even a mistyped one: it starts like IPv6, or has only digits and dots."""
+    """Whether the text may be a mistyped or valid IP address: it starts like IPv6, or has only digits and dots."""
     return re.fullmatch(r"[0-9A-Fa-f]*:.*|[0-9.]+", text) is not None

@@ -36,10 +36,10 @@ class MapEntry:
     end: int
 
 
-def applied(text: str, cuts: Iterable[TextEdit]) -> str:
-    """Make the cuts, which do not overlap."""
-    for cut in sorted(cuts, key=lambda cut: (cut.start, cut.end), reverse=True):
-        text = text[: cut.start] + cut.text + text[cut.end :]
+def applied(text: str, edits: Iterable[TextEdit]) -> str:
+    """Return the text after these edits, which must not overlap."""
+    for edit in sorted(edits, key=lambda edit: (edit.start, edit.end), reverse=True):
+        text = text[: edit.start] + edit.text + text[edit.end :]
     return text
 
 
@@ -55,11 +55,14 @@ def entries(node: MappingNode) -> list[MapEntry]:
 def items(text: str, node: Node) -> list[MapEntry]:
     """List the maps in a list, each under its first key. In block style, an item starts at its dash."""
     flow = getattr(node, "flow_style", False)
-    starts = ((item, item.start_mark.index) for item in node.value)
-    return [
-        MapEntry(item.value[0][0], item, at if flow else text.rfind("-", 0, at), _end(item))
-        for item, at in starts
-    ]
+    maps = []
+    for item in node.value:
+        first_key, _ = item.value[0]
+        start = item.start_mark.index
+        if not flow:
+            start = text.rfind("-", 0, start)
+        maps.append(MapEntry(first_key, item, start, _end(item)))
+    return maps
 
 
 def _end(node: Node) -> int:
@@ -102,7 +105,7 @@ def listed(words: Iterable[str]) -> str:
 
 
 def relisted(text: str, entry: MapEntry, line: str) -> list[TextEdit]:
-    """Give a key another list, in one line; nothing where comments stand inside the old one."""
+    """Give a key another list, on one line. Return no edit if the old list has comments inside."""
     start = entry.value.start_mark.index
     return [] if "#" in text[start : entry.end] else [TextEdit(start, entry.end, line)]
 
@@ -114,5 +117,5 @@ def _line_start(text: str, entry: MapEntry) -> int:
 
 def _line_end(text: str, entry: MapEntry) -> int:
     """Return where the line after an entry starts, or the end of the text."""
-    found = text.find("\n", len(text[: entry.end].rstrip()))
-    return len(text) if found < 0 else found + 1
+    newline = text.find("\n", len(text[: entry.end].rstrip()))
+    return len(text) if newline < 0 else newline + 1

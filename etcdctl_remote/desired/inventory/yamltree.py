@@ -19,10 +19,18 @@ LIMIT_NODES = 50_000
 """Limits after aliases are expanded: a file of one screen can expand to a billion nodes."""
 
 Path = tuple[str | int, ...]
-Finding = tuple[Path, bool, str]
-"""A mistake before it has a line: where it is, whether in the key rather than the value, and its text."""
 INT = re.compile(r"[+-]?(0|[1-9][0-9]*)")
 FLOAT = re.compile(r"[+-]?[0-9]+\.[0-9]*")
+
+
+@dataclass(frozen=True)
+class Finding:
+    """A mistake whose line and column have not been looked up yet."""
+
+    path: Path
+    text: str
+    key: bool = False
+    """Whether the mistake is in the key rather than in its value."""
 
 
 @dataclass(frozen=True)
@@ -46,7 +54,7 @@ class Tree:
     values: dict[Path, tuple[int, int]] = field(default_factory=dict)
     written: dict[Path, str] = field(default_factory=dict)
     """Scalars that are not text, as the file spells them."""
-    seen: int = 0
+    nodes_read: int = 0
 
     def at(self, path: Path, *, key: bool = False) -> tuple[int, int]:
         """Return line and column of the value (or its key), or of what encloses it."""
@@ -60,13 +68,17 @@ class Tree:
         """Let a part of the data be found under another path too."""
         tables: tuple[dict[Path, Any], ...] = (self.keys, self.values, self.written)
         for table in tables:
-            table.update(
-                {(*new, *at[len(old) :]): seen for at, seen in table.items() if at[: len(old)] == old}
-            )
+            for path, entry in list(table.items()):
+                if path[: len(old)] == old:
+                    table[new + path[len(old) :]] = entry
 
     def mistake(self, path: Path, text: str, *, key: bool = False) -> Mistake:
         """Build a mistake at this place."""
         return Mistake(*self.at(path, key=key), text)
+
+    def locate(self, finding: Finding) -> Mistake:
+        """Give a finding its line and column."""
+        return self.mistake(finding.path, finding.text, key=finding.key)
 
 
 def mapping(data: object, key: str) -> Mapping[str, object]:
@@ -84,7 +96,7 @@ def parse(text: str) -> Tree:
     tree = Tree()
     loader = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
     try:
-        _bound(yaml.parse(text, Loader=loader))
+        _refuse_deep_nesting(yaml.parse(text, Loader=loader))
         root = yaml.compose(text, Loader=loader)
         tree.data = _walk(root, (), tree) if root is not None else None
     except yaml.MarkedYAMLError as error:
@@ -96,12 +108,15 @@ def parse(text: str) -> Tree:
     return tree
 
 
-def _bound(events: Any) -> None:
+def _refuse_deep_nesting(events: Any) -> None:
     """Refuse deep nesting before the recursive composer meets it."""
     depth = 0
     for event in events:
         name = type(event).__name__
-        depth += name.endswith("StartEvent") - name.endswith("EndEvent")
+        if name.endswith("StartEvent"):
+            depth += 1
+        elif name.endswith("EndEvent"):
+            depth -= 1
         if depth > LIMIT_DEPTH:
             raise TooLarge(f"nested more than {LIMIT_DEPTH} levels deep; expected an inventory")
 
@@ -110,19 +125,21 @@ def _syntax(error: yaml.MarkedYAMLError, text: str) -> Mistake:
     # An unclosed quote is reported at the end of the file, but the mistake is where it starts.
     quote = "quoted scalar" in (error.context or "")
     mark = (error.context_mark if quote else error.problem_mark) or error.context_mark
-    line, column = (mark.line + 1, mark.column + 1) if mark else (1, 1)
+    line = mark.line + 1 if mark else 1
+    column = mark.column + 1 if mark else 1
     what = ", ".join(part for part in (error.context, error.problem) if part)
-    seen = "".join(text.splitlines()[line - 1 : line])
+    line_text = "".join(text.splitlines()[line - 1 : line])
     hint = next((f"; {fix}" for words, fix in _HINTS.items() if words in what), "")
-    if "\t" in seen[: len(seen) - len(seen.lstrip())]:
+    indentation = line_text.removesuffix(line_text.lstrip())
+    if "\t" in indentation:
         hint = "; indent with spaces, not tabs"
     return Mistake(line, column, f"invalid YAML: {what}{hint}", unread=True)
 
 
-_NEIGHBOURS = "check the indentation: all keys of a map must start in the same column"
+_CHECK_INDENTATION = "check the indentation: all keys of a map must start in the same column"
 _HINTS = {
-    "mapping values are not allowed": _NEIGHBOURS,
-    "did not find expected key": _NEIGHBOURS,
+    "mapping values are not allowed": _CHECK_INDENTATION,
+    "did not find expected key": _CHECK_INDENTATION,
     "expected ',' or '}'": "inside {…}, put a value with braces or commas in quotes",
     "quoted scalar": "close the quotation mark that opens here",
     "could not find expected ':'": "expected `name: value`",
@@ -132,8 +149,8 @@ _HINTS = {
 
 
 def _walk(node: Any, path: Path, tree: Tree) -> Any:
-    tree.seen += 1
-    if len(path) > LIMIT_DEPTH or tree.seen > LIMIT_NODES:
+    tree.nodes_read += 1
+    if len(path) > LIMIT_DEPTH or tree.nodes_read > LIMIT_NODES:
         raise TooLarge("the aliases (`*name`) expand to too much data; expected an inventory")
     tree.values[path] = (node.start_mark.line + 1, node.start_mark.column + 1)
     if node.id == "mapping":
@@ -144,7 +161,7 @@ def _walk(node: Any, path: Path, tree: Tree) -> Any:
 
 
 def _mapping(node: Any, path: Path, tree: Tree) -> dict[str, Any]:
-    found: dict[str, Any] = {}
+    entries: dict[str, Any] = {}
     merged: dict[str, Any] = {}
     for key, value in node.value:
         place = (key.start_mark.line + 1, key.start_mark.column + 1)
@@ -152,30 +169,30 @@ def _mapping(node: Any, path: Path, tree: Tree) -> dict[str, Any]:
             merged |= _merge(value, path, tree)
         elif key.id != "scalar":
             tree.mistakes.append(Mistake(*place, "a list or map is used as a key; expected a word"))
-        elif key.value in found:
-            first = tree.keys[(*path, key.value)][0]
-            text = f"`{key.value}` is given twice, first on line {first}; remove one"
+        elif key.value in entries:
+            first_line, _ = tree.keys[(*path, key.value)]
+            text = f"`{key.value}` is given twice, first on line {first_line}; remove one"
             tree.mistakes.append(Mistake(*place, text))
         else:
             if key.tag != "tag:yaml.org,2002:str":
                 text = f'YAML does not read the key {key.value} as text; put it in quotes: "{key.value}"'
                 tree.mistakes.append(Mistake(*place, text))
             tree.keys[(*path, key.value)] = place
-            found[key.value] = _walk(value, (*path, key.value), tree)
-    return merged | found
+            entries[key.value] = _walk(value, (*path, key.value), tree)
+    return merged | entries
 
 
 def _merge(node: Any, path: Path, tree: Tree) -> dict[str, Any]:
     """Follow a merge key `<<`: one map or a list of maps, earlier ones winning."""
     sources = node.value if node.id == "sequence" else [node]
-    found: dict[str, Any] = {}
+    merged: dict[str, Any] = {}
     for source in reversed(sources):
         if source.id == "mapping":
-            found |= _walk(source, path, tree)
+            merged |= _walk(source, path, tree)
         else:
             place = (source.start_mark.line + 1, source.start_mark.column + 1)
             tree.mistakes.append(Mistake(*place, "`<<` can only merge maps; expected a map"))
-    return found
+    return merged
 
 
 def _scalar(node: Any, path: Path, tree: Tree) -> Any:
