@@ -123,7 +123,7 @@ def test_the_verdicts_on_certificates_are_unchanged() -> None:
 
 
 def test_the_manual_lists_only_codes_that_exist() -> None:
-    section = (PACKAGE.parent / "docs/tasks.md").read_text("utf-8").split("\n### Codes in JSON\n")[1]
+    section = (PACKAGE.parent / "docs/tasks.md").read_text("utf-8").split("\n## Codes in JSON\n")[1]
     cells = re.findall(r"\| ([^|]*) \|$", section.split("\n#")[0], re.M)
     named = set(re.findall("`(.+?)`", " ".join(cells)))
     assert "outage" in named
