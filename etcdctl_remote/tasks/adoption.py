@@ -65,7 +65,7 @@ def attach(
     from ..operations.attach.attach import attach as operation
 
     try:
-        endpoint = endpoint and attached.endpoint(endpoint)
+        endpoint = attached.endpoint(endpoint) if endpoint else ""
     except ValueError as error:
         raise UsageError(f"--endpoint: {error}") from None
     path = Path(inventory or DEFAULT).expanduser()
@@ -74,8 +74,8 @@ def attach(
     ui = user_interface(out)
     root = passphrase_from(root_password, ui.password, "--root-password")
     request = LookRequest(cluster, host, SshFlags(user, key, known_hosts=known_hosts), root)
-    found = operation(path, request, endpoint, ui)
-    out.result(table(found), document(found))
+    attached_cluster = operation(path, request, endpoint, ui)
+    out.result(table(attached_cluster), document(attached_cluster))
 
 
 @changing
@@ -124,7 +124,7 @@ def adopt(
 
     looks = bool(cluster or host or user or key or known_hosts)
     imports = bool(import_ or import_peer)
-    if looks + imports + undo + finish > 1:
+    if [looks, imports, undo, finish].count(True) > 1:
         raise UsageError(
             "--host, --import, --undo and --finish belong to different steps",
             "first look with --cluster and --host; then take over, with --import if you want",
@@ -134,7 +134,7 @@ def adopt(
     if looks:
         _look(asked, LookRequest(cluster, host, SshFlags(user, key, known_hosts=known_hosts), root))
     elif undo or finish:
-        _end(asked, undo=undo)
+        _undo_or_finish(asked, undo=undo)
     elif not (loaded := load(inventory_path(asked.inventory))).managed:
         _look_attached(asked, loaded, root)
     else:
@@ -149,8 +149,8 @@ def _look(asked: ChangeFlags, request: LookRequest) -> None:
     written = not asked.dry_run
     with naming(str(path)):  # no variable chooses the file to write
         out = screen(asked.output)
-    found = look(path, request, user_interface(out), dry_run=asked.dry_run)
-    out.result(survey_table(found, written=written), survey_document(found, written=written))
+    survey = look(path, request, user_interface(out), dry_run=asked.dry_run)
+    out.result(survey_table(survey, written=written), survey_document(survey, written=written))
 
 
 def _look_attached(asked: ChangeFlags, cluster: ClusterSpec, root: Passphrase) -> None:
@@ -159,8 +159,8 @@ def _look_attached(asked: ChangeFlags, cluster: ClusterSpec, root: Passphrase) -
 
     out = screen(asked.output)
     written = not asked.dry_run
-    found = look_attached(cluster, root, user_interface(out), dry_run=asked.dry_run)
-    out.result(survey_table(found, written=written), survey_document(found, written=written))
+    survey = look_attached(cluster, root, user_interface(out), dry_run=asked.dry_run)
+    out.result(survey_table(survey, written=written), survey_document(survey, written=written))
 
 
 def _take_over(asked: ChangeFlags, imports: Imports, root: Passphrase) -> None:
@@ -171,13 +171,15 @@ def _take_over(asked: ChangeFlags, imports: Imports, root: Passphrase) -> None:
     change(ADOPT, run, asked, "every member runs from our unit", noted=noted)
 
 
-def _end(asked: ChangeFlags, *, undo: bool) -> None:
+def _undo_or_finish(asked: ChangeFlags, *, undo: bool) -> None:
     from ..operations.adoption.finish import finish
     from ..operations.adoption.undo import undo as give_back
 
-    done = "every member runs from its old unit" if undo else "done"
     duties = replace(ADOPT, writes_units=False)
-    change(duties, give_back if undo else finish, asked, done, noted={"undo" if undo else "finish": True})
+    if undo:
+        change(duties, give_back, asked, "every member runs from its old unit", noted={"undo": True})
+    else:
+        change(duties, finish, asked, "done", noted={"finish": True})
 
 
 def _backup(session: Session) -> None:
@@ -188,11 +190,11 @@ def _backup(session: Session) -> None:
 
     refuse_locked_out(session.cluster)
     with work_folder() as folder:
-        found = backup(session, opened(session.cluster, session.ui.password), folder, BackupRequest())
-    session.ui.tell(saved(found))
-    if found.problems:
+        result = backup(session, opened(session.cluster, session.ui.password), folder, BackupRequest())
+    session.ui.tell(saved(result))
+    if result.problems:
         raise Failed(
-            f"{'; '.join(found.problems)}; no further member was restarted",
+            f"{'; '.join(result.problems)}; no further member was restarted",
             "fix that and run `adopt` again, or run `adopt --undo`",
         )
 

@@ -66,13 +66,13 @@ def backup_save(
     with progress(out) as listen, work_folder() as folder:
         ui = user_interface(out, listen)
         with session(path, looking("backup", "command"), ui=ui, arguments=noted) as opened:
-            found = operation(opened, stores, folder, BackupRequest(drill, node, pki, accept, partial))
-            if found.problems and opened.journal:
+            result = operation(opened, stores, folder, BackupRequest(drill, node, pki, accept, partial))
+            if result.problems and opened.journal:
                 opened.journal.exit = 1
-    for warning in (*found.problems, *found.warnings):
+    for warning in (*result.problems, *result.warnings):
         out.warn(warning)
-    out.result(saved(found), saved_document(found))
-    if found.problems:
+    out.result(saved(result), saved_document(result))
+    if result.problems:
         raise Exit(code=1)
 
 
@@ -103,13 +103,15 @@ def backup_verify(
     with progress(out) as listen, work_folder() as folder:
         ui = user_interface(out, listen)
         with session(path, looking("backup.verify", "command"), ui=ui, arguments=noted) as opened:
-            found = operation(opened, stores_of(opened.cluster, ui.password), folder, name, everything=all_)
-            if not found.ok and opened.journal:
+            verification = operation(
+                opened, stores_of(opened.cluster, ui.password), folder, name, everything=all_
+            )
+            if not verification.ok and opened.journal:
                 opened.journal.exit = 1
-    for silent in found.silent:
+    for silent in verification.silent:
         out.warn(silent)
-    out.result(verified(found), verified_document(found))
-    if not found.ok:
+    out.result(verified(verification), verified_document(verification))
+    if not verification.ok:
         raise Exit(code=1)
 
 
@@ -177,9 +179,12 @@ def backup_prune(
         report = listed(cluster, stores, datetime.now(UTC))
         for line in staying(report):
             out.warn(line)
-        (out.show if dry_run else out.inform)(BackupsView(report, going=True))
-        done = Pruned((), tuple(report.silent.values()))
-        if not dry_run:
+        to_delete = BackupsView(report, going=True)
+        if dry_run:
+            out.show(to_delete)
+            done = Pruned((), tuple(report.silent.values()))
+        else:
+            out.inform(to_delete)
             done = prune(report, stores, lambda: yes or TerminalAsker(out).confirm(question(report)), journal)
         journal.exit = 1 if done.problems else 0
     for problem in done.problems:

@@ -99,20 +99,20 @@ def certs_backup(
 
     if recipient and passphrase:
         raise UsageError("--recipient cannot be used with --passphrase", "leave out one of the two")
-    screened = screen(output)
-    ui = user_interface(screened)
+    terminal = screen(output)
+    ui = user_interface(terminal)
     phrase = passphrase_from(passphrase or "ask", ui.password)
     with offline(inventory_path(inventory), "certs.backup", {"out": bool(out)}, ui) as (cluster, _):
         store = Store.beside(cluster)
         stamp = f"{datetime.now(UTC):%Y%m%dT%H%M%SZ}"
         path = Path(out).expanduser() if out else store.root.with_name(f"{cluster.name}-{stamp}.tar.age")
-        to = [] if passphrase else list(recipient) or list(cluster.pki.ca_key.recipients)
-        found = operation(cluster, store, path, to, phrase)
-    count = len(found.tree)
-    how = f"for {counted(len(to), 'recipient')}" if to else "with the passphrase"
-    screened.result(
+        recipients = [] if passphrase else list(recipient or cluster.pki.ca_key.recipients)
+        archive = operation(cluster, store, path, recipients, phrase)
+    count = len(archive.tree)
+    how = f"for {counted(len(recipients), 'recipient')}" if recipients else "with the passphrase"
+    terminal.result(
         f"{path} written: {count} files, encrypted {how}. Now copy it to another computer.",
-        {"backup": str(path), "files": count, "bytes": found.bytes},
+        {"backup": str(path), "files": count, "bytes": archive.bytes},
     )
 
 
@@ -149,7 +149,7 @@ def certs_restore(
     from ..pki.store import Store
     from .runner.open_session import offline
 
-    if bool(from_) + from_hosts + from_shared != 1:
+    if [bool(from_), from_hosts, from_shared].count(True) != 1:
         raise UsageError(
             "certs.restore needs exactly one of --from, --from-hosts and --from-shared",
             "give --from FILE with a file from `certs.backup`; if you have none, run `certs.restore --from-hosts`",
@@ -164,9 +164,10 @@ def certs_restore(
         return
     phrase = passphrase_from(passphrase or "ask", ui.password)
     with offline(inventory_path(inventory), "certs.restore", {}, ui) as (cluster, keys):
-        own = cluster.backup.identity if from_.endswith(PKI) else cluster.pki.ca_key.identity
-        own = own or (cluster.pki.shared.identity if cluster.pki.shared else None)
-        key = Path(identity).expanduser() if identity else own
+        default_identity = cluster.backup.identity if from_.endswith(PKI) else cluster.pki.ca_key.identity
+        if not default_identity and cluster.pki.shared:
+            default_identity = cluster.pki.shared.identity
+        key = Path(identity).expanduser() if identity else default_identity
         keys = replace(keys, spec=replace(keys.spec, identity=key))
         keys.passphrase = phrase
         done = operation(cluster, Store.beside(cluster), Path(from_).expanduser(), keys, datetime.now(UTC))
@@ -183,11 +184,11 @@ def _restore_from_hosts(inventory: str, out: Output, ui: UserInterface) -> None:
     path = inventory_path(inventory)
     noted = {"from_hosts": True}
     with session(path, RESTORE, ui=ui, arguments=noted) as opened:
-        found = restore_from_hosts(opened, datetime.now(UTC))
-    for note in found.notes:
+        result = restore_from_hosts(opened, datetime.now(UTC))
+    for note in result.notes:
         out.warn(note)
-    done = found.done or "nothing to do: this computer already has the cluster's certificates"
-    out.result(done, {"restored": bool(found.done), "what": found.done, "notes": list(found.notes)})
+    done = result.done or "nothing to do: this computer already has the cluster's certificates"
+    out.result(done, {"restored": bool(result.done), "what": result.done, "notes": list(result.notes)})
 
 
 def _restore_from_shared(inventory: str, out: Output, ui: UserInterface) -> None:

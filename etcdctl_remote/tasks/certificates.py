@@ -64,35 +64,35 @@ def certs_list(
     from ..operations.certificates import metrics as textfile
     from ..operations.certificates.list import certs as operation
 
-    window, limit, file = _monitoring(within, fail_within, metrics)
-    found = look("certs", lambda opened: operation(opened, window), inventory, output, StoreUse.UNCHECKED)
-    screen(output).result(CertificatesView(found, limit), document(found, limit))
+    window, limit, file = _parse_list_flags(within, fail_within, metrics)
+    report = look("certs", lambda opened: operation(opened, window), inventory, output, StoreUse.UNCHECKED)
+    screen(output).result(CertificatesView(report, limit), document(report, limit))
     if file:
-        textfile.write(file, found)
-    if found.unreachable:
+        textfile.write(file, report)
+    if report.unreachable:
         raise Exit(code=3)
-    if limit is not None and (found.damaged or found.failing(limit)):
+    if limit is not None and (report.damaged or report.failing(limit)):
         raise Exit(code=1)
 
 
-def _monitoring(
+def _parse_list_flags(
     within: str | None, fail_within: str | None, metrics: str
 ) -> tuple[timedelta | None, timedelta | None, Path | None]:
     """Parse the flags of `certs`, and report all mistakes at once."""
     from ..operations.session.prometheus import writable
 
     file = Path(metrics).expanduser() if metrics else None
-    wrong: list[UsageError] = []
+    mistakes: list[UsageError] = []
     window = None
     limit = None
-    with collecting(wrong):
+    with collecting(mistakes):
         window = parse_duration(within, "--within") if within is not None else None
-    with collecting(wrong):
+    with collecting(mistakes):
         limit = parse_duration(fail_within, "--fail-within") if fail_within is not None else None
     if file:
-        with collecting(wrong):
+        with collecting(mistakes):
             writable(file)
-    refuse_mistakes(wrong)
+    refuse_mistakes(mistakes)
     return window, limit, file
 
 
@@ -136,21 +136,21 @@ def certs_issue(
     from ..pki.clients.applications import IssueOptions
     from .runner.open_session import changing_store
 
-    screened = screen(output)
-    wanted = IssueOptions(name, kind, usage, names, days, out, csr)
+    terminal = screen(output)
+    options = IssueOptions(name=name, kind=kind, usage=usage, names=names, days=days, out=out, csr=csr)
     noted = {"name": name, "kind": kind, "usage": usage, "out": bool(out), "csr": bool(csr)}
     path = inventory_path(inventory)
-    ui = user_interface(screened)
+    ui = user_interface(terminal)
     with changing_store(path, "certs.issue", noted, ui) as (cluster, keys):
-        handed = operation(cluster, wanted, datetime.now(UTC), keys)
-    handed = _with_auth_state(cluster, handed, path, ui)
-    document = applications.document(cluster, handed)
+        issuance = operation(cluster, options, datetime.now(UTC), keys)
+    issuance = _with_auth_state(cluster, issuance, path, ui)
+    document = applications.document(cluster, issuance)
     if csr and not out:
-        screened.note(applications.issued(cluster, handed))
-        screened.result(handed.certificate.certificate_pem.decode().rstrip(), document)
+        terminal.note(applications.issued(cluster, issuance))
+        terminal.result(issuance.certificate.certificate_pem.decode().rstrip(), document)
     else:
-        screened.result(applications.issued(cluster, handed), document)
-    tell_notes(screened, handed.notes)
+        terminal.result(applications.issued(cluster, issuance), document)
+    tell_notes(terminal, issuance.notes)
     exit_if_undone(ui)
 
 
@@ -174,23 +174,23 @@ def certs_export(
     from ..pki.clients.applications import IssueOptions
     from .runner.open_session import addressed, changing_store
 
-    screened = screen(output)
+    terminal = screen(output)
     path = inventory_path(inventory)
-    ui = user_interface(screened)
+    ui = user_interface(terminal)
     with changing_store(path, "certs.export", {"name": name}, ui) as (cluster, keys):
         known = addressed(cluster, path, ui)
-        handed = operation(known, IssueOptions(name, out=out), datetime.now(UTC), keys)
-    handed = _with_auth_state(known, handed, path, ui)
-    screened.result(*applications.exported(known, handed))
-    tell_notes(screened, handed.notes)
+        issuance = operation(known, IssueOptions(name, out=out), datetime.now(UTC), keys)
+    issuance = _with_auth_state(known, issuance, path, ui)
+    terminal.result(*applications.exported(known, issuance))
+    tell_notes(terminal, issuance.notes)
     exit_if_undone(ui)
 
 
-def _with_auth_state(cluster: ClusterSpec, handed: Issuance, path: Path, ui: UserInterface) -> Issuance:
+def _with_auth_state(cluster: ClusterSpec, issuance: Issuance, path: Path, ui: UserInterface) -> Issuance:
     from ..operations.certificates.auth_state import with_auth_state
     from .runner.open_session import session
 
-    return with_auth_state(cluster, handed, lambda: session(path, looking("read auth state"), ui=ui))
+    return with_auth_state(cluster, issuance, lambda: session(path, looking("read auth state"), ui=ui))
 
 
 @changing
@@ -219,10 +219,10 @@ def certs_revoke(
     from .runner.open_session import catch_up
 
     refuse_attached(load(inventory_path(asked.inventory)), "certs.revoke")
-    wanted = RevokeOptions(name, serial, crl)
+    options = RevokeOptions(name, serial, crl)
     catch_up(inventory_path(asked.inventory), user_interface(screen(asked.output)))
-    refuse_bad_input(inventory_path(asked.inventory), wanted)
-    run = functools.partial(operation, wanted=wanted)
+    refuse_bad_input(inventory_path(asked.inventory), options)
+    run = functools.partial(operation, wanted=options)
     noted = {"name": name, "serial": serial, "crl": bool(crl)}
     done = "on new connections, every member rejects the revoked certificate and accepts a valid one"
     store = StoreUse.IMPORTS_REVOCATIONS if crl else StoreUse.INSTALLS

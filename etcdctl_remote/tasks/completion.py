@@ -17,7 +17,7 @@ from .runner.flags import command, helps, inventory_path
 FILES = "<files>"
 """Tells the script to offer file names."""
 SHELLS = ("bash", "zsh", "fish")
-"""Each has its script beside this file."""
+"""Each shell has its script beside this file."""
 _CHOICES = {
     "output": "text json",
     "level": "debug info warn error",
@@ -61,28 +61,38 @@ def candidates(words: Sequence[str]) -> list[str]:
     """Complete the last of these words; they are already rewritten as `command_line` does it."""
     *before, last = words
     with suppress(Problem, OSError):
-        found = list(_following(before, last))
-        return found if found == [FILES] else [each for each in found if each.startswith(last)]
+        choices = list(_following(before, last))
+        return choices if choices == [FILES] else [choice for choice in choices if choice.startswith(last)]
     return []
 
 
 def _following(before: Sequence[str], last: str) -> Iterable[str]:
-
+    """Return the words that may follow `before`: tasks, flags, or the values of a flag."""
     contexts = {
-        name: each for each in all_tasks().to_contexts() for name in (each.name, *each.aliases) if name
+        name: context
+        for context in all_tasks().to_contexts()
+        for name in (context.name, *context.aliases)
+        if name
     }
     context = contexts.get(before[0]) if before else None
-    flag = context.flags.get(context.flags.aliases.get(before[-1], before[-1])) if context else None
     if context is None:
         return [FILES] if before[-1:] in (["-i"], ["--inventory"]) else sorted(contexts)
     task = context.name or ""
+    previous = before[-1]
+    flag = context.flags.get(context.flags.aliases.get(previous, previous))
     if flag and flag.takes_value:
-        chosen = [value for name, value in pairwise(before) if name in ("-i", "--inventory")]
-        return _values(task, flag.names[0].strip("_").replace("_", "-"), chosen[-1] if chosen else "", last)
-    if not last.startswith("-") and task in ("help", "completion", "overview"):
-        return {"help": ["topics", *topics(), *contexts], "completion": list(SHELLS), "overview": [FILES]}[
-            task
-        ]
+        inventories = [value for name, value in pairwise(before) if name in ("-i", "--inventory")]
+        inventory = inventories[-1] if inventories else ""
+        long_name = flag.names[0].strip("_").replace("_", "-")
+        return _values(task, long_name, inventory, last)
+    if not last.startswith("-"):
+        match task:
+            case "help":
+                return ["topics", *topics(), *contexts]
+            case "completion":
+                return SHELLS
+            case "overview":
+                return [FILES]
     return sorted(name for name in context.flag_names() if name.startswith("--"))
 
 
@@ -91,18 +101,22 @@ def _values(task: str, flag: str, inventory: str, last: str) -> Iterable[str]:
 
     if flag in _CHOICES:
         return _CHOICES[flag].split()
-    backup = (task, flag) in (("restore", "from"), ("backup.verify", "name"))
-    if flag in _PATHS and not (backup and "/" not in last):
+    names_backup = (task, flag) in (("restore", "from"), ("backup.verify", "name"))
+    if flag in _PATHS and not (names_backup and "/" not in last):
         return [FILES]
     cluster = load(inventory_path(inventory))
-    if backup:
+    if names_backup:
         from ..backups.folder import local_names
 
         return ["latest", *local_names(cluster)] if task == "restore" else list(local_names(cluster))
     if flag == "to" and task in ("upgrade", "downgrade"):
         from ..desired.etcd.versions import lines, newest
 
-        known = (each for each in map(newest, lines()) if each != cluster.version)
-        return [str(each) for each in known if (each > cluster.version) == (task == "upgrade")]
-    of_nodes = flag in ("node", "with", "to") or (flag == "name" and not task.startswith(("certs.", "lab.")))
-    return [node.name for node in cluster.nodes] if of_nodes else []
+        patches = map(newest, lines())
+        if task == "upgrade":
+            return [str(patch) for patch in patches if patch > cluster.version]
+        return [str(patch) for patch in patches if patch < cluster.version]
+    names_node = flag in ("node", "with", "to") or (
+        flag == "name" and not task.startswith(("certs.", "lab."))
+    )
+    return [node.name for node in cluster.nodes] if names_node else []

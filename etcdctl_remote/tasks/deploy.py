@@ -118,9 +118,9 @@ def plan(context: Context, inventory: str = "", output: str = "text") -> None:
     out = screen(output)
     duties = replace(DEPLOY, task="plan", mode="read", needs_users=False)
     with session(inventory_path(inventory), duties, ui=user_interface(out)) as opened:
-        todo = perform(opened, consent_on(out, yes=False, dry_run=True), duties, operation)
-    show_plan(out, todo)
-    if todo:
+        deploy_plan = perform(opened, consent_on(out, yes=False, dry_run=True), duties, operation)
+    show_plan(out, deploy_plan)
+    if deploy_plan:
         raise Exit(code=5)
 
 

@@ -38,9 +38,9 @@ def diagnose(context: Context, inventory: str = "", output: str = "text", since:
     from ..operations.diagnose.diagnose import diagnose as operation
 
     seconds = max(1, int(parse_duration(since, "--since").total_seconds()))
-    found = look("diagnose", lambda opened: operation(opened, seconds), inventory, output)
-    screen(output).result(DiagnosisView(found), document(found))
-    if found.causes:
+    findings = look("diagnose", lambda opened: operation(opened, seconds), inventory, output)
+    screen(output).result(DiagnosisView(findings), document(findings))
+    if findings.causes:
         raise Exit(code=1)
 
 
@@ -87,9 +87,9 @@ def usage(
             wal = None
         else:
             title, path, wal = _snapshot(inventory_path(inventory), out, node, folder)
-        found = replace(operation(path, typed_key(prefix), min(depth, DEEPEST)), wal=wal)
+        report = replace(operation(path, typed_key(prefix), min(depth, DEEPEST)), wal=wal)
     wording = OURS if from_ else wording_of(load(inventory_path(inventory)))
-    out.result(UsageView(title, found, not from_, wording), {"source": title, **document(found)})
+    out.result(UsageView(title, report, not from_, wording), {"source": title, **document(report)})
 
 
 def _snapshot(inventory: Path, out: Output, node: str, folder: Path) -> tuple[str, Path, WalSize | None]:
@@ -132,11 +132,11 @@ def compare(context: Context, inventory: str = "", output: str = "text") -> None
     out = screen(output)
     with session(inventory_path(inventory), looking("compare", "command"), ui=user_interface(out)) as opened:
         opened.require_a_host()
-        found = operation(opened, settled(opened))
-        if not found.ok and opened.journal:
+        comparison = operation(opened, settled(opened))
+        if not comparison.ok and opened.journal:
             opened.journal.exit = 1
-    out.result(table(found), document(found))
-    if not found.ok:
+    out.result(table(comparison), document(comparison))
+    if not comparison.ok:
         raise Exit(code=1)
 
 

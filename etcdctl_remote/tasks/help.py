@@ -9,6 +9,7 @@ import sys
 import textwrap
 from collections.abc import Iterator
 from pathlib import Path
+from typing import NamedTuple
 
 from invoke.context import Context
 from invoke.parser.argument import Argument
@@ -90,20 +91,28 @@ def print_task(program: str, name: str) -> None:
 
 
 def _spelled(flag: Argument) -> str:
+    """Write a flag as the help lists it: `-i, --inventory FILE`."""
     long, *short = (name.strip("_").replace("_", "-") for name in flag.names)
-    if flag.kind is bool:
-        value = ""
-        long = f"no-{long}" if flag.default is True else long
-    elif pair := re.search(r"\bas (NAME=)(?:\[USER@\])?([A-Z]+)", flag.help or ""):
-        value = f" {pair[1]}{pair[2]}"
-    else:
-        known: Iterator[str] = (
-            word for word, names in VALUES.items() if long.replace("-", "_") in names.split()
-        )
-        named = re.search(r"\b(version|node)\b", flag.help or "") if long == "to" else None
-        known = iter(()) if flag.kind is list and long == "key" else known  # one of etcd's, not a file
-        value = " N" if flag.kind is int else f" {next(known, named[1] if named else long).upper()}"
-    return "".join((*(f"-{each}, " for each in short), f"--{long}", value))
+    prefix = "".join(f"-{letter}, " for letter in short)
+    if flag.kind is not bool:
+        return f"{prefix}--{long} {_value_name(flag, long)}"
+    return f"{prefix}--no-{long}" if flag.default is True else f"{prefix}--{long}"
+
+
+def _value_name(flag: Argument, long: str) -> str:
+    text = flag.help or ""
+    if pair := re.search(r"\bas NAME=(?:\[USER@\])?(?P<value>[A-Z]+)", text):
+        return f"NAME={pair['value']}"
+    if flag.kind is int:
+        return "N"
+    if flag.kind is list and long == "key":  # a key in etcd, not a key file
+        return "KEY"
+    if long == "to" and (noun := re.search(r"\b(version|node)\b", text)):
+        return noun.group().upper()
+    for value_name, flags in VALUES.items():
+        if long.replace("-", "_") in flags.split():
+            return value_name
+    return long.upper()
 
 
 def _filled(head: str, text: str, width: int) -> str:
@@ -125,14 +134,21 @@ def topics() -> dict[str, Path]:
 
 def sections(page: str) -> Iterator[tuple[str, str]]:
     """Yield each heading as a link names it, with its text up to the next heading of its rank."""
-    headings = [found for found in re.finditer(r"(?s:```.*?```)|^(#+) (.+)", page, re.M) if found[1]]
-    for number, found in enumerate(headings, 1):
-        end = next((later.start() for later in headings[number:] if len(later[1]) <= len(found[1])), None)
-        yield _anchor(found[2]), page[found.start() : end]
+    code_or_headings = re.finditer(r"(?s:```.*?```)|^(?P<rank>#+) (?P<title>.+)", page, re.M)
+    headings = [match for match in code_or_headings if match["rank"]]
+    for number, heading in enumerate(headings, 1):
+        ends = (later.start() for later in headings[number:] if len(later["rank"]) <= len(heading["rank"]))
+        yield _anchor(heading["title"]), page[heading.start() : next(ends, None)]
 
 
 def _anchor(heading: str) -> str:
     return re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-").lstrip("-")
+
+
+class _Section(NamedTuple):
+    page: str
+    anchor: str
+    text: str
 
 
 def look_up(words: list[str]) -> tuple[str, str] | None:
@@ -146,23 +162,21 @@ def look_up(words: list[str]) -> tuple[str, str] | None:
     if words[0] in pages:
         pages = {words[0]: pages[words[0]]}
         wanted = _anchor(" ".join(words[1:]))
-    found = [
-        (name, anchor, text)
+    matches = [
+        _Section(name, anchor, text)
         for name, page in pages.items()
         for anchor, text in sections(page)
         if wanted and f"-{wanted}-" in f"-{anchor}-"
     ]
-    if not found:
-        return (
-            ("glossary", pages["glossary"])
-            if f"\n| {' '.join(words)} |" in pages.get("glossary", "")
-            else None
-        )
+    if not matches:
+        glossary = pages.get("glossary", "")
+        is_defined = f"\n| {' '.join(words)} |" in glossary
+        return ("glossary", glossary) if is_defined else None
     # The architecture is for contributors, so it comes last.
-    (name, _, text), *others = sorted(found, key=lambda each: (each[0] == "architecture", len(each[1])))
-    places = (f"{page} {anchor}" for page, anchor, _ in others)
+    best, *others = sorted(matches, key=lambda section: (section.page == "architecture", len(section.anchor)))
+    places = (f"{section.page} {section.anchor}" for section in others)
     more = "".join(f"- `help {place}`\n" for place in places)
-    return name, f"{text.rstrip()}\n\nSee also:\n\n- `help {name}`, the whole page\n{more}"
+    return best.page, f"{best.text.rstrip()}\n\nSee also:\n\n- `help {best.page}`, the whole page\n{more}"
 
 
 def print_topics() -> None:
@@ -189,10 +203,10 @@ def help_(context: Context, topic: list[str] = []) -> None:  # noqa: B006 (`help
         print_topics()
     elif name in all_tasks() and name not in topics():
         print_task(program, name)
-    elif found := look_up(topic):
+    elif section := look_up(topic):
         from ..console.views.manual import show
 
-        page, text = found
+        page, text = section
         show(text, page)
     else:
         meant = nearest(name, [*topics(), *all_tasks().task_names])

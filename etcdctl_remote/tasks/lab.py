@@ -40,13 +40,13 @@ def lab_up(
     lab = _lab_nodes()
 
     out = screen(output)
-    before = lab.find(name)
-    if before is None:
-        _writable(lab.DEFAULT_STATE)
-    kept = before is not None and before.inventory.is_file()
-    found = lab.up(name, lab.Shape(nodes=nodes, os=os), say=out.note)
+    existing = lab.find(name)
+    if existing is None:
+        _require_writable(lab.DEFAULT_STATE)
+    kept = existing is not None and existing.inventory.is_file()
+    started = lab.up(name, lab.Shape(nodes=nodes, os=os), say=out.note)
     done = "kept as it was" if kept else "written"
-    out.result(f"{found.inventory} {done}. Next: `deploy -i {found.inventory}`.", _lab_document(found))
+    out.result(f"{started.inventory} {done}. Next: `deploy -i {started.inventory}`.", _lab_document(started))
 
 
 @command
@@ -57,14 +57,14 @@ def lab_list(context: Context, output: str = "text") -> None:
 
     Example: `etcdctl-remote lab.list`
     """
-    lab = _lab_nodes()
+    nodes = _lab_nodes()
 
     out = screen(output)
-    found, others = _by_folder(lab)
-    rows = (f"{each.name}  {node.name}  {node.address}" for each in found for node in each.nodes)
-    for each in others:
-        out.note(_elsewhere(each))
-    out.result("\n".join(rows) or "there is no lab", {"labs": [_lab_document(each) for each in found]})
+    labs, others = _by_folder(nodes)
+    rows = (f"{lab.name}  {node.name}  {node.address}" for lab in labs for node in lab.nodes)
+    for lab in others:
+        out.note(_elsewhere(lab))
+    out.result("\n".join(rows) or "there is no lab", {"labs": [_lab_document(lab) for lab in labs]})
 
 
 @changing_without_question
@@ -81,9 +81,11 @@ def lab_down(context: Context, name: str = "lab", output: str = "text") -> None:
 
     out = screen(output)
     gone = lab.down(name, say=out.note)
-    for each in [] if gone else _by_folder(lab)[1]:
-        if each.name == name:
-            out.note(_elsewhere(each))
+    if not gone:
+        _, others = _by_folder(lab)
+        for other in others:
+            if other.name == name:
+                out.note(_elsewhere(other))
     out.result(f"{name} is removed" if gone else f"there is no lab {name}", {"lab": name, "removed": gone})
 
 
@@ -98,7 +100,7 @@ def _lab_nodes() -> ModuleType:
     return nodes
 
 
-def _writable(folder: Path) -> None:
+def _require_writable(folder: Path) -> None:
     """Refuse before anything is created if the folder for the lab's files is not writable."""
     place = folder if folder.exists() else folder.absolute().parent
     if not os.access(place, os.W_OK | os.X_OK):
@@ -108,27 +110,27 @@ def _writable(folder: Path) -> None:
         )
 
 
-def _by_folder(lab: ModuleType) -> tuple[list[Lab], list[Lab]]:
+def _by_folder(nodes: ModuleType) -> tuple[list[Lab], list[Lab]]:
     """Split the labs into those created in this folder and those of other folders."""
-    here = lab.DEFAULT_STATE.resolve()
-    found: list[Lab] = lab.list_labs()
-    ours = [each for each in found if each.state.resolve().parent == here]
-    return ours, [each for each in found if each not in ours]
+    here = nodes.DEFAULT_STATE.resolve()
+    labs: list[Lab] = nodes.list_labs()
+    ours = [lab for lab in labs if lab.state.resolve().parent == here]
+    return ours, [lab for lab in labs if lab not in ours]
 
 
-def _elsewhere(found: Lab) -> str:
+def _elsewhere(lab: Lab) -> str:
     """Say where another folder's lab was created, and how to remove it."""
-    names = " ".join(node.container for node in (*found.nodes, *filter(None, [found.jump])))
+    names = " ".join(node.container for node in (*lab.nodes, *filter(None, [lab.jump])))
     return (
-        f"lab {found.name} was created in {found.state.parent.parent}. To remove it, run "
-        f"`lab.down --name {found.name}` there; "
+        f"lab {lab.name} was created in {lab.state.parent.parent}. To remove it, run "
+        f"`lab.down --name {lab.name}` there; "
         f"if that folder was deleted, run `docker rm -fv {names}; docker network prune`"
     )
 
 
-def _lab_document(found: Lab) -> dict[str, object]:
-    nodes = {node.name: node.address for node in found.nodes}
-    return {"lab": found.name, "inventory": str(found.inventory), "nodes": nodes}
+def _lab_document(lab: Lab) -> dict[str, object]:
+    nodes = {node.name: node.address for node in lab.nodes}
+    return {"lab": lab.name, "inventory": str(lab.inventory), "nodes": nodes}
 
 
 namespace = Collection("lab")

@@ -31,9 +31,9 @@ def members(context: Context, inventory: str = "", output: str = "text") -> None
     from ..console.views.members import members_document, members_table
     from ..operations.status.members import members as operation
 
-    found = look("members", operation, inventory, output)
-    screen(output).result(members_table(found), members_document(found))
-    if not found.known:
+    report = look("members", operation, inventory, output)
+    screen(output).result(members_table(report), members_document(report))
+    if not report.known:
         raise Exit(code=1)
 
 

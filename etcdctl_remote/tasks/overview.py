@@ -41,21 +41,22 @@ def overview(context: Context, file: list[str] = [], output: str = "text") -> No
     def look(path: Path) -> Summary:
         try:
             with session(inventory_path(str(path)), looking("overview")) as opened:
-                found = summary(opened, path)
+                result = summary(opened, path)
         except Problem as problem:
-            found = Summary(path, problem=problem)
-        with naming(str(path)), suppress(SystemExit):  # of a pipe whose reader has gone
-            documents[path] = commands().completed_all(document(found))
-            screen(output).show(OverviewRow(paths, found))
-        return found
+            result = Summary(path, problem=problem)
+        with naming(str(path)), suppress(SystemExit):  # raised if the pipe's reader has gone
+            documents[path] = commands().completed_all(document(result))
+            screen(output).show(OverviewRow(paths, result))
+        return result
 
     screen(output).show(OverviewRow(paths))
     answers = Fleet({}).spread({str(path): path for path in paths}, look, HOSTS).values()
-    for bug in (each for each in answers if isinstance(each, Exception)):
-        raise bug
-    summaries = [each for each in answers if isinstance(each, Summary)]
+    for answer in answers:
+        if isinstance(answer, Exception):  # a bug: `look` catches every expected problem
+            raise answer
+    summaries = [answer for answer in answers if isinstance(answer, Summary)]
     screen(output).result("", {"clusters": [documents[path] for path in paths]})
-    if worst := max(each.exit_code for each in summaries):
+    if worst := max(answer.exit_code for answer in summaries):
         raise Exit(code=worst)
 
 
@@ -75,21 +76,21 @@ def monitoring(context: Context, out: str = "", inventory: str = "", output: str
 
     if not out:
         raise UsageError("--out is required", "name a folder, for example `monitoring --out monitoring`")
-    shown = screen(output)
+    terminal = screen(output)
     path = inventory_path(inventory)
     cluster = load(path)
     refuse_attached(cluster, "monitoring")
-    found = write(addressed(cluster, path, user_interface(shown)), Path(out).expanduser())
-    folder = shlex.quote(str(found.folder))
-    lines = [f"wrote {', '.join(found.names)} to {found.folder}"]
-    if found.lacks_certificate:
+    written = write(addressed(cluster, path, user_interface(terminal)), Path(out).expanduser())
+    folder = shlex.quote(str(written.folder))
+    lines = [f"wrote {', '.join(written.names)} to {written.folder}"]
+    if written.lacks_certificate:
         lines.append(
             f"→ Prometheus needs a certificate there: run `certs.issue --kind prometheus --out {folder}`"
         )
     lines.append(
         "→ copy the folder to Prometheus, or add job and rules to its configuration; import the dashboard in Grafana"
     )
-    shown.result("\n".join(lines), {"folder": str(found.folder), "files": list(found.names)})
+    terminal.result("\n".join(lines), {"folder": str(written.folder), "files": list(written.names)})
 
 
 TASKS = (overview, monitoring)

@@ -65,8 +65,9 @@ def restore(
             "--prefix and --key cannot be empty": "" in (*prefix, *key),
             "give either --from or --revision": bool(from_) == bool(revision),
         }
-        if said := next((said for said, made in mistakes.items() if made), ""):
-            raise UsageError(said, "for example `restore --from latest --prefix /app/`")
+        for mistake, is_made in mistakes.items():
+            if is_made:
+                raise UsageError(mistake, "for example `restore --from latest --prefix /app/`")
         _restore_keys(asked, from_ or revision, prefix, key, foreign=foreign, overwrite=overwrite)
         return
     if undo and (from_ or foreign):
@@ -90,7 +91,7 @@ def _restore(asked: ChangeFlags, source: str, *, foreign: bool, outdated: bool, 
     from ..operations.recovery.restore import restore as operation
 
     with work_folder() as folder:
-        backup = _accepted(asked, source, folder, foreign=foreign)
+        backup = _fetch_and_accept(asked, source, folder, foreign=foreign)
         run = functools.partial(operation, backup=backup, folder=folder)
         duties = replace(rebuilding("restore", outdated=outdated, backup=backup.record), unshared=unshared)
         done = "every member is healthy and has the data of the backup. Next: `health`, `backup`"
@@ -136,7 +137,7 @@ def fetched(
         return Fetcher(cluster, stores, folder, sent, foreign=foreign).take(name, with_pki=with_pki)
 
 
-def _accepted(asked: ChangeFlags, source: str, folder: Path, *, foreign: bool) -> FetchedBackup:
+def _fetch_and_accept(asked: ChangeFlags, source: str, folder: Path, *, foreign: bool) -> FetchedBackup:
     """Fetch the backup into `folder` and check it, before any host is locked."""
     from ..desired.inventory.abilities import has_store
     from ..desired.inventory.reader import load
@@ -152,9 +153,9 @@ def _accepted(asked: ChangeFlags, source: str, folder: Path, *, foreign: bool) -
     with_pki = Store.beside(cluster).load() is None
     backup = fetched(asked.inventory, out, source, folder, foreign=foreign, with_pki=with_pki)
 
-    def show(todo: Plan) -> None:
+    def show(plan: Plan) -> None:
         if asked.confirm:  # without --confirm, the question shows it
-            out.warn(todo.title)
+            out.warn(plan.title)
 
     consent = consent_on(out, yes=asked.yes, dry_run=asked.dry_run)
     out.note(

@@ -33,11 +33,13 @@ def versions(context: Context, inventory: str = "", output: str = "text") -> Non
     from ..operations.status.versions import looked_up
     from ..releases import newer_patches
 
-    found, release = look(
+    report, release = look(
         "versions", lambda opened: (looked_up(opened), opened.cluster.release), inventory, output
     )
-    site = newer_patches.Published("") if release.distribution else newer_patches.ask(release, found.unlisted)
-    screen(output).result(versions_table(found, site), versions_document(found, site))
+    site = (
+        newer_patches.Published("") if release.distribution else newer_patches.ask(release, report.unlisted)
+    )
+    screen(output).result(versions_table(report, site), versions_document(report, site))
 
 
 @changing

@@ -77,12 +77,12 @@ def rotate_certs(
     for_leaves |= {"--if-needed": if_needed, "--back": back}
     pauses = {"--pause-before-leaves": pause_before_leaves, "--pause-before-drop": pause_before_drop}
     for_cas = {"--ca": replaces, **pauses}
-    wrong = [*_apart(for_leaves, for_cas), *_wrong_values(only, within, ca_only)]
+    mistakes = [*_conflicts(for_leaves, for_cas), *_wrong_values(only, within, ca_only)]
     if passwords and (others := [flag for flag, given in (for_leaves | for_cas).items() if given]):
-        wrong.append(
+        mistakes.append(
             UsageError(f"--passwords cannot be used with {' '.join(others)}", "run them one after the other")
         )
-    refuse_mistakes([*wrong, *_unknown_values(asked.inventory, node, ca_only)])
+    refuse_mistakes([*mistakes, *_unknown_values(asked.inventory, node, ca_only)])
     if passwords:
         from ..operations.clients.with_clients import new_passwords
 
@@ -133,7 +133,11 @@ def _replacement(ca_only: str, *, leaves: bool, drop: bool) -> CaRequest:
     from ..operations.certificates.replace_ca import CaRequest, Pause
     from ..pki.rotation import BOTH
 
-    pause: Pause = "before-leaves" if leaves else "before-drop" if drop else ""
+    pause: Pause = ""
+    if leaves:
+        pause = "before-leaves"
+    elif drop:
+        pause = "before-drop"
     return CaRequest(frozenset(which for which in BOTH if ca_only in ("", which)), pause)
 
 
@@ -144,49 +148,49 @@ def _words(only: str) -> list[str]:
 def _wrong_values(only: str, within: str | None, ca_only: str) -> list[UsageError]:
     from ..pki.profiles import Kind
 
-    wrong: list[UsageError] = []
+    mistakes: list[UsageError] = []
     if within is not None:
-        with collecting(wrong):
+        with collecting(mistakes):
             parse_duration(within, "--within")
     known = [kind.value for kind in Kind]
     if unknown := [word for word in _words(only) if word not in known]:
-        wrong.append(
+        mistakes.append(
             UsageError(f"--only {', '.join(unknown)}: unknown kind", f"choose from {', '.join(known)}")
         )
     if ca_only and ca_only not in ONE_CA:
-        wrong.append(UsageError(f"--ca-only {ca_only}: unknown CA", "use client or peer"))
-    return wrong
+        mistakes.append(UsageError(f"--ca-only {ca_only}: unknown CA", "use client or peer"))
+    return mistakes
 
 
 def _unknown_values(inventory: str, nodes: list[str], ca_only: str) -> list[UsageError]:
     """Check the flags against the inventory, before any host is contacted."""
     from ..desired.inventory.reader import load, refuse_unknown
 
-    wrong: list[UsageError] = []
-    with collecting(wrong):
+    mistakes: list[UsageError] = []
+    with collecting(mistakes):
         cluster = load(inventory_path(inventory))
-        with collecting(wrong):
+        with collecting(mistakes):
             refuse_unknown(nodes, cluster)
         if ca_only in ONE_CA:
             from ..pki.rotation import BOTH, refuse_shared
 
             refuse_shared(cluster, [which for which in BOTH if ca_only == which])
-    return wrong
+    return mistakes
 
 
-def _apart(leaves: Mapping[str, object], authorities: Mapping[str, object]) -> Iterator[UsageError]:
+def _conflicts(leaves: Mapping[str, object], authorities: Mapping[str, object]) -> Iterator[UsageError]:
     """Yield an error for each combination of flags that does not work."""
-    here = [flag for flag, value in leaves.items() if value]
-    there = [flag for flag, value in authorities.items() if value]
-    others = [flag for flag in here if flag != "--back"]
-    if here and there:
+    leaf_flags = [flag for flag, value in leaves.items() if value]
+    ca_flags = [flag for flag, value in authorities.items() if value]
+    others = [flag for flag in leaf_flags if flag != "--back"]
+    if leaf_flags and ca_flags:
         yield UsageError(
-            f"{' '.join(here)} cannot be used with {' '.join(there)}",
+            f"{' '.join(leaf_flags)} cannot be used with {' '.join(ca_flags)}",
             "replacing a CA renews all its node certificates: leave out one of the two",
         )
-    if there and not authorities["--ca"]:
-        yield UsageError(f"{' '.join(there)} needs --ca", "add --ca: only a CA replacement can pause")
-    if others != here and others:
+    if ca_flags and not authorities["--ca"]:
+        yield UsageError(f"{' '.join(ca_flags)} needs --ca", "add --ca: only a CA replacement can pause")
+    if "--back" in leaf_flags and others:
         yield UsageError(
             f"--back cannot be used with {' '.join(others)}",
             "--back undoes the whole last change: leave out the other flags",

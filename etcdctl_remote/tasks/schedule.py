@@ -83,13 +83,13 @@ def _show(inventory: str, output: str) -> None:
     from ..console.views.schedule import schedule_document, schedule_table
     from ..operations.backups.schedule import show as operation
 
-    found = look("backup.schedule", lambda opened: operation(opened, _program()), inventory, output)
-    screen(output).result(schedule_table(found), schedule_document(found))
-    if found.late:
+    report = look("backup.schedule", lambda opened: operation(opened, _program()), inventory, output)
+    screen(output).result(schedule_table(report), schedule_document(report))
+    if report.late:
         raise Exit(code=1)
 
 
 def _program() -> Path:
     """Return this program's full path if it is beside its Python, because cron has a short PATH."""
-    found = Path(sys.executable).with_name("etcdctl-remote")
-    return found if found.is_file() else Path(found.name)
+    program = Path(sys.executable).with_name("etcdctl-remote")
+    return program if program.is_file() else Path(program.name)

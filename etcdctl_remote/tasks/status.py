@@ -40,11 +40,11 @@ def health(context: Context, inventory: str = "", output: str = "text") -> None:
 
         return health
 
-    found = look("health", operation, inventory, output, StoreUse.UNCHECKED)
+    report = look("health", operation, inventory, output, StoreUse.UNCHECKED)
     from ..console.views.health import health_document, health_table
 
-    screen(output).result(health_table(found), health_document(found))
-    if not found.healthy:
+    screen(output).result(health_table(report), health_document(report))
+    if not report.healthy:
         raise Exit(code=1)
 
 
@@ -68,12 +68,12 @@ def status(context: Context, inventory: str = "", output: str = "text", watch: b
 
     if watch:
         return _watch(inventory, output)
-    found = look("status", operation, inventory, output)
-    leave_out({line.code for line in found.advice})
+    report = look("status", operation, inventory, output)
+    leave_out({line.code for line in report.advice})
     from ..console.views.reports import status_document, status_table
 
     out = screen(output)
-    return out.result(status_table(found, terminal=bool(out.width)), status_document(found))
+    return out.result(status_table(report, terminal=bool(out.width)), status_document(report))
 
 
 def _watch(inventory: str, output: str) -> None:
@@ -85,13 +85,13 @@ def _watch(inventory: str, output: str) -> None:
         raise UsageError("--watch cannot be used with --output json", "leave out one of the two")
     out = screen(output)
     ui = user_interface(out)
-    typed = Passwords(ui.password)
-    ui = replace(ui, password=typed.ask if ui.password else None)
+    passwords = Passwords(ui.password)
+    ui = replace(ui, password=passwords.ask if ui.password else None)
     with (
         session(inventory_path(inventory), looking("status"), ui=ui) as opened,
-        watching(opened, typed.repeat) as found,
+        watching(opened, passwords.repeat) as watch,
     ):
-        show(out, found)
+        show(out, watch)
 
 
 @command
@@ -119,9 +119,9 @@ def may(
     from ..operations.status.gate import refuse_bad
 
     refuse_bad(inventory_path(inventory), act, node)
-    found = look("may", lambda opened: operation(opened, act, node), inventory, output)
-    screen(output).result(verdict_table(found), verdict_document(found))
-    if not found.free:
+    answer = look("may", lambda opened: operation(opened, act, node), inventory, output)
+    screen(output).result(verdict_table(answer), verdict_document(answer))
+    if not answer.free:
         raise Exit(code=4)
 
 
@@ -201,34 +201,40 @@ def logs(
     out = screen(output)
     readable = output == "text" and bool(out.width) and not raw
     short = readable and not (lines or since or level)
-    wanted = LogFilter(10 if short else lines or (SEARCHED if since else 100), follow, level, seconds)
+    if short:
+        lines = 10
+    elif not lines:
+        lines = SEARCHED if since else 100
+    log_filter = LogFilter(lines, follow, level, seconds)
     with session(
         inventory_path(inventory), looking("logs", store=StoreUse.UNCHECKED), ui=user_interface(out)
     ) as opened:
         from ..console.views import logs as view
 
-        found = {
+        journals = {
             name: (view.LogLine(*fields) for fields in entries)
-            for name, entries in streams(opened, wanted, node).items()
+            for name, entries in streams(opened, log_filter, node).items()
         }
-        lost = {} if node else opened.unreachable
-        for line in (*(problem.message for problem in lost.values()), *elsewhere(opened, found)):
+        unreachable = {} if node else opened.unreachable
+        for line in (*(problem.message for problem in unreachable.values()), *elsewhere(opened, journals)):
             out.warn(line)
         if output == "json":
-            out.result("", view.document(view.merge(found.values())))
+            out.result("", view.document(view.merge(journals.values())))
         else:
-            log = view.ReadableLog(out, tuple(found))
+            log = view.ReadableLog(out, tuple(journals))
             entries = (
-                view.follow(found, out.warn, tick=log.write_counts) if follow else view.merge(found.values())
+                view.follow(journals, out.warn, tick=log.write_counts)
+                if follow
+                else view.merge(journals.values())
             )
             if readable:
                 log.show(entries)
             else:
-                view.show(out, entries, tuple(found))
+                view.show(out, entries, tuple(journals))
     if short and not follow:
         out.note("These are the last 10 lines of each node.", "dim")
         out.note("For more, add --lines 100, --since 1h or --level warn.", "dim")
-    if lost:
+    if unreachable:
         raise Exit(code=3)
 
 
@@ -255,8 +261,8 @@ def audit(context: Context, inventory: str = "", output: str = "text", run: str 
         chosen = history.one(lines, run)
         out.result(history.run_table(chosen), history.run_document(chosen))
         return
-    found, older = history.newest(lines, last or (None if output == "json" else history.SHOWN), out.warn)
-    out.result(history.runs_table(found, older=older), history.runs_document(found))
+    runs, older = history.newest(lines, last or (None if output == "json" else history.SHOWN), out.warn)
+    out.result(history.runs_table(runs, older=older), history.runs_document(runs))
 
 
 TASKS = (health, status, may, etcdctl, logs, audit)

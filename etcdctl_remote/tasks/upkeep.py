@@ -97,9 +97,9 @@ def alarms_list(context: Context, inventory: str = "", output: str = "text") -> 
     from ..console.views.alarms import alarms_document, alarms_table
     from ..operations.status.alarms import alarms as operation
 
-    found = look("alarms", operation, inventory, output)
-    screen(output).result(alarms_table(found), alarms_document(found))
-    if not found.known:
+    alarms = look("alarms", operation, inventory, output)
+    screen(output).result(alarms_table(alarms), alarms_document(alarms))
+    if not alarms.known:
         raise Exit(code=1)
 
 

@@ -31,25 +31,25 @@ def checked(session: Session, path: Path, duties: Duties) -> Iterator[Session]:
     """Make a connected session ready for its task."""
     cluster = session.cluster
     session = replace(session, guards=replace(session.guards, unedited=lambda: _refuse_edited(path, cluster)))
-    prepare = _managed if cluster.managed else _attached
+    prepare = _prepare_managed if cluster.managed else _prepare_attached
     with prepare(session, duties) as ready, reporting_unfinished(ready):
         yield ready
 
 
 @contextmanager
-def _attached(session: Session, duties: Duties) -> Iterator[Session]:
-    """There is no store to judge, and the hosts get no record."""
+def _prepare_attached(session: Session, duties: Duties) -> Iterator[Session]:
+    """Prepare the session of an attached cluster, which has no certificate store and no records on its hosts."""
     from ...operations.installation.attached.session import attached
 
     _guard_secrets(session, duties)
     session = attached(session)
-    with _locked(session, duties) if duties.mode == "change" else nullcontext(session) as ready:
+    with _hold_lock(session, duties) if duties.mode == "change" else nullcontext(session) as ready:
         yield ready
 
 
 @contextmanager
-def _managed(session: Session, duties: Duties) -> Iterator[Session]:
-    """After a change, complete the hosts' record of it."""
+def _prepare_managed(session: Session, duties: Duties) -> Iterator[Session]:
+    """Prepare the session of a cluster that we manage. After a change, complete its record on the hosts."""
     cluster = session.cluster
     ui = session.ui
     changes = duties.mode == "change"
@@ -58,7 +58,7 @@ def _managed(session: Session, duties: Duties) -> Iterator[Session]:
 
         raise unreachable_hosts.problem(session)
     _guard_secrets(session, duties)
-    records = _first_records(session, duties)
+    records = _start_reading_records(session, duties)
     session = refuse_others(session, duties)
     connections = MemberConnections(session.certs.tls_context, session.certs.login)
     with ExitStack() as stack:
@@ -69,7 +69,7 @@ def _managed(session: Session, duties: Duties) -> Iterator[Session]:
         )
         if changes:
             connections.open_ahead(cluster, session.fleet.hosts)
-            session = stack.enter_context(_locked(session, duties))
+            session = stack.enter_context(_hold_lock(session, duties))
             session.guards.unedited()
         if any(node.interface or node.dns_name for node in cluster.nodes):
             from ...operations.connect.addresses import with_addresses
@@ -96,7 +96,7 @@ def _guard_secrets(session: Session, duties: Duties) -> None:
         git_secrets.guard(session.cluster, session.ui)
 
 
-def _first_records(session: Session, duties: Duties) -> Callable[[], Records]:
+def _start_reading_records(session: Session, duties: Duties) -> Callable[[], Records]:
     """Start reading the hosts' records where they are needed before the lock, and catch up with a shared store."""
     catches_up = session.cluster.pki.shared and duties.store is not StoreUse.REPLACES
     if not catches_up and (duties.mode == "change" or duties.store is StoreUse.UNCHECKED):
@@ -143,7 +143,7 @@ def _refuse_edited(path: Path, cluster: ClusterSpec) -> None:
 
 
 @contextmanager
-def _locked(session: Session, duties: Duties) -> Iterator[Session]:
+def _hold_lock(session: Session, duties: Duties) -> Iterator[Session]:
     """Take the lock on every host. Unless the task needs them all, leave out hosts that cannot be locked."""
     from ...plan.journal import operator
     from ...remote.lock import hold, hold_most

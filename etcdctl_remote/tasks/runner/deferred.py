@@ -11,7 +11,10 @@ T = TypeVar("T")
 
 
 class Deferred(Generic[P, T]):
-    """A function that `open_session.session` loads during the logins. Decorates what imports and returns it."""
+    """A function that `open_session.session` loads during the logins.
+
+    Use it as the decorator of a loader, which imports the function and returns it.
+    """
 
     def __init__(self, load: Callable[[], Callable[P, T]]) -> None:
         self.load = cache(load)
@@ -21,7 +24,7 @@ class Deferred(Generic[P, T]):
 
 
 def load(*functions: Callable[..., object]) -> None:
-    """Load those that are deferred."""
+    """Load each function that is a `Deferred`."""
     for function in functions:
         if isinstance(function, Deferred):
             function.load()

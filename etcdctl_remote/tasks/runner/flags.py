@@ -77,11 +77,11 @@ class ShortFlagTask(Task):  # type: ignore[type-arg]
         return opts
 
     def get_arguments(self, ignore_unknown_help: bool | None = None) -> list[Argument]:
-        found = super().get_arguments(ignore_unknown_help)
-        for repeatable in (one for one in found if one.kind is list):
+        flags = super().get_arguments(ignore_unknown_help)
+        for repeatable in (flag for flag in flags if flag.kind is list):
             # Otherwise Invoke ignores `--prefix $UNSET`, and the task takes everything.
             repeatable.raw_value = None
-        return [IntArgument.of(one) if one.kind is int else one for one in found]
+        return [IntArgument.of(flag) if flag.kind is int else flag for flag in flags]
 
 
 @contextmanager
@@ -101,19 +101,19 @@ def reported(output: str, *, changes: bool = False) -> Iterator[None]:
         raise Exit(code=problem.exit_code) from ended
 
 
-def _problem(ended: BaseException, changes: bool) -> Problem:
+def _problem(error: BaseException, changes: bool) -> Problem:
     """Describe why a task ended and what to do next. For a bug, print the traceback first."""
-    if isinstance(ended, Problem):
-        return ended
-    if isinstance(ended, LeftAtQuestion):
+    if isinstance(error, Problem):
+        return error
+    if isinstance(error, LeftAtQuestion):
         return Interrupted("interrupted at the question; nothing was changed")
-    if isinstance(ended, KeyboardInterrupt):
-        again = str(ended) or "run the task again: it continues from the cluster's current state"
+    if isinstance(error, KeyboardInterrupt):
+        again = str(error) or "run the task again: it continues from the cluster's current state"
         return Interrupted("interrupted", again if changes else "")
-    print(redacted("".join(traceback.format_exception(ended))), file=sys.stderr, end="")
-    seen = "".join(traceback.format_exception_only(ended)).strip()
+    print(redacted("".join(traceback.format_exception(error))), file=sys.stderr, end="")
+    description = "".join(traceback.format_exception_only(error)).strip()
     return Failed(
-        f"this is a bug in etcdctl-remote: {seen}",
+        f"this is a bug in etcdctl-remote: {description}",
         "report it with the traceback above; `audit` shows what was done before the error",
     )
 

@@ -18,13 +18,13 @@ INIT = "init --cluster NAME --node NAME=ADDRESS"
 
 def inventory_path(given: str) -> Path:
     """Return the inventory to use. Raise UsageError if it is not a file, or is an example."""
-    set_ = {os.environ[name] for name in (ENVIRONMENT, FORMER) if os.environ.get(name)}
-    if not given and len(set_) > 1:
+    from_environment = {os.environ[name] for name in (ENVIRONMENT, FORMER) if os.environ.get(name)}
+    if not given and len(from_environment) > 1:
         raise UsageError(
-            f"${ENVIRONMENT} and ${FORMER} name different inventories: {' and '.join(sorted(set_))}",
+            f"${ENVIRONMENT} and ${FORMER} name different inventories: {' and '.join(sorted(from_environment))}",
             f"choose the inventory with -i, or unset one of them: `unset {FORMER}`",
         )
-    named = given or next(iter(set_), "")
+    named = given or next(iter(from_environment), "")
     try:
         path = Path(named or DEFAULT).expanduser()
         mode = path.stat().st_mode
@@ -50,8 +50,8 @@ def inventory_flag(given: str) -> str:
 
     A variable may have been set for one command only, so its inventory is named too.
     """
-    set_ = [os.environ[name] for name in (ENVIRONMENT, FORMER) if os.environ.get(name)]
-    named = [given, *set_] if given else set_
+    from_environment = [os.environ[name] for name in (ENVIRONMENT, FORMER) if os.environ.get(name)]
+    named = [given, *from_environment] if given else from_environment
     if all(os.path.realpath(each) == os.path.realpath(DEFAULT) for each in named):
         return ""
     return f" -i {shlex.quote(os.path.expanduser(named[0]))}"  # noqa: PTH111 (Path's raises for an unknown user)

@@ -13,7 +13,7 @@ _UNFINISHED: ContextVar[Sequence[Coded]] = ContextVar("unfinished", default=())
 
 
 def remember_unfinished(changes: Sequence[Coded]) -> None:
-    """If a task opens several sessions, the last one counts."""
+    """Keep the changes for the end of the task. If a task opens several sessions, the last one counts."""
     _UNFINISHED.set(changes)
 
 
@@ -24,7 +24,7 @@ def leave_out(codes: Collection[str]) -> None:
 
 @contextmanager
 def ending_with_unfinished() -> Iterator[None]:
-    """They go to standard error, so a pipe and the JSON document stay as they are."""
+    """Print the unfinished changes after the task, on standard error, so that they reach no pipe and no JSON."""
     remember_unfinished(())
     try:
         yield

@@ -48,7 +48,9 @@ def session(
     refuse_attached(cluster, duties.task)
     with ExitStack() as stack:
         read_only = duties.mode == "read"
-        journal = None if read_only else stack.enter_context(_run(cluster, duties.task, arguments or {}, ui))
+        journal = (
+            None if read_only else stack.enter_context(_record_run(cluster, duties.task, arguments or {}, ui))
+        )
         # Before any connection is opened: a connection could reuse the number of a passphrase's file descriptor.
         keys = Keyring(cluster.pki.ca_key, ui.password)
         source = cluster.attach.root_password
@@ -74,7 +76,7 @@ def session(
 
 
 @contextmanager
-def _run(
+def _record_run(
     cluster: ClusterSpec, task: str, arguments: Mapping[str, object], ui: UserInterface
 ) -> Iterator[Journal]:
     """Write the start of a run into the journal, and how it ended, whatever ended it."""
@@ -116,7 +118,10 @@ def offline(
 def changing_store(
     path: Path, task: str, arguments: Mapping[str, object], ui: UserInterface
 ) -> Iterator[tuple[ClusterSpec, Keyring]]:
-    """Like `offline`. But a shared store is changed under the cluster's lock, and the hosts record its new file."""
+    """Open the certificate store for a change, and keep the journal.
+
+    Hosts are contacted only for a shared store: it is changed under the cluster's lock, and they record its new file.
+    """
     duties = Duties(task, needs_all_hosts=False, writes_units=False, clients=None)
     with ExitStack() as stack:
         opened = None
@@ -147,7 +152,7 @@ def recorded(
     """Load an inventory and open its journal. Contacts no host."""
     cluster = reader.load(path)
     refuse_attached(cluster, task)
-    with _run(cluster, task, arguments, ui) as journal:
+    with _record_run(cluster, task, arguments, ui) as journal:
         yield cluster, journal
 
 

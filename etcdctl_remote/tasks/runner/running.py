@@ -148,32 +148,32 @@ def change(
 
     out = screen(asked.output)
     path = inventory_path(asked.inventory)
-    with progress(out) as listen, canary_listener(out) as seen:
+    with progress(out) as listen, canary_listener(out) as canary:
         numbers = StageNumbers(listen)
-        ui = replace(user_interface(out, broadcast(numbers, seen)), canary=asked.canary)
+        ui = replace(user_interface(out, broadcast(numbers, canary)), canary=asked.canary)
         if quiet:
             ui = replace(ui, tell=lambda line: None, unfinished=None)
         duties = replace(duties, mode="read") if asked.dry_run else duties
         arguments = {**asked.noted, **(noted or {})}
         with session(path, duties, ui=ui, arguments=arguments, needs=[operation, _perform]) as opened:
-            followers = [numbers.follow, *([opened.journal.plan] if opened.journal else [])]
+            followers = [numbers.follow, opened.journal.plan] if opened.journal else [numbers.follow]
             consent = replace(
                 consent_on(out, yes=asked.yes, dry_run=asked.dry_run, followers=followers, diffs=asked.diff),
                 cluster=opened.cluster.name,
                 confirm=asked.confirm,
                 unedited=opened.guards.unedited,
             )
-            todo = _perform(opened, consent, duties, operation)
-            if (todo.incomplete or (seen.report and seen.report.lost_writes)) and opened.journal:
+            plan = _perform(opened, consent, duties, operation)
+            if (plan.incomplete or (canary.report and canary.report.lost_writes)) and opened.journal:
                 opened.journal.exit = 1
     for part in ui.undone:
-        todo = todo.then(part)
-    if quiet and not todo and not todo.incomplete and asked.output != "json":
+        plan = plan.then(part)
+    if quiet and not plan and not plan.incomplete and asked.output != "json":
         return
     if asked.dry_run:
-        show_plan(out, todo, diffs=asked.diff or not out.width)
+        show_plan(out, plan, diffs=asked.diff or not out.width)
     else:
-        finish(out, todo, done, seen.report, seen.stopped)
+        finish(out, plan, done, canary.report, canary.stopped)
 
 
 class CanaryListener:
@@ -197,33 +197,36 @@ class CanaryListener:
 @contextmanager
 def canary_listener(out: Output) -> Iterator[CanaryListener]:
     """Listen while a task runs. If the task fails, show the canary's report so far before the error."""
-    seen = CanaryListener()
+    listener = CanaryListener()
     try:
-        yield seen
+        yield listener
     except BaseException:
-        if seen.report:
+        if listener.report:
             from ...console.run.canary import summary
 
-            out.note(summary(seen.report, seen.stopped))
+            out.note(summary(listener.report, listener.stopped))
         raise
 
 
 def finish(
-    out: Output, todo: Plan, done: str, seen: CanaryReport | None = None, stopped: Collection[str] = ()
+    out: Output, plan: Plan, done: str, report: CanaryReport | None = None, stopped: Collection[str] = ()
 ) -> None:
     """Show the result and the canary's report. Exit 1 if the plan was incomplete or the canary saw harm."""
     from ...console.run import canary
     from ...console.run.plans import document
 
-    if todo.left_out or not todo:
-        tell_notes(out, todo.notes)
-    end = done if todo else "nothing to do"
-    if todo.left_out:
-        end = f"{done if todo else 'nothing was started'}; left out: {' '.join(todo.left_out)}"
-    found = canary.document(seen) if seen else {}
-    lines = [f"{todo.title}: {end}", *([canary.summary(seen, stopped)] if seen else [])]
-    out.result("\n".join(lines), {**document(todo), **found})
-    if todo.incomplete or (seen and seen.lost_writes):
+    if plan.left_out or not plan:
+        tell_notes(out, plan.notes)
+    end = done if plan else "nothing to do"
+    if plan.left_out:
+        end = f"{done if plan else 'nothing was started'}; left out: {' '.join(plan.left_out)}"
+    text = f"{plan.title}: {end}"
+    fields = document(plan)
+    if report:
+        text += f"\n{canary.summary(report, stopped)}"
+        fields |= canary.document(report)
+    out.result(text, fields)
+    if plan.incomplete or (report and report.lost_writes):
         raise Exit(code=1)
 
 
@@ -241,7 +244,10 @@ def tell_notes(out: Output, notes: Iterable[str]) -> None:
     from ...plan.step import Fact
 
     for note in notes:
-        (out.note if isinstance(note, Fact) else out.warn)(note)
+        if isinstance(note, Fact):
+            out.note(note)
+        else:
+            out.warn(note)
 
 
 def user_interface(out: Output, listen: Listener | None = None) -> UserInterface:
@@ -272,18 +278,18 @@ def consent_on(
     from ...console.terminal.ask import TerminalAsker
     from ...operations.session.consent import Consent
 
-    def show(todo: Plan) -> None:
-        out.inform(PlanView(todo, diffs))
+    def show(plan: Plan) -> None:
+        out.inform(PlanView(plan, diffs))
         for follow in followers:
-            follow(todo)
+            follow(plan)
 
     return Consent(show, TerminalAsker(out), yes=yes, dry_run=dry_run)
 
 
-def show_plan(out: Output, todo: Plan, *, diffs: bool = True) -> None:
+def show_plan(out: Output, plan: Plan, *, diffs: bool = True) -> None:
     """Show a plan as the result. Exit 1 if the plan would leave a member out or unhealthy."""
     from ...console.run.plans import PlanView, document
 
-    out.result(PlanView(todo, diffs), document(todo))
-    if todo.incomplete:
+    out.result(PlanView(plan, diffs), document(plan))
+    if plan.incomplete:
         raise Exit(code=1)

@@ -31,44 +31,44 @@ def terminable() -> Iterator[None]:
     if threading.current_thread() is not threading.main_thread():
         yield
         return
-    main = threading.get_ident()
-    report = sys.unraisablehook
-    ours = signal.getsignal(signal.SIGTERM) is signal.SIG_DFL
-    first: list[float] = []
+    main_thread = threading.get_ident()
+    former_hook = sys.unraisablehook
+    handles_sigterm = signal.getsignal(signal.SIGTERM) is signal.SIG_DFL
+    signal_times: list[float] = []
     ended = threading.Event()
 
     def end(number: int, frame: FrameType | None) -> None:
         now = time.monotonic()
-        if first and now - first[0] < SAME_SIGNAL:
+        if signal_times and now - signal_times[0] < SAME_SIGNAL:
             return
-        first.append(now)
-        pressed = signal.getsignal(signal.SIGINT)
-        (pressed if callable(pressed) else signal.default_int_handler)(number, frame)
+        signal_times.append(now)
+        on_interrupt = signal.getsignal(signal.SIGINT)
+        (on_interrupt if callable(on_interrupt) else signal.default_int_handler)(number, frame)
 
     def again() -> None:
         if ended.wait(AGAIN):
             return
-        while _is_in(main, dropped.__code__):  # it would be dropped there too
+        while _is_in(main_thread, dropped.__code__):  # it would be dropped there too
             time.sleep(AGAIN)
-        first.clear()
-        signal.pthread_kill(main, signal.SIGTERM if ours else signal.SIGINT)
+        signal_times.clear()
+        signal.pthread_kill(main_thread, signal.SIGTERM if handles_sigterm else signal.SIGINT)
 
     def dropped(lost: sys.UnraisableHookArgs) -> None:
         if lost.exc_type is not KeyboardInterrupt:
-            report(lost)
+            former_hook(lost)
             return
         stack.callback(start_thread("interrupt-again", again).join)
         stack.callback(ended.set)
 
-    if ours:
+    if handles_sigterm:
         signal.signal(signal.SIGTERM, end)
     sys.unraisablehook = dropped
     try:
         with ExitStack() as stack:
             yield
     finally:
-        sys.unraisablehook = report
-        if ours:
+        sys.unraisablehook = former_hook
+        if handles_sigterm:
             signal.signal(signal.SIGTERM, signal.SIG_DFL)
 
 

@@ -115,7 +115,7 @@ def offline(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     Path("inventory.yaml").write_text(f"{INVENTORY}backup: {{encrypt: [{RECIPIENT}]}}\n")
     for module, name in (
-        (open_session, "_run"),
+        (open_session, "_record_run"),
         (Fleet, "connect"),
         (fetch, "located"),
         (lab, "_lab_nodes"),
