@@ -36,7 +36,10 @@ def rewritten(words: Sequence[str]) -> list[str]:
 
 
 def _has_second_task(task: str, rest: Sequence[str]) -> bool:
-    """Then a flag before the first is left to be refused: the second would act on another inventory."""
+    """Whether another task follows the first.
+
+    In that case a flag before the first task is not moved, because the second would act on another inventory.
+    """
     contexts = tasks_up_to(task).to_contexts()
     chosen = next((context for context in contexts if task in (context.name, *context.aliases)), None)
     flags = chosen.flags if chosen else {}

@@ -17,10 +17,10 @@ _UNKNOWN = re.compile(r"No idea what '([^']+)' is")
 
 def explained(error: ParseError, program: str = "etcdctl-remote") -> str:
     """Return Invoke's message, with the closest valid word and where to find the flags."""
-    said = _FLAG.sub(lambda found: f"--{found[1].strip('_').replace('_', '-')}", Exception.__str__(error))
+    message = _FLAG.sub(lambda flag: f"--{flag[1].strip('_').replace('_', '-')}", Exception.__str__(error))
     task = (error.context.name if error.context else None) or ""
-    unknown = _UNKNOWN.search(said)
-    lines = [f"error: unknown task or flag: {unknown[1]}" if unknown else f"error: {said}"]
+    unknown = _UNKNOWN.search(message)
+    lines = [f"error: unknown task or flag: {unknown[1]}" if unknown else f"error: {message}"]
     if unknown and (advice := _advice(unknown[1], task)):
         lines.append(advice)
     if task:

@@ -27,15 +27,16 @@ def summary(report: CanaryReport, stopped: Collection[str]) -> str:
     ]
     unseen = [node for node, seconds in report.stops.items() if seconds is None]
     changes = report.leader_changes
-    parts = [
-        f"{report.acknowledged} writes acknowledged, {_lost(report)}",
-        *([f"{report.stale} STALE READS THAT MISSED AN ACKNOWLEDGED WRITE"] if report.stale else []),
-        f"longest gap {report.longest_gap:.2f} s, {_within(report)}",
-        f"{changes or 'no'} leader change{'s' if changes > 1 else ''}",
-        *([f"longest stop: {', '.join(stops)}" if stops else "no stop of a member seen"] if stopped else []),
-        *silent,
-        *([f"{', '.join(unseen)} not seen"] if unseen else []),
-    ]
+    parts = [f"{report.acknowledged} writes acknowledged, {_lost(report)}"]
+    if report.stale:
+        parts.append(f"{report.stale} STALE READS THAT MISSED AN ACKNOWLEDGED WRITE")
+    parts.append(f"longest gap {report.longest_gap:.2f} s, {_within(report)}")
+    parts.append(f"{changes or 'no'} leader change{'s' if changes > 1 else ''}")
+    if stopped:
+        parts.append(f"longest stop: {', '.join(stops)}" if stops else "no stop of a member seen")
+    parts += silent
+    if unseen:
+        parts.append(f"{', '.join(unseen)} not seen")
     return f"canary: {'; '.join(parts)}"
 
 

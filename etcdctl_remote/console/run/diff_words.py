@@ -15,7 +15,7 @@ _FOUNDING = ("initial-cluster", "initial-cluster-state", "initial-cluster-token"
 """etcd reads these only when it has no data."""
 SHOWN = 8
 LONG = 60
-"""Characters of a value. Of a longer one, the items that come and go are shown."""
+"""Of a value with more characters than this, only the added and removed items are shown."""
 
 
 def changed_lines(diff: str) -> list[str]:
@@ -32,29 +32,35 @@ def step_in_words(step: Step) -> Iterator[str]:
 def in_words(diff: str, loads: Sequence[str] = ()) -> Iterator[str]:
     """Name each flag or option that changes in a file that exists, with both values."""
     values: dict[str, dict[str, str]] = {}
-    existing = restarts = False
+    existing = False
+    restarts = False
     for line in diff.splitlines():
         if line.startswith("@@ "):
             existing = not line.startswith("@@ -0,0 ")
         restarts |= existing and line.startswith(_DIGEST)
-        found = _SETTING.fullmatch(line) if existing and not any(each in line for each in _INTERNAL) else None
-        if found and found[2] not in _FOUNDING:
-            sides = values.setdefault(found[2], {})
-            sides[found[1]] = " ".join(filter(None, (sides.get(found[1]), found[3]))) or '""'
-    said = [_change(name, sides) for name, sides in values.items() if sides.get("-") != sides.get("+")]
-    yield from said[:SHOWN]
-    if len(said) > SHOWN:
-        yield f"and {len(said) - SHOWN} more; --diff shows all"
+        setting = _SETTING.fullmatch(line)
+        if not (existing and setting) or any(word in line for word in _INTERNAL):
+            continue
+        sign, name, value = setting.groups()
+        if name not in _FOUNDING:
+            sides = values.setdefault(name, {})
+            sides[sign] = " ".join(filter(None, (sides.get(sign), value))) or '""'
+    changes = [_change(name, sides) for name, sides in values.items() if sides.get("-") != sides.get("+")]
+    yield from changes[:SHOWN]
+    if len(changes) > SHOWN:
+        yield f"and {len(changes) - SHOWN} more; --diff shows all"
     if restarts and loads:
         yield f"the restart loads {' and '.join(loads)}"
-    elif restarts and not said:
+    elif restarts and not changes:
         yield "the restart loads a changed file, such as a drop-in"
 
 
 def _change(name: str, sides: dict[str, str]) -> str:
-    before, after = (sides.get(side, "") for side in "-+")
+    before = sides.get("-", "")
+    after = sides.get("+", "")
     if max(len(before), len(after)) > LONG:
-        old, new = (dict.fromkeys(re.split("[, ]", value)) for value in (before, after))
+        old = dict.fromkeys(re.split("[, ]", before))
+        new = dict.fromkeys(re.split("[, ]", after))
         items = (
             *(f"+{each}" for each in new if each and each not in old),
             *(f"−{each}" for each in old if each and each not in new),

@@ -121,7 +121,8 @@ class Live:
         if not kept:
             self._finish_stage()
         self._screen.transient = not kept
-        self._output.above = self._output.leave = None
+        self._output.above = None
+        self._output.leave = None
         self._screen.stop()
         self._screen = self._blank()
 
@@ -164,7 +165,8 @@ class Live:
                 self._nodes[host] = NodeProgress(host, "failed", one_line(f"{step}: {error}"))
             case Transferred(host, done, total, things):
                 node = self._nodes.setdefault(host, NodeProgress(host, "running", began=now))
-                node.full = node.full or now if 0 < total <= done else 0.0
+                is_complete = 0 < total <= done
+                node.full = (node.full or now) if is_complete else 0.0
                 node.done = done
                 node.total = total
                 node.things = things
@@ -247,7 +249,7 @@ def _figures(node: NodeProgress, now: float) -> Text:
     if node.things:
         return Text(f"{node.done} of {node.total}", "dim")
     if node.full or not node.done:
-        there = f"{size(node.done)} transferred, working for " if node.full else "for "
-        return Text(f"{there}{seconds(now - (node.full or node.began))}", "dim")
+        prefix = f"{size(node.done)} transferred, working for " if node.full else "for "
+        return Text(f"{prefix}{seconds(now - (node.full or node.began))}", "dim")
     whole = f" of {size(node.total)}" if node.total else ""
     return Text(f"{size(node.done)}{whole}, {size(node.speed(now))}/s", "dim")

@@ -17,11 +17,11 @@ def repeats(stages: Sequence[Stage]) -> dict[int, int]:
     hosts = sorted({host for stage in stages for host in stage.hosts}, key=len, reverse=True)
     varying = re.compile(rf"\b({'|'.join([*map(re.escape, hosts), _CERTIFICATE_SET])})\b")
     first: dict[str, int] = {}
-    found = {}
+    originals = {}
     for number, stage in enumerate(stages, 1):
         if len(stage.hosts) == 1:
-            found[number] = first.setdefault(varying.sub("", "\n".join(_lines(stage))), number)
-    return {number: earlier for number, earlier in found.items() if earlier != number}
+            originals[number] = first.setdefault(varying.sub("", "\n".join(_lines(stage))), number)
+    return {number: earlier for number, earlier in originals.items() if earlier != number}
 
 
 def _lines(stage: Stage) -> Iterator[str]:

@@ -71,8 +71,8 @@ class PlanView:
                 size = ""
                 shown = step.diff if self.diffs else _beginning(step.diff.splitlines())
             elif width and not self.diffs:
-                words = "\n".join(step_in_words(step))
-                size, shown = ("", words) if words else (size, "")
+                shown = "\n".join(step_in_words(step))
+                size = "" if shown else size
             hosts.setdefault((one_line(str(step)), size, clean(shown)), []).append(step.host)
         names = {change: " ".join(dict.fromkeys(same)) for change, same in hosts.items()}
         column = max(map(len, names.values()))
@@ -120,7 +120,7 @@ def document(plan: Plan) -> dict[str, object]:
         for stage in plan.stages
         if stage.steps
     ]
-    found = {
+    fields = {
         "changes": plan.changes,
         "notes": list(plan.notes),
         "risks": [risk.value for risk in risks(plan)],
@@ -130,7 +130,7 @@ def document(plan: Plan) -> dict[str, object]:
         "confirm": bool(dangers(plan)),
         "stages": stages,
     }
-    return found | ({"incomplete": True} if plan.incomplete else {})
+    return fields | ({"incomplete": True} if plan.incomplete else {})
 
 
 def counts(diff: str) -> str:

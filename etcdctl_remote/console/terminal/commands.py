@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from typing import Any
 
 _GAP = r"(?:\s|\x1b\[[0-9;]*m)+"
-"""Between two words of a command that a table has wrapped and coloured."""
+"""Matches the gap between two words of a command that a table has wrapped and coloured."""
 _COMMAND = re.compile(rf"(?<![\w`])`(?P<task>[a-z][a-z.-]*)(?P<flags>{_GAP}-[^`]*)?`")
 """Only flags follow a task. `etcdctl get` is etcd's own program."""
 _INVENTORY = re.compile(r"(?:\s|\dm)(?:-i|--inventory)\b")
@@ -32,7 +32,7 @@ class Commands:
         return _COMMAND.sub(self._complete, text) if self.flag else text
 
     def completed_all(self, document: Any) -> Any:
-        """Do the same to every text of a JSON document."""
+        """Complete the commands in every text of a JSON document."""
         if isinstance(document, Mapping):
             return {key: self.completed_all(value) for key, value in document.items()}
         if isinstance(document, list | tuple):

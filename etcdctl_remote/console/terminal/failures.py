@@ -21,8 +21,8 @@ class ProblemView:
     def text(self, paint: Paint = plain, width: int | None = None) -> str:
         """Render the message, one line for each host, and the hint."""
         lines = [f"{paint('error:', 'red')} {_indented(self.problem.message, '  ')}"]
-        for host, seen in self.problem.hosts.items():
-            lines.append(f"  {paint(host, 'cyan')}: {_indented(seen, '    ')}")
+        for host, detail in self.problem.hosts.items():
+            lines.append(f"  {paint(host, 'cyan')}: {_indented(detail, '    ')}")
         if self.problem.hint:
             lines.append(paint(f"  → {_indented(self.problem.hint, '    ')}", "yellow"))
         return "\n".join(lines)
@@ -42,8 +42,8 @@ def document(problem: Problem) -> dict[str, object]:
         "error": clean(problem.message),
         "error_code": problem.code,
         "hint": clean(problem.hint),
-        "hosts": {host: clean(seen) for host, seen in problem.by_host.items()},
-        "host_codes": {host: code_of(seen) or problem.code for host, seen in problem.by_host.items()},
+        "hosts": {host: clean(detail) for host, detail in problem.by_host.items()},
+        "host_codes": {host: code_of(detail) or problem.code for host, detail in problem.by_host.items()},
     }
 
 

@@ -10,16 +10,19 @@ _WORD = re.compile(r"""(?:`[^`]*`|"[^"]*"|(?<![^ =])'[^']*'|[^ ])+ *""")
 
 
 def visible(text: str) -> int:
-    """Count the cells that it takes."""
+    """Count the cells that a text takes on the screen."""
     return len(_COLOUR.sub("", text))
 
 
 def clipped(line: str, width: int) -> str:
     """Cut off what does not fit, and keep the colours."""
     kept = []
-    for number, part in enumerate(_COLOUR.split(line)):
-        kept.append(part if number % 2 else part[: max(0, width)])
-        width -= 0 if number % 2 else len(part)
+    for part in _COLOUR.split(line):
+        if _COLOUR.fullmatch(part):
+            kept.append(part)
+        else:
+            kept.append(part[: max(0, width)])
+            width -= len(part)
     return "".join(kept)
 
 
@@ -45,5 +48,8 @@ def fitted(text: str, width: int | None) -> str:
 
 
 def _padded(line: str, width: int) -> str:
-    *full, last = wrapped(line, width, min(len(line) - len(line.lstrip(" ")) + 2, width // 2))
-    return "".join(part + " " * (-visible(part) % width) for part in full) + last if full else line
+    indent = len(line) - len(line.lstrip(" "))
+    *full, last = wrapped(line, width, min(indent + 2, width // 2))
+    if not full:
+        return line
+    return "".join(part + " " * (-visible(part) % width) for part in full) + last

@@ -41,10 +41,10 @@ def handle_write_errors() -> Iterator[None]:
         try:
             yield
         finally:
-            _flushed_notes()
+            _flush_notes()
             sys.stdout.flush()
     except OSError as error:
-        if not _ours(error):
+        if not _is_from_stream(error):
             raise
         sys.exit(_end(error))
 
@@ -55,7 +55,7 @@ def note(line: str) -> None:
         print(line, file=sys.stderr)
 
 
-def _flushed_notes() -> None:
+def _flush_notes() -> None:
     try:
         sys.stderr.flush()
     except OSError:
@@ -64,7 +64,7 @@ def _flushed_notes() -> None:
 
 def flushed() -> None:
     """Write what is still buffered at the end of a run, or say that it is lost: for `atexit`."""
-    _flushed_notes()
+    _flush_notes()
     try:
         sys.stdout.flush()
     except OSError as error:
@@ -72,14 +72,14 @@ def flushed() -> None:
 
 
 def hook(kind: type[BaseException], error: BaseException, trace: TracebackType | None) -> None:
-    """Do the same where Invoke's own program runs the tasks: for `sys.excepthook`."""
-    if isinstance(error, OSError) and _ours(error):
+    """Report a write error in one line. This is the `sys.excepthook` where Invoke's own program runs the tasks."""
+    if isinstance(error, OSError) and _is_from_stream(error):
         _end(error)
     else:
         sys.__excepthook__(kind, error, trace)
 
 
-def _ours(error: OSError) -> bool:
+def _is_from_stream(error: OSError) -> bool:
     """Whether the error is from a stream. Errors from files carry a file name."""
     return error.filename is None
 

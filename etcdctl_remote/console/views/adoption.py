@@ -7,20 +7,20 @@ from ...operations.adoption.running_etcd import RunningEtcd
 from ..terminal.tables import Cell, Table
 
 
-def survey_table(found: FoundCluster, *, written: bool) -> Table:
+def survey_table(survey: FoundCluster, *, written: bool) -> Table:
     """Show one row for each member, then what to know, then what to do."""
-    cluster = found.cluster
+    cluster = survey.cluster
     rows = tuple(
         (
             name,
             cluster.node(name).host,
-            each.unit,
-            each.user,
-            each.program,
-            _settings_from(each),
-            each.flags["data-dir"],
+            member.unit,
+            member.user,
+            member.program,
+            _settings_from(member),
+            member.flags["data-dir"],
         )
-        for name, each in found.members.items()
+        for name, member in survey.members.items()
     )
     tls = " and ".join(
         port
@@ -31,37 +31,37 @@ def survey_table(found: FoundCluster, *, written: bool) -> Table:
     last = (
         f"{cluster.source} written. Review it. Next: `adopt`"
         if written
-        else f"dry run: {cluster.source} would be\n{found.text}"
+        else f"dry run: {cluster.source} would be\n{survey.text}"
     )
     return Table(
         ("MEMBER", "HOST", "UNIT", "USER", "PROGRAM", "SETTINGS", "DATA"),
         rows,
         before=(Cell(head, "bold"),),
-        after=(*(Cell(note, "yellow") for note in found.notes), *map(Cell, last.splitlines())),
+        after=(*(Cell(note, "yellow") for note in survey.notes), *map(Cell, last.splitlines())),
         optional=("PROGRAM", "HOST"),
     )
 
 
-def _settings_from(found: RunningEtcd) -> str:
-    return found.config_file or " ".join(found.environment_files()) or "the unit"
+def _settings_from(member: RunningEtcd) -> str:
+    return member.config_file or " ".join(member.environment_files()) or "the unit"
 
 
-def survey_document(found: FoundCluster, *, written: bool) -> dict[str, object]:
-    """Return the same as JSON."""
+def survey_document(survey: FoundCluster, *, written: bool) -> dict[str, object]:
+    """Return the JSON shape of the first step of `adopt`."""
     return {
-        "inventory": str(found.cluster.source) if written else None,
-        "cluster": found.cluster.name,
-        "version": str(found.cluster.version),
+        "inventory": str(survey.cluster.source) if written else None,
+        "cluster": survey.cluster.name,
+        "version": str(survey.cluster.version),
         "members": [
             {
                 "node": name,
-                "unit": each.unit,
-                "user": each.user,
-                "program": each.program,
-                "data": each.flags["data-dir"],
-                "ca_keys": list(each.ca_keys),
+                "unit": member.unit,
+                "user": member.user,
+                "program": member.program,
+                "data": member.flags["data-dir"],
+                "ca_keys": list(member.ca_keys),
             }
-            for name, each in found.members.items()
+            for name, member in survey.members.items()
         ],
-        "notes": list(found.notes),
+        "notes": list(survey.notes),
     }

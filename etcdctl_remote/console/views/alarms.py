@@ -8,34 +8,34 @@ from ..terminal.tables import Cell, Table
 HEADINGS = ("NODE", "MEMBER ID", "ALARM", "WHAT TO DO")
 
 
-def alarms_table(found: Alarms) -> Table:
+def alarms_table(alarms: Alarms) -> Table:
     """Show one row an alarm."""
     rows = tuple(
         (
-            each.node or "-",
-            f"{each.member:x}" if each.member else "-",
-            Cell(each.kind, "red"),
-            Cell(each.fix, "yellow"),
+            alarm.node or "-",
+            f"{alarm.member:x}" if alarm.member else "-",
+            Cell(alarm.kind, "red"),
+            Cell(alarm.fix, "yellow"),
         )
-        for each in found.standing
+        for alarm in alarms.standing
     )
     after = () if rows else (Cell("no alarm is active", "green"),)
     unknown = Cell("the alarms are unknown: no member responds; see `status`", "red")
-    return Table(HEADINGS, rows, after=after if found.known else (unknown,))
+    return Table(HEADINGS, rows, after=after if alarms.known else (unknown,))
 
 
-def alarms_document(found: Alarms) -> dict[str, object]:
+def alarms_document(alarms: Alarms) -> dict[str, object]:
     """Return the JSON shape of `alarms`; ids are hex strings."""
     return {
-        "cluster": found.cluster,
-        "told": found.known,
+        "cluster": alarms.cluster,
+        "told": alarms.known,
         "alarms": [
             {
-                "node": each.node,
-                "id": f"{each.member:x}" if each.member else None,
-                "alarm": each.kind,
-                "fix": each.fix,
+                "node": alarm.node,
+                "id": f"{alarm.member:x}" if alarm.member else None,
+                "alarm": alarm.kind,
+                "fix": alarm.fix,
             }
-            for each in found.standing
+            for alarm in alarms.standing
         ],
     }

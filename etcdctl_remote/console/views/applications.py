@@ -9,61 +9,61 @@ from ...pki.outgoing_csr import describe_subject
 from .sections import etcdctl, kubeadm, sections
 
 
-def document(cluster: ClusterSpec, handed: Issuance) -> dict[str, object]:
+def document(cluster: ClusterSpec, issuance: Issuance) -> dict[str, object]:
     """The certificate as JSON; no key is in it."""
-    one = handed.certificate
-    found = {
-        "name": one.name,
-        "kind": one.kind or None,
-        "common_name": one.leaf.subject,
-        "usages": list(one.leaf.usages),
-        "names": sorted(one.leaf.names),
-        "serial": one.leaf.serial,
-        "fingerprint": one.leaf.fingerprint,
-        "issuer": one.leaf.issuer,
-        "not_before": one.leaf.not_before.isoformat(),
-        "not_after": one.leaf.not_after.isoformat(),
-        "certificate": one.certificate_pem.decode(),
-        "store": str(handed.kept),
-        "files": [str(path) for path in handed.bundle.paths] if handed.bundle else [],
-        "notes": list(handed.notes),
+    certificate = issuance.certificate
+    fields = {
+        "name": certificate.name,
+        "kind": certificate.kind or None,
+        "common_name": certificate.leaf.subject,
+        "usages": list(certificate.leaf.usages),
+        "names": sorted(certificate.leaf.names),
+        "serial": certificate.leaf.serial,
+        "fingerprint": certificate.leaf.fingerprint,
+        "issuer": certificate.leaf.issuer,
+        "not_before": certificate.leaf.not_before.isoformat(),
+        "not_after": certificate.leaf.not_after.isoformat(),
+        "certificate": certificate.certificate_pem.decode(),
+        "store": str(issuance.kept),
+        "files": [str(path) for path in issuance.bundle.paths] if issuance.bundle else [],
+        "notes": list(issuance.notes),
     }
-    return {**found, **sections(cluster, handed)}
+    return {**fields, **sections(cluster, issuance)}
 
 
-def issued(cluster: ClusterSpec, handed: Issuance) -> str:
+def issued(cluster: ClusterSpec, issuance: Issuance) -> str:
     """Say what was issued, where it is, and how it is used."""
-    return "\n\n".join([_made(handed), *sections(cluster, handed).values()])
+    return "\n\n".join([_made(issuance), *sections(cluster, issuance).values()])
 
 
-def _made(handed: Issuance) -> str:
+def _made(issuance: Issuance) -> str:
     """Say what was issued, and where it is."""
-    one = handed.certificate
-    usages = " and ".join(one.leaf.usages)
+    leaf = issuance.certificate.leaf
+    usages = " and ".join(leaf.usages)
     lines = [
-        f"{usages} certificate for {one.name}: {describe_subject(one.leaf.subject)}, serial {one.leaf.serial}, "
-        f"valid until {one.leaf.not_after:%Y-%m-%d}, issued by {one.leaf.issuer}"
+        f"{usages} certificate for {issuance.certificate.name}: {describe_subject(leaf.subject)}, "
+        f"serial {leaf.serial}, valid until {leaf.not_after:%Y-%m-%d}, issued by {leaf.issuer}"
     ]
-    dialled = sorted(name for name in one.leaf.names if not name.startswith("urn:"))
+    dialled = sorted(name for name in leaf.names if not name.startswith("urn:"))
     lines += [f"names: {', '.join(dialled)}"] if dialled else []
-    lines += [str(path) for path in handed.bundle.paths] if handed.bundle else [_kept(handed)]
+    lines += [str(path) for path in issuance.bundle.paths] if issuance.bundle else [_kept(issuance)]
     return "\n".join(lines)
 
 
-def _kept(handed: Issuance) -> str:
+def _kept(issuance: Issuance) -> str:
     """Say where the certificate is stored, and how the application gets it."""
     return (
-        f"{handed.kept}\n`certs.export --name {handed.certificate.name} --out FOLDER` writes the files for the "
+        f"{issuance.kept}\n`certs.export --name {issuance.certificate.name} --out FOLDER` writes the files for the "
         "application, including the CA certificate"
     )
 
 
-def exported(cluster: ClusterSpec, handed: Issuance) -> tuple[str, dict[str, object]]:
+def exported(cluster: ClusterSpec, issuance: Issuance) -> tuple[str, dict[str, object]]:
     """Describe the export, with an etcdctl command and configuration for its kind; as text and as a document."""
-    one = handed.certificate
-    line = etcdctl(cluster, handed)
-    snippets = sections(cluster, handed)
-    if one.name == OPERATOR:
-        snippets = {**snippets, "kubeadm": kubeadm(cluster, one)}
-    text = "\n\n".join([_made(handed), line, *snippets.values()])
-    return text, document(cluster, handed) | {"etcdctl": line} | snippets
+    certificate = issuance.certificate
+    line = etcdctl(cluster, issuance)
+    snippets = sections(cluster, issuance)
+    if certificate.name == OPERATOR:
+        snippets = {**snippets, "kubeadm": kubeadm(cluster, certificate)}
+    text = "\n\n".join([_made(issuance), line, *snippets.values()])
+    return text, document(cluster, issuance) | {"etcdctl": line} | snippets

@@ -8,40 +8,43 @@ from ...operations.attach.attach import Attached
 from ..terminal.tables import Cell, Table
 
 
-def table(found: Attached) -> Table:
+def table(attached: Attached) -> Table:
     """Show one row for each host, then what to know, then what to do."""
-    cluster = found.cluster
-    rows = tuple(tuple(value or "-" for value in _facts(found, node).values()) for node in cluster.nodes)
+    cluster = attached.cluster
+    rows = tuple(tuple(value or "-" for value in _facts(attached, node).values()) for node in cluster.nodes)
     last = f"{cluster.source} written. No host was changed. Next: `status`, `backup`"
     return Table(
         ("NODE", "HOST", "STATE", "RUN BY", "DATA"),
         rows,
         before=(Cell(f"{cluster.name}: etcd {cluster.version}, cluster {cluster.cluster_id:x}", "bold"),),
-        after=(*(Cell(note, "yellow") for note in found.notes), Cell(last)),
+        after=(*(Cell(note, "yellow") for note in attached.notes), Cell(last)),
         optional=("HOST",),
     )
 
 
-def document(found: Attached) -> dict[str, object]:
-    """Return the same as JSON."""
-    cluster = found.cluster
+def document(attached: Attached) -> dict[str, object]:
+    """Return the JSON shape of `attach`."""
+    cluster = attached.cluster
     return {
         "inventory": str(cluster.source),
         "cluster": cluster.name,
         "cluster_id": f"{cluster.cluster_id:x}",
         "version": str(cluster.version),
-        "members": [_facts(found, node) for node in cluster.nodes],
-        "notes": list(found.notes),
+        "members": [_facts(attached, node) for node in cluster.nodes],
+        "notes": list(attached.notes),
     }
 
 
-def _facts(found: Attached, node: NodeSpec) -> dict[str, str | None]:
+def _facts(attached: Attached, node: NodeSpec) -> dict[str, str | None]:
     endpoint = SshTarget.of(node).endpoint
-    host = found.now.hosts.get(endpoint)
-    member = found.members.get(endpoint)
-    state = "unknown"
-    if host:
-        state = "serving" if host.health.ok else "not serving" if host.unit.running else "down"
+    host = attached.now.hosts.get(endpoint)
+    member = attached.members.get(endpoint)
+    if not host:
+        state = "unknown"
+    elif host.health.ok:
+        state = "serving"
+    else:
+        state = "not serving" if host.unit.running else "down"
     return {
         "node": node.name,
         "host": node.host,

@@ -23,7 +23,7 @@ _OUTCOMES = {
 OLDER = "there are older runs: `--last N` lists more of them"
 SHOWN = 20
 """Runs that are listed unless asked otherwise."""
-_OTHERWISE = "undo", "ca"
+_MODE_FLAGS = "undo", "ca"
 """Flags that turn a task into a different operation."""
 UNFINISHED = "unfinished"
 """The run has no final entry: it is still running, or was killed."""
@@ -38,7 +38,7 @@ class Run:
     who: str = ""
     task: str = ""
     asked: str = ""
-    """The task, with any flag of `_OTHERWISE`: `restore --undo`."""
+    """The task, with any flag of `_MODE_FLAGS`: `restore --undo`."""
     outcome: str = UNFINISHED
     steps: int = 0
     """Steps that succeeded."""
@@ -54,38 +54,38 @@ def newest_first(lines: Iterable[str], tell: Tell = quiet) -> Iterator[Run]:
         under_way.setdefault(entry["run"], []).append(entry)
         if entry["event"] == "start":
             yield _run(under_way.pop(entry["run"])[::-1])
-    # The first line of these is damaged.
-    yield from (_run(found[::-1]) for found in under_way.values())
+    # The remaining runs have a damaged first line.
+    yield from (_run(run_entries[::-1]) for run_entries in under_way.values())
 
 
 def newest(lines: Iterable[str], last: int | None, tell: Tell = quiet) -> tuple[list[Run], bool]:
     """Return the `last` runs (None: all) without their entries, oldest first; and whether there are older ones."""
     rest = newest_first(lines, tell)
-    found = [replace(run, entries=()) for run in islice(rest, last)]
-    return found[::-1], next(rest, None) is not None
+    runs = [replace(run, entries=()) for run in islice(rest, last)]
+    return runs[::-1], next(rest, None) is not None
 
 
-def _run(found: Sequence[Entry]) -> Run:
+def _run(run_entries: Sequence[Entry]) -> Run:
     """Sum up the entries of one run, oldest first."""
-    start = next((entry for entry in found if entry["event"] == "start"), {})
-    end = next((entry for entry in found if entry["event"] == "end"), None)
+    start = next((entry for entry in run_entries if entry["event"] == "start"), {})
+    end = next((entry for entry in run_entries if entry["event"] == "end"), None)
     return Run(
-        id=found[0]["run"],
-        at=found[0].get("at") or "",
+        id=run_entries[0]["run"],
+        at=run_entries[0].get("at") or "",
         who=start.get("who") or "",
         task=start.get("task") or "",
         asked=_asked(start),
         outcome=_outcome(end),
-        steps=sum(entry["event"] == "done" for entry in found),
+        steps=sum(entry["event"] == "done" for entry in run_entries),
         message=(end or {}).get("message") or "",
         code=(end or {}).get("code") or None,
-        entries=tuple(found),
+        entries=tuple(run_entries),
     )
 
 
 def _asked(start: Entry) -> str:
     given = start.get("arguments") or {}
-    return " ".join([start.get("task") or "", *(f"--{flag}" for flag in _OTHERWISE if given.get(flag))])
+    return " ".join([start.get("task") or "", *(f"--{flag}" for flag in _MODE_FLAGS if given.get(flag))])
 
 
 def _outcome(end: Entry | None) -> str:
@@ -97,18 +97,20 @@ def _outcome(end: Entry | None) -> str:
 
 def one(lines: Iterable[str], id: str) -> Run:
     """Find a run by its id or a unique prefix of it, in lines given last line first; else raise UsageError."""
-    found = newest_first(line for line in lines if id in line)
-    hits = list(islice((run for run in found if run.id.startswith(id)), 2))
+    runs = newest_first(line for line in lines if id in line)
+    hits = list(islice((run for run in runs if run.id.startswith(id)), 2))
     if len(hits) != 1:
-        seen = "several runs" if hits else "no run"
-        raise UsageError(f"the journal has {seen} with the id {id}", "`audit` lists the runs and their ids")
+        how_many = "several runs" if hits else "no run"
+        raise UsageError(
+            f"the journal has {how_many} with the id {id}", "`audit` lists the runs and their ids"
+        )
     return hits[0]
 
 
-def runs_table(found: Iterable[Run], *, older: bool = False) -> Table:
+def runs_table(runs: Iterable[Run], *, older: bool = False) -> Table:
     """Show one row a run, the newest last; and say where there are older ones."""
     rows = tuple(
-        (run.id, _when(run.at), run.who, run.asked, _coloured(run.outcome), str(run.steps)) for run in found
+        (run.id, _when(run.at), run.who, run.asked, _coloured(run.outcome), str(run.steps)) for run in runs
     )
     headings = ("RUN", "WHEN", "USER", "TASK", "OUTCOME", ">STEPS")
     after = () if rows else (Cell("no runs yet", "dim"),)
@@ -116,9 +118,9 @@ def runs_table(found: Iterable[Run], *, older: bool = False) -> Table:
     return Table(headings, rows, after=(Cell(OLDER, "dim"),) if older else after, optional=optional)
 
 
-def runs_document(found: Iterable[Run]) -> dict[str, object]:
+def runs_document(runs: Iterable[Run]) -> dict[str, object]:
     """Return the JSON shape of `audit`."""
-    return {"runs": [_summary(run) for run in found]}
+    return {"runs": [_summary(run) for run in runs]}
 
 
 def run_document(run: Run) -> dict[str, object]:
@@ -210,5 +212,5 @@ def _when(at: str) -> str:
 
 
 def _coloured(outcome: str, message: str = "") -> Cell:
-    style = "green" if outcome == "done" else "yellow" if outcome == UNFINISHED else "red"
+    style = {"done": "green", UNFINISHED: "yellow"}.get(outcome, "red")
     return Cell(outcome + message, style)

@@ -32,29 +32,30 @@ class BackupsView:
     going: bool = False
 
     def text(self, paint: Paint, width: int | None = None) -> str:
-        """Render."""
         places = [place for place in self.report.places if place.going or not self.going]
         return "\n\n".join(self._place(place).text(paint, width) for place in places)
 
     def _place(self, place: StoreListing) -> Table:
-        now = self.report.taken
-        shown = [each for each in place.verdicts if not (self.going and each.why)]
-        rows = tuple((*_facts(each, now), "" if self.going else _kept(each)) for each in shown)
+        listed_at = self.report.taken
+        shown = [decision for decision in place.verdicts if not (self.going and decision.why)]
+        rows = tuple(
+            (*_facts(decision, listed_at), "" if self.going else _kept(decision)) for decision in shown
+        )
         versioned = (Cell(VERSIONED, "yellow"),) if place.versioned else ()
-        after = versioned if self.going else tuple(_said(self.report, place))
+        after = versioned if self.going else tuple(_remarks(self.report, place))
         optional = () if self.going else (">SIZE", ">REVISION")
         return Table(HEADINGS, rows, (Cell(place.url, "bold"),), after, optional)
 
 
 def _facts(verdict: Decision, now: datetime) -> tuple[Cell | str, ...]:
-    found = verdict.manifest
+    manifest = verdict.manifest
     return (
-        found.name,
-        Cell("?", "yellow") if verdict.ahead else age(now - found.taken_at),
-        size(found.stored_size),
-        str(found.key_count.revision) if found.key_count else "-",
-        str(found.key_count.keys) if found.key_count else "-",
-        _drilled(found),
+        manifest.name,
+        Cell("?", "yellow") if verdict.ahead else age(now - manifest.taken_at),
+        size(manifest.stored_size),
+        str(manifest.key_count.revision) if manifest.key_count else "-",
+        str(manifest.key_count.keys) if manifest.key_count else "-",
+        _drilled(manifest),
     )
 
 
@@ -66,19 +67,19 @@ def _kept(verdict: Decision) -> Cell:
     return Cell(", ".join(policy or verdict.why))
 
 
-def _drilled(found: Manifest) -> Cell:
-    if found.drilled and found.fell_from:
+def _drilled(manifest: Manifest) -> Cell:
+    if manifest.drilled and manifest.fell_from:
         return Cell("yes, but the revision fell", "yellow")
-    if found.drilled and found.agreement and found.objection:
-        return Cell(f"yes, but {found.agreement.verdict}", "yellow")
-    if found.drilled:
+    if manifest.drilled and manifest.agreement and manifest.objection:
+        return Cell(f"yes, but {manifest.agreement.verdict}", "yellow")
+    if manifest.drilled:
         return Cell("yes", "green")
-    if found.drills:
-        return Cell(": ".join(filter(None, ("failed", found.drills[-1].said))), "red")
+    if manifest.drills:
+        return Cell(": ".join(filter(None, ("failed", manifest.drills[-1].said))), "red")
     return Cell("no", "yellow")
 
 
-def _said(report: Listings, place: StoreListing) -> Iterator[Cell]:
+def _remarks(report: Listings, place: StoreListing) -> Iterator[Cell]:
     """List what does not count as a backup, then the location's verdict."""
     if place.problem:
         yield Cell(place.problem.message, "red")
@@ -90,9 +91,9 @@ def _said(report: Listings, place: StoreListing) -> Iterator[Cell]:
     yield from _hidden(place)
     if place.listing.doubts:
         yield Cell(_doubted(place), "yellow")
-    for each in place.verdicts:
-        if why := each.ahead or each.manifest.objection:
-            yield Cell(f"does not count: {each.manifest.name}: {why}", "yellow")
+    for decision in place.verdicts:
+        if why := decision.ahead or decision.manifest.objection:
+            yield Cell(f"does not count: {decision.manifest.name}: {why}", "yellow")
     for warning in place.fewer_keys(report.taken).values():
         yield Cell(warning, "yellow")
     yield Cell(verdict(report, place), "red" if report.late(place) else "green")
@@ -166,20 +167,20 @@ def document(report: Listings) -> dict[str, object]:
 
 
 def _document(verdict: Decision, place: StoreListing) -> dict[str, object]:
-    found = verdict.manifest
+    manifest = verdict.manifest
     return {
-        "name": found.name,
-        "taken_at": found.taken_at.isoformat(),
-        "size": found.stored_size,
-        "revision": found.key_count.revision if found.key_count else None,
-        "keys": found.key_count.keys if found.key_count else None,
-        "version": found.version,
-        "drilled": found.drilled if found.drills else None,
-        "agreement": found.agreement and found.agreement.document(),
-        "fell_from": found.fell_from or None,
+        "name": manifest.name,
+        "taken_at": manifest.taken_at.isoformat(),
+        "size": manifest.stored_size,
+        "revision": manifest.key_count.revision if manifest.key_count else None,
+        "keys": manifest.key_count.keys if manifest.key_count else None,
+        "version": manifest.version,
+        "drilled": manifest.drilled if manifest.drills else None,
+        "agreement": manifest.agreement and manifest.agreement.document(),
+        "fell_from": manifest.fell_from or None,
         "kept_for": list(verdict.why),
         "ahead": verdict.ahead or None,
-        "doubt": place.listing.doubts.get(found.name),
+        "doubt": place.listing.doubts.get(manifest.name),
     }
 
 
@@ -192,14 +193,20 @@ def pruned(report: Listings, done: Pruned, *, dry_run: bool) -> tuple[str, dict[
     """Return what `backup.prune` says in the end, as text and as a document."""
     gone = _going(report) if dry_run else list(done.deleted)
     versioned = {place.url for place in report.places if place.versioned}
-    freed, hidden = ([each for each in gone if (each[0] in versioned) == stays] for stays in (False, True))
+    freed = [(url, manifest) for url, manifest in gone if url not in versioned]
+    hidden = [(url, manifest) for url, manifest in gone if url in versioned]
     ends = ((freed, "deleted"), (hidden, "hidden by delete markers, which frees no space"))
     text = "; ".join(f"{_many(some)} {'would be ' if dry_run else ''}{end}" for some, end in ends if some)
     return f"prune backups of {report.cluster}: {text or 'nothing to delete'}", {
         "dry_run": dry_run,
         "deleted": [
-            {"store": url, "name": each.name, "size": each.stored_size, "still_stored": url in versioned}
-            for url, each in gone
+            {
+                "store": url,
+                "name": manifest.name,
+                "size": manifest.stored_size,
+                "still_stored": url in versioned,
+            }
+            for url, manifest in gone
         ],
         "problems": [problem.message for problem in done.problems],
         "problem_codes": [problem.code for problem in done.problems],

@@ -14,10 +14,10 @@ from ...values.quantities import seconds, size
 from ..terminal.tables import Cell, Table
 
 
-def saved(found: Saved) -> str:
+def saved(backup: Saved) -> str:
     """Describe the backup in a few lines, with the result of its drill first."""
-    one = found.manifest
-    drill = one.drills[-1] if one.drills else None
+    manifest = backup.manifest
+    drill = manifest.drills[-1] if manifest.drills else None
     if drill is None:
         proof = "not drilled: no test restore has shown that it can be restored"
     elif drill.ok:
@@ -25,81 +25,81 @@ def saved(found: Saved) -> str:
         proof = f"test restore passed on {where} in {seconds(drill.seconds)}"
     else:
         proof = f"TEST RESTORE FAILED: {drill.said}"
-    lines = [f"{one.name}: {size(one.size)} from {one.node}; {proof}"]
-    if one.content:
-        lines.append(describe(one.content))
-    if one.agreement:
-        lines.append(_agreed(one.agreement))
-    if one.fell_from:
-        lines.append(f"{one.objection}, and does not count")
+    lines = [f"{manifest.name}: {size(manifest.size)} from {manifest.node}; {proof}"]
+    if manifest.content:
+        lines.append(describe(manifest.content))
+    if manifest.agreement:
+        lines.append(_agreed(manifest.agreement))
+    if manifest.fell_from:
+        lines.append(f"{manifest.objection}, and does not count")
     if drill and drill.ok and drill.said:
         lines.append(drill.said)
-    if one.pki:
-        lines.append(f"the certificate store is included, as {one.pki}")
-    places = [f"stored in {place}" for place in found.stored] or ["not stored: there is no new backup"]
+    if manifest.pki:
+        lines.append(f"the certificate store is included, as {manifest.pki}")
+    places = [f"stored in {place}" for place in backup.stored] or ["not stored: there is no new backup"]
     new = [
         f"created the folder {place}; if you expected a disk or share there, it is not mounted"
-        for place in found.made
+        for place in backup.made
     ]
     return "\n".join([*lines, *places, *new])
 
 
-def _agreed(found: Agreement) -> str:
-    if found.verdict is Confirmation.CONFIRMED:
-        return f"the data matches {', '.join(found.members)}"
-    if found.objection:  # a warning has given the reason
-        return f"it is {found.verdict}, and does not count"
-    return f"it was not compared with a majority of the members ({found.why})"
+def _agreed(agreement: Agreement) -> str:
+    if agreement.verdict is Confirmation.CONFIRMED:
+        return f"the data matches {', '.join(agreement.members)}"
+    if agreement.objection:  # a warning has given the reason
+        return f"it is {agreement.verdict}, and does not count"
+    return f"it was not compared with a majority of the members ({agreement.why})"
 
 
-def saved_document(found: Saved) -> dict[str, object]:
+def saved_document(backup: Saved) -> dict[str, object]:
     """Return the manifest, and where the backup is stored."""
     return {
-        **manifest_document(found.manifest),
-        "stored": list(found.stored),
-        "new_folders": list(found.made),
-        "problems": list(found.problems),
-        "problem_codes": [problem.code for problem in found.problems],
-        "warnings": list(found.warnings),
-        "warning_codes": [warning.code for warning in found.warnings],
+        **manifest_document(backup.manifest),
+        "stored": list(backup.stored),
+        "new_folders": list(backup.made),
+        "problems": list(backup.problems),
+        "problem_codes": [problem.code for problem in backup.problems],
+        "warnings": list(backup.warnings),
+        "warning_codes": [warning.code for warning in backup.warnings],
     }
 
 
-def verified(found: Verification) -> Table:
+def verified(verification: Verification) -> Table:
     """Show one row for each backup in each backup location."""
     rows = []
-    for each in found.backups:
-        one = each.manifest
-        drill = each.manifest.drills[-1] if each.manifest.drills else None
-        took = seconds(drill.seconds) if drill and not each.problem else "-"
-        rows.append((one.name, each.store, size(one.size), took, _result(each)))
+    for backup in verification.backups:
+        manifest = backup.manifest
+        drill = backup.manifest.drills[-1] if backup.manifest.drills else None
+        took = seconds(drill.seconds) if drill and not backup.problem else "-"
+        rows.append((manifest.name, backup.store, size(manifest.size), took, _result(backup)))
     return Table(("BACKUP", "LOCATION", "SIZE", "TOOK", "RESULT"), tuple(rows))
 
 
-def _result(found: Verified) -> Cell:
-    if found.problem:
-        return Cell(found.problem, "red")
-    if found.manifest.objection:
-        return Cell(f"restored, but {found.manifest.objection}", "yellow")
-    if found.doubt:
+def _result(backup: Verified) -> Cell:
+    if backup.problem:
+        return Cell(backup.problem, "red")
+    if backup.manifest.objection:
+        return Cell(f"restored, but {backup.manifest.objection}", "yellow")
+    if backup.doubt:
         return Cell("restored; its origin is not verified", "yellow")
     return Cell("restored", "green")
 
 
-def verified_document(found: Verification) -> dict[str, object]:
+def verified_document(verification: Verification) -> dict[str, object]:
     """Return the manifests as they are now, and what was wrong."""
     return {
         "backups": [
             {
-                **manifest_document(each.manifest),
-                "store": each.store,
-                "problem": each.problem or None,
-                "problem_code": code_of(each.problem),
-                "doubt": each.doubt or None,
+                **manifest_document(backup.manifest),
+                "store": backup.store,
+                "problem": backup.problem or None,
+                "problem_code": code_of(backup.problem),
+                "doubt": backup.doubt or None,
             }
-            for each in found.backups
+            for backup in verification.backups
         ],
-        "silent": list(found.silent),
+        "silent": list(verification.silent),
     }
 
 

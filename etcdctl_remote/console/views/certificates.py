@@ -50,7 +50,6 @@ class CertificatesView:
     """What `--fail-within` asked for."""
 
     def text(self, paint: Paint, width: int | None = None) -> str:
-        """Render."""
         report = self.report
         notes = tuple(Cell(f"note: {note}", "yellow") for note in report.notes)
         if not report.deployed:
@@ -73,19 +72,20 @@ class CertificatesView:
         if self.limit is not None:
             yield from _failing(self.report, self.limit)
         if first := self.report.first:
-            yield Cell(_first(first), _style(first.verdict))
+            yield Cell(_first_to_expire(first), _style(first.verdict))
 
 
 def _authority_rows(rows: tuple[Row, ...], everywhere: frozenset[str]) -> tuple[tuple[Cell | str, ...], ...]:
     """Put what is the same at several places into one row."""
     shown = []
-    for same in _grouped(rows, lambda row: (_digest(row), row.verdict, _seen(row))):
+    for same in _grouped(rows, lambda row: (_digest(row), row.verdict, _describe_faults(row))):
         first = same[0]
         nodes = list(dict.fromkeys(row.node for row in same if row.place != LAPTOP))
         where = [LAPTOP] if any(row.place == LAPTOP for row in same) else []
-        where += (
-            ["all nodes"] if len(nodes) > 1 and everywhere <= {*nodes} else [" ".join(nodes)] if nodes else []
-        )
+        if len(nodes) > 1 and everywhere <= {*nodes}:
+            where.append("all nodes")
+        elif nodes:
+            where.append(" ".join(nodes))
         signs = any(row.signs for row in same)
         roles = dict.fromkeys(_CA_ROLES[row.role] for row in same)
         subject = first.leaf.subject if first.leaf else "-"
@@ -98,47 +98,49 @@ def _authority_rows(rows: tuple[Row, ...], everywhere: frozenset[str]) -> tuple[
 def _leaf_rows(rows: tuple[Row, ...]) -> tuple[tuple[Cell | str, ...], ...]:
     shown: list[tuple[Cell | str, ...]] = []
     for places in _grouped(rows, lambda row: (row.node, row.role, row.role == APPLICATION and _digest(row))):
-        groups = _grouped(places, lambda row: (_digest(row), row.verdict, _seen(row)))
+        groups = _grouped(places, lambda row: (_digest(row), row.verdict, _describe_faults(row)))
         for same in groups:
             where = [row.place if len(groups) > 1 else row.place.partition(":")[0] for row in same]
-            shown.append((same[0].node, same[0].role, " ".join(where), *_facts(same[0], _fine(same[0]))))
+            shown.append((same[0].node, same[0].role, " ".join(where), *_facts(same[0], _ok_text(same[0]))))
     return tuple(shown)
 
 
-def _fine(row: Row) -> str:
+def _ok_text(row: Row) -> str:
     """Name the CA of an application's certificate: nothing else in the table shows which one it is."""
     return f"ok, issued by {row.leaf.issuer}" if row.role == APPLICATION and row.leaf else "ok"
 
 
 def _grouped(rows: Iterable[Row], key: Callable[[Row], object]) -> list[list[Row]]:
-    found: dict[object, list[Row]] = {}
+    groups: dict[object, list[Row]] = {}
     for row in rows:
-        found.setdefault(key(row), []).append(row)
-    return list(found.values())
+        groups.setdefault(key(row), []).append(row)
+    return list(groups.values())
 
 
 def _facts(row: Row, fine: str) -> tuple[Cell | str, ...]:
     style = _style(row.verdict)
-    said = _seen(row) if row.faults else fine
+    verdict = _describe_faults(row) if row.faults else fine
     if row.leaf is None:
-        return ("-", "-", "-", Cell(said, style))
+        return ("-", "-", "-", Cell(verdict, style))
     return (
         f"{row.leaf.not_after:%Y-%m-%d}",
         Cell(str(row.days), style),
         _digest(row)[:SHORT],
-        Cell(said, style),
+        Cell(verdict, style),
     )
 
 
 def _style(verdict: Validity) -> str:
-    return "green" if verdict is Validity.OK else "yellow" if verdict in MILD else "red"
+    if verdict is Validity.OK:
+        return "green"
+    return "yellow" if verdict in MILD else "red"
 
 
 def _digest(row: Row) -> str:
     return row.leaf.fingerprint if row.leaf else ""
 
 
-def _seen(row: Row) -> str:
+def _describe_faults(row: Row) -> str:
     """List all faults at one place. The most serious comes first, with its details."""
     if not row.faults:
         return ""
@@ -148,13 +150,13 @@ def _seen(row: Row) -> str:
 
 def _fixes(rows: Iterable[Row]) -> Iterable[Cell]:
     """List each fix once, with the certificates it concerns; the most serious first."""
-    found: list[tuple[Flaw, Row]] = [(fault, row) for row in rows for fault in row.faults if fault.do]
-    order = {fault: number for number, fault in enumerate(worst_first(fault for fault, _ in found))}
+    faults: list[tuple[Flaw, Row]] = [(fault, row) for row in rows for fault in row.faults if fault.do]
+    order = {fault: number for number, fault in enumerate(worst_first(fault for fault, _ in faults))}
     concerned: dict[str, list[Row]] = {}
-    for fault, row in sorted(found, key=lambda pair: order[pair[0]]):
+    for fault, row in sorted(faults, key=lambda pair: order[pair[0]]):
         concerned.setdefault(fault.do, []).append(row)
-    for do, names in concerned.items():
-        yield Cell(f"→ {_names(names)}: {do}", "yellow")
+    for fix, fixed_rows in concerned.items():
+        yield Cell(f"→ {_names(fixed_rows)}: {fix}", "yellow")
 
 
 def _names(rows: Iterable[Row]) -> str:
@@ -170,7 +172,10 @@ def _failing(report: CertReport, limit: timedelta) -> Iterable[Cell]:
     bad: list[Row] = []
     ending: dict[str, list[Row]] = {}
     for row in report.failing(limit):
-        (ending.setdefault(_renewal(report, row, limit), []) if row.verdict in MILD else bad).append(row)
+        if row.verdict in MILD:
+            ending.setdefault(_renewal(report, row, limit), []).append(row)
+        else:
+            bad.append(row)
     if bad:
         yield Cell(f"fails: {_names(bad)}", "red")
     for renew, some in ending.items():
@@ -183,7 +188,8 @@ def _renewal(report: CertReport, row: Row, limit: timedelta) -> str:
         return f"`{row.renew_by}`"
     if not report.from_store:
         return "renew it with the tool that issued it"
-    key, days = ("ca_days", report.ca_days) if row.authority else ("leaf_days", report.leaf_days)
+    key = "ca_days" if row.authority else "leaf_days"
+    days = report.ca_days if row.authority else report.leaf_days
     if days and limit >= timedelta(days=days):
         return (
             f"a new one would too, because `pki.{key}` is {days}; lower --fail-within, or raise that setting"
@@ -191,7 +197,7 @@ def _renewal(report: CertReport, row: Row, limit: timedelta) -> str:
     return "`rotate-certs --ca`" if row.authority else f"`rotate-certs --within {duration(limit)}`"
 
 
-def _first(row: Row) -> str:
+def _first_to_expire(row: Row) -> str:
     """Say which certificate expires first, and when. The advice for it is shown above this line."""
     if row.leaf is None or row.days is None:
         return ""

@@ -9,62 +9,71 @@ from ...values import untrusted
 from ..terminal.tables import Cell, Table
 
 
-def table(found: Comparison) -> Table:
+def table(comparison: Comparison) -> Table:
     """Show one row for each member, then the verdict."""
-    seen = {**found.seen, **found.skipped}
-    rows = tuple((name, _verdict(found, name), seen[name]) for name in sorted(seen))
-    return Table(("NODE", "DATA", "SEEN"), rows, after=tuple(_conclusion(found)))
+    details = {**comparison.seen, **comparison.skipped}
+    rows = tuple((name, _verdict(comparison, name), details[name]) for name in sorted(details))
+    return Table(("NODE", "DATA", "SEEN"), rows, after=tuple(_conclusion(comparison)))
 
 
-def _verdict(found: Comparison, name: str) -> Cell:
-    if name in found.skipped or len(found.compared) < 2:
+def _verdict(comparison: Comparison, name: str) -> Cell:
+    if name in comparison.skipped or len(comparison.compared) < 2:
         return Cell("not compared", "yellow")
-    if name in found.majority or not found.differs:
+    if name in comparison.majority or not comparison.differs:
         return Cell("agrees", "green")
-    return Cell("differs" if found.majority else "disputed", "red")
+    return Cell("differs" if comparison.majority else "disputed", "red")
 
 
-def _conclusion(found: Comparison) -> Iterator[Cell]:
-    yield Cell(found.summary, "green" if found.ok else "red" if found.differs else "yellow")
-    for name, keys in found.keys.items():
-        pair = f"{found.groups[0][0]} and {name}"
+def _conclusion(comparison: Comparison) -> Iterator[Cell]:
+    if comparison.ok:
+        yield Cell(comparison.summary, "green")
+    else:
+        yield Cell(comparison.summary, "red" if comparison.differs else "yellow")
+    for name, keys in comparison.keys.items():
+        pair = f"{comparison.groups[0][0]} and {name}"
         yield Cell(
             f"the first keys that differ between {pair}:" if keys else f"only the hashes of {pair} differ"
         )
-        for each in keys:
-            how = f"is missing on {each.missing_on}" if each.missing_on else "has different contents"
-            yield Cell(f"  {untrusted.key(each.key)}: revision {each.revision} {how}")
-    if advice := _advice(found):
+        for difference in keys:
+            how = (
+                f"is missing on {difference.missing_on}"
+                if difference.missing_on
+                else "has different contents"
+            )
+            yield Cell(f"  {untrusted.key(difference.key)}: revision {difference.revision} {how}")
+    if advice := _advice(comparison):
         yield Cell(f"→ {advice}")
 
 
-def _advice(found: Comparison) -> str | None:
-    if found.differs:
-        return advise(found)
+def _advice(comparison: Comparison) -> str | None:
+    if comparison.differs:
+        return advise(comparison)
     return (
-        None if found.ok else "not every member was compared in full: see `status`, then run `compare` again"
+        None
+        if comparison.ok
+        else "not every member was compared in full: see `status`, then run `compare` again"
     )
 
 
-def document(found: Comparison) -> dict[str, object]:
-    """Return the same for scripts."""
+def document(comparison: Comparison) -> dict[str, object]:
+    """Return the JSON shape of `compare`."""
     return {
-        "cluster": found.cluster,
-        "ok": found.ok,
-        "revision": found.revision or None,
-        "groups": [sorted(group) for group in found.groups],
-        "majority": sorted(found.majority),
-        "odd": list(found.odd),
-        "not_compared": dict(found.skipped),
+        "cluster": comparison.cluster,
+        "ok": comparison.ok,
+        "revision": comparison.revision or None,
+        "groups": [sorted(group) for group in comparison.groups],
+        "majority": sorted(comparison.majority),
+        "odd": list(comparison.odd),
+        "not_compared": dict(comparison.skipped),
         "differences": [
             {
-                "between": [found.groups[0][0], name],
-                "key": untrusted.key(each.key),
-                "revision": each.revision,
-                "missing_on": each.missing_on or None,
+                "between": [comparison.groups[0][0], name],
+                "key": untrusted.key(difference.key),
+                "revision": difference.revision,
+                "missing_on": difference.missing_on or None,
             }
-            for name, keys in found.keys.items()
-            for each in keys
+            for name, keys in comparison.keys.items()
+            for difference in keys
         ],
-        "hint": _advice(found),
+        "hint": _advice(comparison),
     }

@@ -14,37 +14,39 @@ from ..terminal.style import Paint
 from ..terminal.tables import Cell, Table
 
 MOMENTS = 15
-"""The newest that the text shows."""
+"""How many of the newest events the text shows."""
 
 
 @dataclass(frozen=True)
 class DiagnosisView:
     """The causes stand last, where they cannot scroll away."""
 
-    found: Findings
+    findings: Findings
 
     def text(self, paint: Paint, width: int | None = None) -> str:
-        evidence = self.found.evidence
-        moments = self.found.timeline
+        evidence = self.findings.evidence
+        moments = self.findings.timeline
         span = evidence.now - evidence.since
         form = "%H:%M:%S" if span < 86400 else "%m-%d %H:%M:%S"
-        rows = tuple((f"{_time(each.at):{form}}", each.node, each.what) for each in moments[-MOMENTS:])
+        rows = tuple(
+            (f"{_time(moment.at):{form}}", moment.node, moment.what) for moment in moments[-MOMENTS:]
+        )
         title = f"{evidence.cluster.name}, the last {_span(span)}"
         if len(moments) > MOMENTS:
             title += f" ({len(moments) - MOMENTS} earlier events are only in the JSON output)"
         title += "" if moments else ": no election, restart or slow period was seen"
         table = Table(("UTC", "NODE", "EVENT"), rows, (Cell(title, "bold"),)).text(paint, width)
-        gaps = "\n".join(paint(f"not seen: {one_line(gap)}", "dim") for gap in self.found.gaps)
+        gaps = "\n".join(paint(f"not seen: {one_line(gap)}", "dim") for gap in self.findings.gaps)
         return "\n\n".join(filter(None, (table, gaps, *self._causes(paint))))
 
     def _causes(self, paint: Paint) -> Iterator[str]:
-        evidence = self.found.evidence
-        for cause in self.found.causes:
+        evidence = self.findings.evidence
+        for cause in self.findings.causes:
             sign = cause.sign
             when = "now" if sign.at is None else f"until {_span(evidence.now - sign.at)} ago"
             head = paint(f"{cause.node}: {cause.rule.title}, {when}", "red" if sign.at is None else "yellow")
             yield f"{head}\n  {one_line(sign.numbers)}\n  → {one_line(sign.help)}"
-        if not self.found.causes:
+        if not self.findings.causes:
             nodes = ", ".join(member.node for member in evidence.members)
             yield (
                 f"{paint('no cause found', 'bold')} in the logs of {nodes}, or in {APART} s of their metrics and hosts\n"
@@ -61,7 +63,7 @@ def _time(at: float) -> datetime:
     return datetime.fromtimestamp(at, UTC)
 
 
-def document(found: Findings) -> dict[str, object]:
+def document(findings: Findings) -> dict[str, object]:
     """Return the JSON shape of `diagnose`. `until` is null for a cause that lasts."""
     return {
         "findings": [
@@ -73,12 +75,12 @@ def document(found: Findings) -> dict[str, object]:
                 "help": cause.sign.help,
                 "until": cause.sign.at and _time(cause.sign.at).isoformat(timespec="seconds"),
             }
-            for cause in found.causes
+            for cause in findings.causes
         ],
         "timeline": [
-            {"at": _time(each.at).isoformat(timespec="seconds"), "node": each.node, "event": each.what}
-            for each in found.timeline
+            {"at": _time(moment.at).isoformat(timespec="seconds"), "node": moment.node, "event": moment.what}
+            for moment in findings.timeline
         ],
-        "down": list(found.down),
-        "not_seen": list(found.gaps),
+        "down": list(findings.down),
+        "not_seen": list(findings.gaps),
     }

@@ -15,11 +15,11 @@ def health_table(health: HealthReport) -> Table:
 
 def _health_line(endpoint: EndpointHealth) -> Cell:
     if not endpoint.healthy:
-        seen = endpoint.error or "no reason given"
+        reason = endpoint.error or "no reason given"
         if code_of(endpoint.error) in ("revision-fell", "new-address", "wrong-certificate"):
-            return Cell(f"{endpoint.endpoint} is unhealthy: {seen}", "red")
+            return Cell(f"{endpoint.endpoint} is unhealthy: {reason}", "red")
         tried = "failed to commit proposal" if endpoint.asked else "could not be checked"
-        return Cell(f"{endpoint.endpoint} is unhealthy: {tried}: {seen}", "red")
+        return Cell(f"{endpoint.endpoint} is unhealthy: {tried}: {reason}", "red")
     took = "unknown" if endpoint.took_ms is None else go_duration(endpoint.took_ms)
     return Cell(f"{endpoint.endpoint} is healthy: successfully committed proposal: took = {took}", "green")
 

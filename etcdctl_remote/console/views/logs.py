@@ -150,33 +150,38 @@ class ReadableLog:
 
     def write_counts(self) -> None:
         """Write one line for each message that was repeated, with the time of its last repeat."""
-        for each in sorted((one for one in self._recent.values() if one.repeats), key=lambda one: one.last):
-            said = f"{counted(len(each.repeats), 'more time')}: {each.text} (see {_time(each.shown)})"
-            self._write(
-                each.last, " ".join(sorted(set(each.repeats))), self._paint(said, each.style or "dim")
+        repeated = [message for message in self._recent.values() if message.repeats]
+        for message in sorted(repeated, key=lambda message: message.last):
+            text = (
+                f"{counted(len(message.repeats), 'more time')}: {message.text} (see {_time(message.shown)})"
             )
-            each.repeats.clear()
+            nodes = " ".join(sorted(set(message.repeats)))
+            self._write(message.last, nodes, self._paint(text, message.style or "dim"))
+            message.repeats.clear()
 
     def _add(self, line: LogLine) -> None:
         entry = LogEntry.read(line.message)
         when = datetime.fromtimestamp(line.at / 1e6, UTC)
         self._names.setdefault(str(entry.fields.get("local-member-id")), line.node)
-        known = self._recent.get(key := _identity(entry))
+        key = _identity(entry)
+        known = self._recent.get(key)
         if known and when - known.shown < timedelta(minutes=MINUTES):
             known.repeats.append(line.node)
             known.last = when
             return
         self.write_counts()
-        text, fields = (
-            _ID.sub(lambda id: self._names.get(id[0], id[0]), each)
-            for each in (one_line(entry.text), _fields(entry))
-        )
+        text = self._with_node_names(one_line(entry.text))
+        fields = self._with_node_names(_fields(entry))
         style = _LEVELS.get(entry.level, "red")
         self._recent[key] = _Message(text, style, when, when)
         if len(self._recent) > REMEMBERED:
             del self._recent[next(iter(self._recent))]
-        said = self._paint(f"{one_line(entry.level)[:5]:<5} {text}", style)
-        self._write(when, line.node, f"{said}  {self._paint(fields, 'dim')}".rstrip())
+        headline = self._paint(f"{one_line(entry.level)[:5]:<5} {text}", style)
+        self._write(when, line.node, f"{headline}  {self._paint(fields, 'dim')}".rstrip())
+
+    def _with_node_names(self, text: str) -> str:
+        """Replace each known member id with the name of its node."""
+        return _ID.sub(lambda match: self._names.get(match.group(), match.group()), text)
 
     def _write(self, when: datetime, node: str, rest: str) -> None:
         if self._day != (day := f"{when:%Y-%m-%d}, UTC"):
@@ -198,11 +203,11 @@ def _identity(entry: LogEntry) -> tuple[str, ...]:
 
 
 def _fields(entry: LogEntry) -> str:
-    """An error first. A line that is only information gets no more than `FIELDS` others."""
+    """Render the fields of an entry, an error first. A line that is only information gets no more than `FIELDS` others."""
     kept = sorted((name for name in entry.fields if name not in _NOISE), key=lambda name: name != "error")
-    values = (
-        one_line(f"{name}={entry.fields[name]}") for name in kept[: None if entry.reaches("warn") else FIELDS]
-    )
+    if not entry.reaches("warn"):
+        kept = kept[:FIELDS]
+    values = (one_line(f"{name}={entry.fields[name]}") for name in kept)
     return " ".join(
         text if len(text) <= LONG or text.startswith("error=") else f"{text[:LONG]}…" for text in values
     )

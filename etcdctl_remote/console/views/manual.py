@@ -40,15 +40,15 @@ def show(text: str, topic: str) -> None:
 def rendered(text: str, topic: str, paint: Paint, width: int) -> str:
     """Render the Markdown that the manual uses: code, tables, headings, lists and paragraphs."""
 
-    def block(found: re.Match[str]) -> str:
-        if found["code"] is not None:
-            return "\n".join(paint(line, "cyan") for line in textwrap.dedent(found["code"]).splitlines())
-        if found["heading"]:
-            return paint(_filled(found["heading"], "", width), "bold")
-        if found["table"]:
-            shown = "\n".join(_table(found["table"], topic, width)).rstrip()
+    def block(match: re.Match[str]) -> str:
+        if match["code"] is not None:
+            return "\n".join(paint(line, "cyan") for line in textwrap.dedent(match["code"]).splitlines())
+        if match["heading"]:
+            return paint(_filled(match["heading"], "", width), "bold")
+        if match["table"]:
+            shown = "\n".join(_table(match["table"], topic, width)).rstrip()
         else:
-            shown = _filled(_inline(found["prose"], topic), found["margin"], width)
+            shown = _filled(_inline(match["prose"], topic), match["margin"], width)
         return _SPAN.sub(lambda span: paint(span[0], "cyan"), shown)
 
     return _BLOCK.sub(block, re.sub(r"(?ms)^<!--.*?-->\n", "", text))
@@ -57,12 +57,14 @@ def rendered(text: str, topic: str, paint: Paint, width: int) -> str:
 def _inline(text: str, topic: str) -> str:
     """Join the lines, drop the stars of emphasis, and turn a link to a page into its `help` command."""
 
-    def plain(found: re.Match[str]) -> str:
-        if not found["target"]:
-            return found["stressed"] or found[0]
-        page = re.fullmatch(r"(?:([\w-]+)\.md)?(?:#-*(.+))?", found["target"])
-        words = page and f"{page[1] or topic} {page[2] or ''}".strip()
-        return f"{found['label']} ({f'`help {words}`' if words else found['target']})"
+    def plain(match: re.Match[str]) -> str:
+        if not match["target"]:
+            return match["stressed"] or match[0]
+        link = re.fullmatch(r"(?:(?P<page>[\w-]+)\.md)?(?:#-*(?P<anchor>.+))?", match["target"])
+        if not link:
+            return f"{match['label']} ({match['target']})"
+        words = f"{link['page'] or topic} {link['anchor'] or ''}".strip()
+        return f"{match['label']} (`help {words}`)"
 
     return _MARKUP.sub(plain, re.sub(r"\n *", " ", text.strip()))
 

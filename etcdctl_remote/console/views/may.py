@@ -39,14 +39,14 @@ def _answer(asked: GateAnswer) -> list[Cell]:
     what = f"{asked.act} {', '.join(asked.nodes)}"
     if asked.verdict.refusals:
         return [Cell(f"no: {what}", "red"), *(Cell(f"→ {line}", "red") for line in asked.verdict.refusals)]
-    said = [Cell(f"→ {risk.value}", "yellow") for risk in asked.verdict.risks]
+    risks = [Cell(f"→ {risk.value}", "yellow") for risk in asked.verdict.risks]
     if asked.verdict.severe:
-        return [Cell(f"only with --confirm {asked.cluster}: {what}", "yellow"), *said]
-    return [Cell(f"yes: {what}", "green"), *said]
+        return [Cell(f"only with --confirm {asked.cluster}: {what}", "yellow"), *risks]
+    return [Cell(f"yes: {what}", "green"), *risks]
 
 
 def verdict_document(asked: GateAnswer) -> dict[str, Any]:
-    """Return the same for a script."""
+    """Return the JSON shape of `may`."""
     members = [
         {
             "name": member.name,
@@ -58,7 +58,12 @@ def verdict_document(asked: GateAnswer) -> dict[str, Any]:
         }
         for member in asked.members
     ]
-    answer = "no" if asked.verdict.refusals else "confirm" if asked.verdict.severe else "yes"
+    if asked.verdict.refusals:
+        answer = "no"
+    elif asked.verdict.severe:
+        answer = "confirm"
+    else:
+        answer = "yes"
     return {
         "act": str(asked.act),
         "nodes": list(asked.nodes),

@@ -18,14 +18,14 @@ _SHOWN = {"ghost": "not in inventory"}
 """Roles that the table spells out. JSON has the role itself."""
 
 
-def members_table(found: Members) -> Table:
+def members_table(members: Members) -> Table:
     """Show one row for each member, and for each node that is not a member."""
-    after = [Cell(f"{name} is unreachable", "yellow") for name in found.unreachable]
-    if not found.known:
-        what = "this list may be out of date" if found.rows else "the member list is unknown"
+    after = [Cell(f"{name} is unreachable", "yellow") for name in members.unreachable]
+    if not members.known:
+        what = "this list may be out of date" if members.rows else "the member list is unknown"
         after.append(Cell(f"{what}: no member responds to a linearizable read; see `status`", "red"))
-    repeated = ("NAME",) if all(row.name in ("", row.node) for row in found.rows) else ()
-    return Table(HEADINGS, tuple(_row(row) for row in found.rows), after=tuple(after), optional=repeated)
+    repeated = ("NAME",) if all(row.name in ("", row.node) for row in members.rows) else ()
+    return Table(HEADINGS, tuple(_row(row) for row in members.rows), after=tuple(after), optional=repeated)
 
 
 def _row(row: MemberRow) -> tuple[Cell | str, ...]:
@@ -41,12 +41,12 @@ def _row(row: MemberRow) -> tuple[Cell | str, ...]:
     )
 
 
-def members_document(found: Members) -> dict[str, object]:
+def members_document(members: Members) -> dict[str, object]:
     """Return the JSON shape of `members`; ids are hex strings."""
     return {
-        "cluster": found.cluster,
-        "told": found.known,
-        "unreachable": list(found.unreachable),
+        "cluster": members.cluster,
+        "told": members.known,
+        "unreachable": list(members.unreachable),
         "members": [
             {
                 "node": row.node,
@@ -59,6 +59,6 @@ def members_document(found: Members) -> dict[str, object]:
                 "fix": row.fix or None,
                 "fix_code": code_of(row.fix),
             }
-            for row in found.rows
+            for row in members.rows
         ],
     }

@@ -6,7 +6,6 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from ...observed.data.quota import NEARLY
 from ...observed.report import Status
 from ...operations.status.overview import Summary
 from ...values.quantities import age
@@ -14,10 +13,10 @@ from ..terminal.clean import one_line
 from ..terminal.lines import visible, wrapped
 from ..terminal.style import Paint
 from ..terminal.tables import GAP, NARROWEST, Cell
-from .reports import STATE_COLOURS, status_document
+from .reports import STATE_COLOURS, days_cell, quota_cell, status_document
 
 HEADINGS = ("INVENTORY", "STATE   ", "MEMBERS", "VERSION", "QUOTA", "CERT DAYS", "BACKUP")
-"""Each is as wide as its column, which cannot wait for the last row."""
+"""Each heading sets the width of its column, because a row is printed before the later rows are known."""
 FIGURES = 56
 """Cells for all columns after the first, with the longest age of a backup."""
 
@@ -50,14 +49,14 @@ class OverviewRow:
         return f"{row}{GAP}{paint(advice, 'yellow')}".rstrip()
 
 
-def _cells(one: Summary) -> list[Cell]:
-    name = Cell(str(one.inventory))
-    status = one.status
+def _cells(summary: Summary) -> list[Cell]:
+    name = Cell(str(summary.inventory))
+    status = summary.status
     if status is None:
         return [name, Cell("unknown", "red"), *[Cell("-")] * 5]
     used = _quota_used(status)
     days = _certificate_days(status)
-    backups = one.backups
+    backups = summary.backups
     members = sum(row.role != "not a member" for row in status.members)
     if backups and backups.age is not None:
         backup = Cell(age(backups.age), "" if backups.ok else "yellow")
@@ -68,16 +67,16 @@ def _cells(one: Summary) -> list[Cell]:
         Cell(status.state, STATE_COLOURS[status.state]),
         Cell(f"{max(0, members - len(status.unhealthy))} of {members}"),
         Cell(status.version or "-"),
-        Cell("-") if used is None else Cell(f"{used:.0%}", "red" if used >= NEARLY else ""),
-        Cell("-") if days is None else Cell(str(days), "red" if days < 30 else ""),
+        quota_cell(used),
+        days_cell(days),
         backup,
     ]
 
 
-def _advice(one: Summary) -> str:
-    if one.problem:
-        return "; ".join(filter(None, (one.problem.message, one.problem.hint)))
-    return one.status.advice[0] if one.status and one.status.advice else ""
+def _advice(summary: Summary) -> str:
+    if summary.problem:
+        return "; ".join(filter(None, (summary.problem.message, summary.problem.hint)))
+    return summary.status.advice[0] if summary.status and summary.status.advice else ""
 
 
 def _quota_used(status: Status) -> float | None:
@@ -88,14 +87,14 @@ def _certificate_days(status: Status) -> int | None:
     return min((row.cert_days for row in status.members if row.cert_days is not None), default=None)
 
 
-def document(one: Summary) -> dict[str, object]:
+def document(summary: Summary) -> dict[str, object]:
     """Return the JSON shape of one cluster. `status` is that task's document."""
-    backup = one.backups.age if one.backups else None
+    backup = summary.backups.age if summary.backups else None
     return {
-        "inventory": str(one.inventory),
-        "exit": one.exit_code,
-        "status": status_document(one.status) if one.status else None,
+        "inventory": str(summary.inventory),
+        "exit": summary.exit_code,
+        "status": status_document(summary.status) if summary.status else None,
         "backup_age_seconds": None if backup is None else int(backup.total_seconds()),
-        "error": one.problem.message if one.problem else None,
-        "error_code": one.problem.code if one.problem else None,
+        "error": summary.problem.message if summary.problem else None,
+        "error_code": summary.problem.code if summary.problem else None,
     }

@@ -6,6 +6,7 @@ from collections import Counter
 from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
+from ...observed.data.quota import NEARLY
 from ...observed.health import StatusRow
 from ...observed.host.findings import Finding, Grade, ordered
 from ...observed.report import Status
@@ -90,7 +91,7 @@ def _no_leader(status: Status) -> str:
 
 
 def _status_row(row: StatusRow) -> tuple[Cell | str, ...]:
-    days = "red" if row.cert_days is not None and row.cert_days < 30 else ""
+    no_alarms = "none" if row.version else "-"
     return (
         row.node or "-",
         _id(row.id) or "-",
@@ -101,10 +102,24 @@ def _status_row(row: StatusRow) -> tuple[Cell | str, ...]:
         _number(row.raft_term),
         _number(row.raft_index),
         _number(row.applied_lag),
-        Cell(" ".join(row.alarms), "red") if row.alarms else "none" if row.version else "-",
-        Cell(_number(row.cert_days), days),
+        Cell(" ".join(row.alarms), "red") if row.alarms else no_alarms,
+        days_cell(row.cert_days),
         Cell(row.error, "red"),
     )
+
+
+def days_cell(days: int | None) -> Cell:
+    """Show the days that a certificate has left."""
+    if days is None:
+        return Cell("-")
+    return Cell(str(days), "red" if days < 30 else "")
+
+
+def quota_cell(used: float | None) -> Cell:
+    """Show the share of the quota that a database takes."""
+    if used is None:
+        return Cell("-")
+    return Cell(f"{used:.0%}", "red" if used >= NEARLY else "")
 
 
 def _tolerance(status: Status) -> Cell:
@@ -166,36 +181,37 @@ def _last_change(record: Record) -> dict[str, object]:
 
 def findings_table(findings: Iterable[Finding]) -> Table:
     """Show every check, the failures last, right above the summary."""
-    found = ordered(findings)
-    rows = tuple((f.node, f.check, Cell(str(f.result), _RESULTS[f.result]), f.message) for f in found)
-    lines = (Cell(line) for finding in found for line in finding.lines)
-    return Table(("NODE", "CHECK", "RESULT", "MESSAGE"), rows, after=(*lines, _summary(found)))
+    by_grade = ordered(findings)
+    rows = tuple((f.node, f.check, Cell(str(f.result), _RESULTS[f.result]), f.message) for f in by_grade)
+    lines = (Cell(line) for finding in by_grade for line in finding.lines)
+    return Table(("NODE", "CHECK", "RESULT", "MESSAGE"), rows, after=(*lines, _summary(by_grade)))
 
 
 def findings_grid(findings: Iterable[Finding]) -> Table:
     """Show one row for each check and one column for each host, then each different finding once."""
     given = tuple(findings)
-    found = ordered(given)
-    nodes = list(dict.fromkeys(each.node for each in given))
-    worst = {(each.check, each.node): Cell(_MARKS[each.result], _RESULTS[each.result]) for each in found}
+    by_grade = ordered(given)
+    nodes = list(dict.fromkeys(finding.node for finding in given))
+    worst = {
+        (finding.check, finding.node): Cell(_MARKS[finding.result], _RESULTS[finding.result])
+        for finding in by_grade
+    }
     rows = tuple(
         (check, *(worst.get((check, node), "") for node in nodes))
-        for check in dict.fromkeys(each.check for each in given)
+        for check in dict.fromkeys(finding.check for finding in given)
     )
     where: dict[tuple[Grade, str, str, tuple[str, ...]], list[str]] = {}
-    for each in found:
-        if each.result is not Grade.PASS:
-            where.setdefault((each.result, each.check, each.message, each.lines), []).append(each.node)
-    said = [
-        cell
-        for (result, check, message, lines), hosts in where.items()
-        for cell in (
-            Cell(f"{result}: {check} on {' '.join(hosts)}: {message}", _RESULTS[result]),
-            *map(Cell, lines),
-        )
-    ]
+    for finding in by_grade:
+        if finding.result is not Grade.PASS:
+            where.setdefault((finding.result, finding.check, finding.message, finding.lines), []).append(
+                finding.node
+            )
+    details = []
+    for (result, check, message, lines), hosts in where.items():
+        details.append(Cell(f"{result}: {check} on {' '.join(hosts)}: {message}", _RESULTS[result]))
+        details.extend(map(Cell, lines))
     headings, legend = _host_headings(nodes)
-    return Table(("CHECK", *headings), rows, legend, after=(Cell(""), *said, _summary(found)))
+    return Table(("CHECK", *headings), rows, legend, after=(Cell(""), *details, _summary(by_grade)))
 
 
 def _host_headings(nodes: list[str]) -> tuple[list[str], tuple[Cell, ...]]:
@@ -206,10 +222,10 @@ def _host_headings(nodes: list[str]) -> tuple[list[str], tuple[Cell, ...]]:
     return list(numbered), tuple(Cell(f"{number} is {node}") for number, node in numbered.items())
 
 
-def _summary(found: tuple[Finding, ...]) -> Cell:
-    count = Counter(finding.result for finding in found)
-    failing = list(dict.fromkeys(f.node for f in found if f.result is Grade.FAIL))
+def _summary(findings: tuple[Finding, ...]) -> Cell:
+    count = Counter(finding.result for finding in findings)
+    failing = list(dict.fromkeys(f.node for f in findings if f.result is Grade.FAIL))
     where = f" on {' '.join(failing)}" if failing else ""
     text = f"{count[Grade.PASS]} passed, {count[Grade.WARN]} warned, {count[Grade.FAIL]} failed{where}"
-    worst = Grade.FAIL if failing else Grade.WARN if count[Grade.WARN] else Grade.PASS
+    worst = next((grade for grade in (Grade.FAIL, Grade.WARN) if count[grade]), Grade.PASS)
     return Cell(text, _RESULTS[worst])

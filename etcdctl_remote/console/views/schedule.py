@@ -14,29 +14,29 @@ SHOWN = 3
 """How many invalid manifests are named for each node. The folder's owner could put any number there."""
 
 
-def schedule_table(found: ScheduleReport) -> Table:
+def schedule_table(report: ScheduleReport) -> Table:
     """Show one row for each node, and whether the newest backup is recent enough."""
-    rows = tuple(_row(node) for node in found.kept.values())
+    rows = tuple(_row(node) for node in report.kept.values())
     before = (
-        Cell(f"scheduled backups of {found.cluster}: {describe(found.schedule)}", "bold")
-        if found.schedule
+        Cell(f"scheduled backups of {report.cluster}: {describe(report.schedule)}", "bold")
+        if report.schedule
         else None
     )
-    lost = tuple(Cell(f"could not check {name}: {why}", "yellow") for name, why in found.unreachable.items())
+    lost = tuple(Cell(f"could not check {name}: {why}", "yellow") for name, why in report.unreachable.items())
     headings = ("NODE", ">BACKUPS", ">SIZE", "NEWEST", "NEXT", "LAST RUN")
-    after = (*lost, *_passed(found), *_old(found), _verdict(found))
+    after = (*lost, *_ignored_manifests(report), *_outdated_scripts(report), _verdict(report))
     return Table(headings, rows, (before,) if before else (), after, optional=("NEWEST", ">SIZE"))
 
 
-def _passed(found: ScheduleReport) -> Iterator[Cell]:
+def _ignored_manifests(report: ScheduleReport) -> Iterator[Cell]:
     """Name the newest ignored manifests on each node."""
-    for node in found.kept.values():
+    for node in report.kept.values():
         for each in sorted(node.passed)[-SHOWN:]:
             yield Cell(f"{node.node}: ignored: {each}", "yellow")
 
 
-def _old(found: ScheduleReport) -> Iterator[Cell]:
-    if old := [node.node for node in found.kept.values() if not node.current]:
+def _outdated_scripts(report: ScheduleReport) -> Iterator[Cell]:
+    if old := [node.node for node in report.kept.values() if not node.current]:
         yield Cell(
             f"{', '.join(old)}: the backup script is not from this version of etcdctl-remote, so some backups may be "
             "skipped; run `backup.schedule` to update it",
@@ -59,13 +59,13 @@ def _row(node: OnNode) -> tuple[Cell | str, ...]:
     )
 
 
-def _verdict(found: ScheduleReport) -> Cell:
-    if found.schedule is None:
+def _verdict(report: ScheduleReport) -> Cell:
+    if report.schedule is None:
         return Cell("no node has a backup schedule; run `backup.schedule`", "red")
-    if found.newest is None:
+    if report.newest is None:
         return Cell("no reachable node has a backup", "red")
-    old = f"the newest backup is {age(found.at - found.newest)} old"
-    if found.late:
+    old = f"the newest backup is {age(report.at - report.newest)} old"
+    if report.late:
         return Cell(
             f"{old}, more than {LATE} intervals; to see why, run `journalctl -u etcd-backup` on the nodes",
             "red",
@@ -77,11 +77,11 @@ def _stamp(at: datetime | None) -> str:
     return f"{at:%Y-%m-%dT%H:%M:%SZ}" if at else "-"
 
 
-def schedule_document(found: ScheduleReport) -> dict[str, object]:
-    """Put all of it into one document; sizes in bytes."""
-    schedule = found.schedule
+def schedule_document(report: ScheduleReport) -> dict[str, object]:
+    """Return the JSON shape of `backup.schedule --show`. Sizes are bytes."""
+    schedule = report.schedule
     return {
-        "cluster": found.cluster,
+        "cluster": report.cluster,
         "schedule": schedule
         and {
             "every_seconds": int(schedule.every.total_seconds()),
@@ -90,11 +90,11 @@ def schedule_document(found: ScheduleReport) -> dict[str, object]:
             "max_size": schedule.max_size,
             "nodes": list(schedule.nodes),
         },
-        "newest": found.newest and found.newest.isoformat(),
-        "late": found.late,
-        "nodes": [_document(node) for node in found.kept.values()],
-        "unreachable": dict(found.unreachable),
-        "cron": found.cron,
+        "newest": report.newest and report.newest.isoformat(),
+        "late": report.late,
+        "nodes": [_document(node) for node in report.kept.values()],
+        "unreachable": dict(report.unreachable),
+        "cron": report.cron,
     }
 
 
@@ -107,12 +107,12 @@ def _document(node: OnNode) -> dict[str, object]:
         "last": {"result": node.result, "said": node.said, "at": node.said_at and node.said_at.isoformat()},
         "backups": [
             {
-                "name": each.name,
-                "taken_at": each.taken_at.isoformat(),
-                "size": each.size,
-                "sha256": each.sha256,
+                "name": backup.name,
+                "taken_at": backup.taken_at.isoformat(),
+                "size": backup.size,
+                "sha256": backup.sha256,
             }
-            for each in node.backups
+            for backup in node.backups
         ],
         "strange": node.invalid,
         "passed_over": list(node.passed),

@@ -23,21 +23,21 @@ OWN_KEY = "OWNERS-KEY-FILE"
 """Placeholder for the key of a certificate request. Only its owner knows the path."""
 
 
-def sections(cluster: ClusterSpec, handed: Issuance) -> dict[str, str]:
+def sections(cluster: ClusterSpec, issuance: Issuance) -> dict[str, str]:
     """Return the configuration sections for this kind of application, by their name in the JSON document."""
-    one = handed.certificate
-    if "client" not in one.leaf.usages:
+    certificate = issuance.certificate
+    if "client" not in certificate.leaf.usages:
         return {}
-    places = _places(handed)
+    places = _places(issuance)
     by_kind = {
-        "apiserver": {"kubeadm": kubeadm(cluster, one)},
+        "apiserver": {"kubeadm": kubeadm(cluster, certificate)},
         "prometheus": {"prometheus": _prometheus(cluster, places)},
-        "patroni": {"patroni": _patroni(cluster, places, handed.auth)},
+        "patroni": {"patroni": _patroni(cluster, places, issuance.auth)},
     }
-    return by_kind.get(one.kind, {})
+    return by_kind.get(certificate.kind, {})
 
 
-def etcdctl(cluster: ClusterSpec, handed: Issuance) -> str:
+def etcdctl(cluster: ClusterSpec, issuance: Issuance) -> str:
     """A line for a shell, which works wherever the files and the network are.
 
     etcdctl warns about every unknown `ETCDCTL_` variable, so the command unsets ours.
@@ -46,7 +46,7 @@ def etcdctl(cluster: ClusterSpec, handed: Issuance) -> str:
         *_without(sorted(name for name in os.environ if name.startswith(OURS))),
         "etcdctl",
         f"--endpoints={','.join(_client_urls(cluster))}",
-        *certificate_flags(*_places(handed)),
+        *certificate_flags(*_places(issuance)),
         "member",
         "list",
     )
@@ -67,15 +67,15 @@ def _address(node: NodeSpec) -> str:
     return node.advertise or node.address or f"ADDRESS-OF-{node.name}"
 
 
-def kubeadm(cluster: ClusterSpec, one: Issued) -> str:
+def kubeadm(cluster: ClusterSpec, certificate: Issued) -> str:
     """Return kubeadm's section for an external etcd, with the paths where kubeadm expects the files."""
     base = f"{KUBERNETES}/apiserver-etcd-client"
     files = TlsFiles(f"{KUBERNETES}/etcd/ca.crt", f"{base}.crt", f"{base}.key")
-    name = stem(one.name, one.kind)
+    name = stem(certificate.name, certificate.kind)
     places = (
         f"# on each control plane: {CA} → {files.ca}",
         f"#   {name}.crt → {files.certificate}",
-        f"#   {f'{name}.key' if one.key_pem else OWN_KEY} → {files.key}, 0600",
+        f"#   {f'{name}.key' if certificate.key_pem else OWN_KEY} → {files.key}, 0600",
         f"# kube-apiserver reads {CA} only at start: when it changes, restart kube-apiserver, one control plane at a time",
     )
     return "\n".join([*places, client_config.kubeadm(_client_urls(cluster), files)])
@@ -106,10 +106,10 @@ def _patroni(cluster: ClusterSpec, places: TlsFiles, auth: bool | None) -> str:
     return "\n  ".join([client_config.patroni(_client_urls(cluster), places), *login[auth]])
 
 
-def _places(handed: Issuance) -> TlsFiles:
+def _places(issuance: Issuance) -> TlsFiles:
     """Paths of CAs, certificate and key, as far as they are known here."""
-    one = handed.certificate
-    name = stem(one.name, one.kind)
-    folder = handed.bundle.folder if handed.bundle else Path("/etc/etcd-client")
-    key = str(folder / f"{name}.key") if one.key_pem else OWN_KEY
+    certificate = issuance.certificate
+    name = stem(certificate.name, certificate.kind)
+    folder = issuance.bundle.folder if issuance.bundle else Path("/etc/etcd-client")
+    key = str(folder / f"{name}.key") if certificate.key_pem else OWN_KEY
     return TlsFiles(str(folder / CA), str(folder / f"{name}.crt"), key)

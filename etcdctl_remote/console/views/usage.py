@@ -16,7 +16,7 @@ from ..terminal.tables import Cell, Table
 
 BAR = 12
 SHARE = 0.25
-"""Of the file, from which a part gets advice."""
+"""A part gets advice if it takes at least this share of the file."""
 NAME = 44
 """Bytes of a name that a table shows."""
 
@@ -31,17 +31,17 @@ class UsageView:
     wording: Wording = OURS
 
     def text(self, paint: Paint, width: int | None = None) -> str:
-        found = self.usage
-        advice = "\n".join(f"→ {line}" for line in _advice(found, self.wording)) if self.live else ""
+        usage = self.usage
+        advice = "\n".join(f"→ {line}" for line in _advice(usage, self.wording)) if self.live else ""
         tables = (
-            Table(("PART", ">SIZE", ""), tuple(_parts(found)), (Cell(self._head, "bold"),)),
-            Table(("PREFIX", ">KEYS", ">LIVE", ">HISTORY", ""), tuple(_branch(found.tree, found.tree, 0))),
-            _keys("LARGEST KEYS", found.largest),
-            _keys("MOST REWRITTEN", found.rewritten),
+            Table(("PART", ">SIZE", ""), tuple(_parts(usage)), (Cell(self._head, "bold"),)),
+            Table(("PREFIX", ">KEYS", ">LIVE", ">HISTORY", ""), tuple(_branch(usage.tree, usage.tree, 0))),
+            _keys("LARGEST KEYS", usage.largest),
+            _keys("MOST REWRITTEN", usage.rewritten),
         )
         return "\n\n".join(
             filter(
-                None, (*(table.text(paint, width) for table in tables if table.rows), _canary(found), advice)
+                None, (*(table.text(paint, width) for table in tables if table.rows), _canary(usage), advice)
             )
         )
 
@@ -51,19 +51,19 @@ class UsageView:
         return f"{self.title}: {size(self.usage.size)}{wal}"
 
 
-def _parts(found: Usage) -> Iterator[tuple[Cell | str, ...]]:
+def _parts(usage: Usage) -> Iterator[tuple[Cell | str, ...]]:
     parts = {
-        "live keys": found.live,
-        "history": found.history,
-        "free pages": found.free,
-        "etcd's own": found.other,
+        "live keys": usage.live,
+        "history": usage.history,
+        "free pages": usage.free,
+        "etcd's own": usage.other,
     }
-    return ((name, size(count), _bar(count, 0, found.size)) for name, count in parts.items())
+    return ((name, size(count), _bar(count, 0, usage.size)) for name, count in parts.items())
 
 
-def _canary(found: Usage) -> str:
+def _canary(usage: Usage) -> str:
     """Explain our own keys if a table shows them. They are most of a new database."""
-    shown = (found.tree, *found.tree.below, *found.largest, *found.rewritten)
+    shown = (usage.tree, *usage.tree.below, *usage.largest, *usage.rewritten)
     ours = PREFIX.removesuffix("canary/").encode()
     if not any(share.size and share.name.startswith(ours) for share in shown):
         return ""
@@ -73,15 +73,15 @@ def _canary(found: Usage) -> str:
     )
 
 
-def _advice(found: Usage, wording: Wording) -> Iterator[str]:
-    much = max(SHARE * found.size, 1 << 20)
-    if found.live >= much:
+def _advice(usage: Usage, wording: Wording) -> Iterator[str]:
+    much = max(SHARE * usage.size, 1 << 20)
+    if usage.live >= much:
         yield "live keys: delete those that you do not need; they then count as history"
-    if found.history >= much:
-        yield f"history: `compact --revision {found.revision}` turns it into free pages; deleted keys are then gone for good"
-    if found.free >= much:
+    if usage.history >= much:
+        yield f"history: `compact --revision {usage.revision}` turns it into free pages; deleted keys are then gone for good"
+    if usage.free >= much:
         yield f"free pages: `defrag --size 1 --free {100 * SHARE:.0f}` returns them to the disk"
-    if found.wal and found.wal.outgrows(found.size):
+    if usage.wal and usage.wal.outgrows(usage.size):
         yield f"write-ahead log: {advise_shrinking(wording)}"
 
 
@@ -91,10 +91,9 @@ def _branch(share: Share, root: Share, level: int, above: bytes = b"") -> Iterat
     yield _row("· " * level + name, share.keys, share.live, share.history, root)
     for each in share.below:
         yield from _branch(each, root, level + 1, share.name)
-    parts = ("keys", "live", "history")
-    keys, live, history = (
-        getattr(share, part) - sum(getattr(e, part) for e in share.below) for part in parts
-    )
+    keys = share.keys - sum(child.keys for child in share.below)
+    live = share.live - sum(child.live for child in share.below)
+    history = share.history - sum(child.history for child in share.below)
     if share.below and live + history:
         yield _row("· " * (level + 1) + "the rest", keys, live, history, root)
 
@@ -104,7 +103,8 @@ def _row(name: str, keys: int, live: int, history: int, root: Share) -> tuple[Ce
 
 
 def _bar(live: int, history: int, whole: int) -> Cell:
-    full, both = (round(BAR * count / max(whole, 1)) for count in (live, live + history))
+    full = round(BAR * live / max(whole, 1))
+    both = round(BAR * (live + history) / max(whole, 1))
     return Cell("█" * full + "░" * (both - full), "cyan")
 
 
@@ -118,14 +118,14 @@ def _keys(heading: str, keys: Iterable[Share]) -> Table:
     )
 
 
-def document(found: Usage) -> dict[str, object]:
+def document(usage: Usage) -> dict[str, object]:
     """Return the JSON shape of `usage`. Sizes are bytes, and names are written as on the screen."""
     return {
-        **{part: getattr(found, part) for part in ("size", "live", "history", "free", "other", "revision")},
-        "wal": found.wal.size if found.wal else None,
-        "tree": _share(found.tree),
-        "largest": list(map(_share, found.largest)),
-        "rewritten": list(map(_share, found.rewritten)),
+        **{part: getattr(usage, part) for part in ("size", "live", "history", "free", "other", "revision")},
+        "wal": usage.wal.size if usage.wal else None,
+        "tree": _share(usage.tree),
+        "largest": list(map(_share, usage.largest)),
+        "rewritten": list(map(_share, usage.rewritten)),
     }
 
 

@@ -10,17 +10,17 @@ from ...releases.newer_patches import Published
 from ..terminal.tables import Cell, Table
 
 
-def versions_table(found: Versions, site: Published) -> Table:
+def versions_table(report: Versions, site: Published) -> Table:
     """Show one row for each node, then the advisories, then what to do."""
-    newest = ", ".join(map(str, found.newest))
+    newest = ", ".join(map(str, report.newest))
     rows: list[tuple[Cell | str, ...]] = []
-    for node in found.nodes:
-        same = node.runs == found.wanted
+    for node in report.nodes:
+        same = node.runs == report.wanted
         rows.append(
             (
                 node.name,
                 Cell(str(node.runs or node.odd or "-"), "" if same else "yellow"),
-                str(found.wanted),
+                str(report.wanted),
                 Cell(node.error, "red"),
             )
         )
@@ -30,25 +30,25 @@ def versions_table(found: Versions, site: Published) -> Table:
             f"{f'fixed in {hit.fixed}' if hit.fixed else 'no fix'}; {hit.advisory.source})",
             "red" if hit.advisory.security else "yellow",
         )
-        for hit in found.hits
+        for hit in report.hits
     ]
     after += [
         Cell(f"etcd {version} is newer than the built-in list, so its problems are not known", "yellow")
-        for version in found.unlisted
+        for version in report.unlisted
     ]
-    if not after and not any(node.odd for node in found.nodes):
+    if not after and not any(node.odd for node in report.nodes):
         after.append(Cell("no advisory in the built-in list affects this cluster", "green"))
-    offers = [Cell(f"the distribution of {node.name} {node.offer}") for node in found.nodes if node.offer]
+    offers = [Cell(f"the distribution of {node.name} {node.offer}") for node in report.nodes if node.offer]
     return Table(
         ("NODE", "RUNNING", "INVENTORY", "ERROR"),
         tuple(rows),
         before=(
-            Cell(f"{found.cluster}; newest patches in the built-in list of {found.date}: {newest}", "bold"),
+            Cell(f"{report.cluster}; newest patches in the built-in list of {report.date}: {newest}", "bold"),
         ),
         after=(
             *after,
             *(offers or _published(site)),
-            *(Cell(f"→ {line}", "yellow") for line in found.advice),
+            *(Cell(f"→ {line}", "yellow") for line in report.advice),
         ),
     )
 
@@ -66,11 +66,11 @@ def _published(site: Published) -> Iterator[Cell]:
         yield Cell(f"no newer patch was found at {site.url}")
 
 
-def versions_document(found: Versions, site: Published) -> dict[str, object]:
-    """Put all of it into one document."""
+def versions_document(report: Versions, site: Published) -> dict[str, object]:
+    """Return the JSON shape of `versions`."""
     return {
-        "cluster": found.cluster,
-        "wanted": str(found.wanted),
+        "cluster": report.cluster,
+        "wanted": str(report.wanted),
         "nodes": [
             {"node": node.name, "runs": str(node.runs or node.odd) or None, "error": node.error}
             | (
@@ -78,11 +78,11 @@ def versions_document(found: Versions, site: Published) -> dict[str, object]:
                 if node.offer
                 else {}
             )
-            for node in found.nodes
+            for node in report.nodes
         ],
-        "newest": {version.line: str(version) for version in found.newest},
-        "table_date": found.date,
-        "newer_than_table": list(map(str, found.unlisted)),
+        "newest": {version.line: str(version) for version in report.newest},
+        "table_date": report.date,
+        "newer_than_table": list(map(str, report.unlisted)),
         "published": {
             "url": site.url,
             "newer": {version.line: str(version) for version in site.newer},
@@ -99,8 +99,8 @@ def versions_document(found: Versions, site: Published) -> dict[str, object]:
                 "nearest": hit.fixed or None,
                 "source": hit.advisory.source,
             }
-            for hit in found.hits
+            for hit in report.hits
         ],
-        "way_out": list(found.advice),
-        "way_out_codes": [line.code for line in found.advice],
+        "way_out": list(report.advice),
+        "way_out_codes": [line.code for line in report.advice],
     }

@@ -12,7 +12,6 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from datetime import UTC, datetime
 
-from ...observed.data.quota import NEARLY
 from ...operations.watch.timeline import STEP, STEPS, MemberNow
 from ...operations.watch.watch import Watch
 from ...values.quantities import age, size
@@ -21,15 +20,15 @@ from ..terminal.lines import clipped, wrapped
 from ..terminal.output import Output
 from ..terminal.style import Paint, plain
 from ..terminal.tables import Cell, Table
-from .reports import STATE_COLOURS
+from .reports import STATE_COLOURS, quota_cell
 
 FRAME = 0.5
-"""Seconds. A member that is silent for two is then shown within three."""
+"""Seconds between two frames. A member that is silent for two seconds is then shown within three."""
 FEWEST = 5
-"""Points of a graph."""
+"""The fewest points that a graph has."""
 BARS = "▁▂▃▄▅▆▇█"
 SLOW_FSYNC = 0.01
-"""Seconds; etcd asks for less."""
+"""Seconds from which an fsync is slower than etcd recommends."""
 _ENTER = "\x1b[?1049h\x1b[?25l"
 _LEAVE = "\x1b[0m\x1b[?25h\x1b[?1049l"
 """The terminal's second screen, without a cursor."""
@@ -60,21 +59,25 @@ def _print_changes(out: Output, watch: Watch) -> None:
 
 def frame(watch: Watch, paint: Paint, width: int) -> list[str]:
     """Return the lines of the screen; the oldest events come last, where a short screen ends."""
-    now = watch.timeline.now
-    state = "cannot be checked" if now.state == "unknown" else f"is {now.state}"
-    alarms = f": the alarm {' and '.join(now.alarms)} stops all writes" if now.alarms else ""
-    advice = "" if now.state == "healthy" else "; `status` says what helps"
-    spare = width - 1 - max(map(len, _table(now.members, FEWEST).text(plain).splitlines()), default=0)
+    current = watch.timeline.now
+    state = "cannot be checked" if current.state == "unknown" else f"is {current.state}"
+    alarms = f": the alarm {' and '.join(current.alarms)} stops all writes" if current.alarms else ""
+    advice = "" if current.state == "healthy" else "; `status` says what helps"
+    spare = width - 1 - max(map(len, _table(current.members, FEWEST).text(plain).splitlines()), default=0)
     points = min(STEPS, FEWEST + max(0, spare // 2))
-    table = _table(now.members, points).text(paint, width - 1)
+    table = _table(current.members, points).text(paint, width - 1)
     legend = f"TREND draws the column to its left over the last {points * STEP} s; a dot is no reading."
     events = reversed(watch.timeline.events)
     lines = [
-        paint(f"{watch.cluster} {state}{alarms}", STATE_COLOURS[now.state]) + advice,
+        paint(f"{watch.cluster} {state}{alarms}", STATE_COLOURS[current.state]) + advice,
         _facts(watch, paint),
         "",
         *table.splitlines(),
-        *(paint(f"{each.name}: {one_line(each.error)}", "red") for each in now.members if each.error),
+        *(
+            paint(f"{member.name}: {one_line(member.error)}", "red")
+            for member in current.members
+            if member.error
+        ),
         "",
         *([paint(legend, "dim")] if "TREND" in table else []),
         paint("FSYNC (a write to disk) and RTT (a round trip to a peer) are 99th percentiles.", "dim"),
@@ -108,8 +111,9 @@ def _table(members: Sequence[MemberNow], points: int) -> Table:
 def _row(member: MemberNow, points: int) -> tuple[Cell | str, ...]:
     colour = {"leader": "green", "learner": "yellow", "voter": ""}.get(member.role, "red")
     if member.status is None:
-        return (member.name, Cell(member.role, colour), *"-" * 2, "", "-", "", *"-" * 3)
-    writes, fsync = (series[-1] if series else None for series in (member.writes, member.fsync))
+        return (member.name, Cell(member.role, colour), "-", "-", "", "-", "", "-", "-", "-")
+    writes = member.writes[-1] if member.writes else None
+    fsync = member.fsync[-1] if member.fsync else None
     used = member.status.db_size / member.quota if member.quota else None
     return (
         member.name,
@@ -121,7 +125,7 @@ def _row(member: MemberNow, points: int) -> tuple[Cell | str, ...]:
         Cell(graph(member.fsync, points, SLOW_FSYNC), "cyan"),
         _milliseconds(member.round_trip),
         size(member.status.db_size),
-        "-" if used is None else Cell(f"{used:.0%}", "red" if used >= NEARLY else ""),
+        quota_cell(used),
     )
 
 
@@ -134,7 +138,10 @@ def graph(series: Sequence[float | None], points: int, floor: float) -> str:
 
 
 def _milliseconds(seconds: float | None) -> str:
-    return "-" if seconds is None else f"{seconds * 1000:.{int(seconds < 0.01)}f} ms"
+    if seconds is None:
+        return "-"
+    decimals = 1 if seconds < 0.01 else 0
+    return f"{seconds * 1000:.{decimals}f} ms"
 
 
 @contextmanager
