@@ -13,7 +13,7 @@ from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 from enum import Enum, StrEnum
 
-from ..observed.diagnosis.remedies import Remedy, Wording
+from ..observed.diagnosis.remedies import RESTORE, Remedy, Wording
 from ..observed.health import LAG, MemberView
 from ..observed.member.member_state import CORRUPT
 from ..observed.state import ClusterState, quorum
@@ -170,7 +170,8 @@ def _unfit(act: Act, name: str, on: QuorumView) -> Iterator[Coded]:
     if corrupt := [member.name for member in others if member.corrupt]:
         yield Coded("corrupt", f"{', '.join(corrupt)} raised the alarm {CORRUPT}: see `status` first")
     if target.corrupt and act not in (Act.REMOVE, Act.MOVE_LEADER):
-        way = f"run {on.wording.say(Remedy.REPLACE, name)}, and do nothing else to it"
+        repair = on.wording.say(Remedy.REPLACE, name) if others else RESTORE
+        way = f"run {repair}, and do nothing else to it"
         yield Coded("corrupt", f"{name} raised the alarm {CORRUPT}: {way}")
     if act is Act.REMOVE and target.voter and len(on.voters) == 1:
         way = on.wording.say(Remedy.DESTROY)

@@ -84,6 +84,8 @@ def bad_data(gate: Gate) -> None:
     assert gate.judge(gate.Act.REMOVE, ["n0"], on).refusals == ()
     assert not first.counts_for_quorum
     assert first.why == "n0 has corrupt data"
+    alone = gate.judge(gate.Act.DEFRAGMENT, ["n0"], gate.QuorumView((first,), ("n0",)))
+    assert "run `restore --from latest`" in alone.refusals[0]
 
 
 def who_is_meant(gate: Gate) -> None:
