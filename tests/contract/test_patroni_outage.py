@@ -77,7 +77,7 @@ class Cluster:
         if "a" in self.connected:
             self.ask("lease/keepalive", ID=LEASE)
 
-    def run(self, plan=RESTART, *, error=None, dry_run=False):
+    def run(self, plan=RESTART, *, error=None, dry_run=False, revives=False):
         def operation(session, consent):
             if consent.given(plan):
                 for stage in plan.stages:
@@ -87,7 +87,7 @@ class Cluster:
                 raise error
             return plan
 
-        return with_patroni(operation, revives=False)(
+        return with_patroni(operation, revives=revives)(
             self.session, unattended_consent([], confirm="demo", dry_run=dry_run)
         )
 
@@ -173,3 +173,16 @@ def test_the_end_of_any_task_finds_the_record_over_grpc(cluster):
     with pytest.raises(Crash):
         cluster.run(error=Crash())
     assert has_our_pause(session)
+
+
+def test_a_dry_run_of_start_announces_the_promotion_and_the_end_of_the_pause(cluster):
+    with pytest.raises(Crash):
+        cluster.run(error=Crash())
+    (note,) = cluster.run(Plan("start"), dry_run=True, revives=True).notes
+    assert note == "this task ends the pause of Patroni at /service/sql/, whose primary is a"
+    cluster.connected["a"] = "replica"
+    cluster.report()
+    cluster.ask("lease/revoke", ID=LEASE)
+    (note,) = cluster.run(Plan("start"), dry_run=True, revives=True).notes
+    assert "promotes the last primary, a," in note
+    assert cluster.scope.paused

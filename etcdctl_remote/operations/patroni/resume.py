@@ -15,6 +15,7 @@ import json
 import time
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
+from dataclasses import replace
 from functools import partial
 
 from ...errors import Failed
@@ -23,7 +24,7 @@ from ...observed.clients import patroni
 from ...observed.clients.patroni import FAILOVER, LEADER, PatroniScope, Scopes
 from ...observed.data.keys import KeyValue
 from ...plan.events import Waiting
-from ...plan.step import Plan
+from ...plan.step import Fact, Plan
 from ...plan.steps.keys import write_unchanged
 from ...values import untrusted
 from ...values.codes import Coded
@@ -42,6 +43,9 @@ MAY_BE_PAUSED = Coded(
     "a Patroni that uses this cluster may be STILL PAUSED, and then does not fail over. Run `start`, which ends the "
     "pause; or `patronictl resume`, once `patronictl list` shows the leader",
 )
+_IF_PAUSED = Fact(
+    "if a task has left Patroni paused, this task then promotes its last primary where needed, and ends the pause"
+)
 
 Records = Mapping[bytes, PauseRecord]
 
@@ -56,6 +60,28 @@ def resume(session: Session) -> Plan:
         for prefix, scope in left.items()
     )
     return Plan("", notes=notes, left_out=tuple(map(untrusted.key, left)), incomplete=bool(left))
+
+
+def with_resume_notes(session: Session, plan: Plan) -> Plan:
+    """Add to the plan of a dry run what `resume` would do."""
+    try:
+        records, paused = ask(session, _read, again=False)
+    except Failed:
+        declared = any(client.kind == "patroni" for client in session.cluster.clients)
+        return plan.with_notes([_IF_PAUSED]) if declared or session.found_unfinished else plan
+    if not paused:
+        return plan
+    notes = [_forecast(scope, records[prefix]) for prefix, scope in paused.items()]
+    return replace(plan, if_empty="no host changes, but see the notes for Patroni").with_notes(notes)
+
+
+def _forecast(scope: PatroniScope, record: PauseRecord) -> str:
+    if scope.led:
+        return f"this task ends the pause of {scope}, whose primary is {untrusted.key(scope.value(LEADER))}"
+    choice = candidate(scope, record)
+    if choice.name:
+        return f"this task promotes the last primary, {untrusted.key(choice.name)}, and ends the pause of {scope}"
+    return f"this task cannot end the pause of {scope} as things are now: {choice.doubt}"
 
 
 def resume_led(session: Session) -> None:

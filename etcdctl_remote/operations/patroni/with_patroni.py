@@ -7,11 +7,12 @@ from dataclasses import replace
 from ...errors import Failed, Problem
 from ...plan.step import Plan
 from ...plan.steps.edit_snapshot import EditSnapshot
+from ...plan.steps.restore import PutBack, SwapData
 from ..carry_out import Operation, before_each_stage
 from ..session.consent import Consent
 from ..session.session import Session
 from .outage import PlannedOutage
-from .resume import MAY_BE_PAUSED, resume, resume_led
+from .resume import MAY_BE_PAUSED, resume, resume_led, with_resume_notes
 
 
 def with_patroni(operation: Operation, *, revives: bool) -> Operation:
@@ -24,7 +25,9 @@ def with_patroni(operation: Operation, *, revives: bool) -> Operation:
     def run(session: Session, consent: Consent) -> Plan:
         outage = PlannedOutage(session)
         if consent.dry_run:
-            return outage.forecast(operation(session, consent))
+            forecast = outage.forecast(operation(session, consent))
+            replaces_keys = any(isinstance(step, SwapData | PutBack) for step in forecast.steps)
+            return with_resume_notes(session, forecast) if revives and not replaces_keys else forecast
         announcing = replace(consent, extend=lambda plan: consent.extend(outage.forecast(plan)))
         pausing = before_each_stage(session, outage.before_stage)
         try:
