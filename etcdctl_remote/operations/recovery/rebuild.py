@@ -139,6 +139,8 @@ def take_out(job: Rebuild, state: ClusterState, log: Survivor) -> Step:
     Its copy runs alone, so an etcd that is newer than the inventory's would convert it to its own format.
     """
     version = min(version_on(job.cluster, state.hosts[log.node]), job.cluster.version)
+    if job.pause and job.pause.old.cluster.minor > version.minor:  # the host was downgraded since
+        version = job.cluster.version
     programs = Layout.release(version, job.cluster.releases)
     return replace(snapshot_step(job.cluster, state, log, job.snapshot), programs=programs)
 

@@ -24,6 +24,7 @@ from pathlib import Path
 
 from ...backups.spool import refuse_full
 from ...desired.etcd import versions
+from ...desired.inventory.abilities import allows
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Failed, Refused
 from ...observed.diagnosis.remedies import Remedy, wording_of
@@ -38,6 +39,7 @@ from ..installation.choice import installation_of
 from ..patroni import old_keys
 from ..patroni.old_keys import OldKeys
 from ..patroni.pause import Pause, changed_leaders, stale_leaders
+from ..rollout.checks.release import member_versions
 from ..rollout.restore_state import (
     MovedAside,
     RestoreNote,
@@ -69,7 +71,9 @@ def undo(session: Session, consent: Consent, folder: Path) -> Plan:
         return undo_by_renames(session, consent, why="")
 
     at = datetime.now(UTC)
-    pause = Pause.of(session, _read_old(session, cluster, before, note), folder)
+    old = _read_old(session, before, note)
+    _refuse_newer(cluster, state, note, old)
+    pause = Pause.of(session, old, folder)
     command = revisions.restore_command_with_bump(cluster, state, None, at)
     job = Rebuild(note.task, installation, state, folder / "undone.db", command, at, note, pause=pause)
     by_renames = partial(_by_renames, consent, job, pause)
@@ -193,6 +197,8 @@ def _outdated(job: Rebuild, old: OldKeys) -> str:
     """Say why the old data would leave the cluster without a quorum, or these tasks without a login."""
     if gone := old.cluster.peer_urls - _peer_urls(job):
         return f"it lists members that the inventory lacks: {', '.join(sorted(gone))}"
+    if any(version.minor < old.cluster.minor for version in member_versions(job.cluster, job.state).values()):
+        return f"etcd 3.{old.cluster.minor} wrote it, and members have an older version"
     if rebuild.needs_login(job.cluster, old):
         return "it may have an older root password, with which no task could log in"
     return ""
@@ -209,8 +215,8 @@ def _peer_urls(job: Rebuild) -> set[str]:
     return {url for member in job.members.values() for url in member.peer_urls}
 
 
-def _read_old(session: Session, cluster: ClusterSpec, before: ClusterState, note: RestoreNote) -> OldKeys:
-    """Read the old database, and refuse it if a downgrade may have followed: no member would start with it."""
+def _read_old(session: Session, before: ClusterState, note: RestoreNote) -> OldKeys:
+    """Read the old database. Refused if it is unreadable, because a downgrade may have followed the restore."""
     places = {node: config.data for node, config in before.installed.items()}
     old = old_keys.newest(session, {node: (data,) for node, data in places.items()})
     if old.revision is None and note.done:  # an unfinished restore admits no other change
@@ -221,17 +227,26 @@ def _read_old(session: Session, cluster: ClusterSpec, before: ClusterState, note
             f"{spool_dir()} on this computer. If it is damaged, {_FROM_BACKUP}",
             places,
         )
-    if old.cluster.minor > cluster.version.minor:
-        line = f"3.{old.cluster.minor}"
-        fix = _FROM_BACKUP
-        if line in versions.lines():
-            fix = f"{wording_of(cluster).say(Remedy.UPGRADE, version=versions.newest(line))} first"
-        raise Refused(
-            f"the previous data was written by etcd {line}, so etcd {cluster.version} cannot start with it; "
-            "nothing was changed",
-            fix,
-        )
     return old
+
+
+def _refuse_newer(cluster: ClusterSpec, state: ClusterState, note: RestoreNote, old: OldKeys) -> None:
+    """Refuse old data that the inventory's version cannot read."""
+    if old.cluster.minor <= cluster.version.minor:
+        return
+    line = f"3.{old.cluster.minor}"
+    ready_for_upgrade = note.done and state.serving.keys() == state.hosts.keys()
+    if line not in versions.lines():
+        fix = _FROM_BACKUP
+    elif ready_for_upgrade or not allows(cluster, "upgrade"):
+        fix = f"{wording_of(cluster).say(Remedy.UPGRADE, version=versions.newest(line))} first"
+    else:
+        fix = f'set `version: "{versions.newest(line)}"` in the inventory, then run the task again: it installs that version'
+    raise Refused(
+        f"the previous data was written by etcd {line}, so etcd {cluster.version} cannot start with it; "
+        "nothing was changed",
+        fix,
+    )
 
 
 def _title(job: Rebuild) -> str:

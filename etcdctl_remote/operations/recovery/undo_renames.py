@@ -77,7 +77,10 @@ def plan(installation: Installation, state: ClusterState, at: datetime) -> Plan:
             "if the last restore is undone already, the previous data is in use again: see `status`. If that undo was a "
             f"mistake, run `restore --from FILE` with a copy of `{data}/{ASIDE}.*-undone/member/snap/db`",
         )
-    note = replace(note, undone=0)  # an interrupted undo starts again
+    nothing_to_move = "that run had not changed any data yet"
+    if note.renaming_back:
+        nothing_to_move = "an earlier undo has moved the previous data back already"
+    note = note.without_undo()  # an interrupted undo starts again
     kept = installation.moved_aside(note, state)
     _refuse_staying(cluster, state, note, kept)
     _refuse_worse(cluster, state, note, kept)
@@ -93,7 +96,7 @@ def plan(installation: Installation, state: ClusterState, at: datetime) -> Plan:
     return Plan(
         f"undo {note} in {cluster.name}",
         stages,
-        notes if kept else ("that run had not changed any data yet",),
+        notes if kept else (nothing_to_move,),
         dangers=(
             Coded("loses-writes", f"all data written to {cluster.name} since that restore will be lost"),
         ),
@@ -104,8 +107,9 @@ def _back(
     installation: Installation, state: ClusterState, note: RestoreNote, at: datetime
 ) -> Iterator[Stage]:
     yield from rebuild.trials(installation, state)
-    if note.done:
-        yield installation.write_note(replace(note, done=False), "Record that the undo has started")
+    yield installation.write_note(
+        replace(note, done=False, renaming_back=True), "Record that the undo has started"
+    )
     yield from rebuild.stop(installation, state)
     steps = []
     for node in note.hosts:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from itertools import chain
 
@@ -54,11 +54,21 @@ class RestoreNote:
     """The start of the backup's checksum, or the node whose data is recovered; empty if unknown."""
     cluster_id: int = 0
     """The id of the cluster that is built from `source`; 0 if unknown."""
+    renaming_back: bool = False
+    """Whether an undo by renames has begun. It builds no new cluster, so `undone` stays 0."""
+
+    @property
+    def is_undo(self) -> bool:
+        return bool(self.undone) or self.renaming_back
+
+    def without_undo(self) -> RestoreNote:
+        """Return the note of the run itself, as if no undo had begun."""
+        return replace(self, undone=0, renaming_back=False)
 
     def __str__(self) -> str:
         """Name the run by its start time."""
         what = f"the {TASKS[self.task]} that started on {self.began:%Y-%m-%d} at {self.began:%H:%M} UTC"
-        return f"the undo of {what}" if self.undone else what
+        return f"the undo of {what}" if self.is_undo else what
 
     @property
     def began(self) -> datetime:
@@ -79,6 +89,8 @@ class RestoreNote:
             words.append("done")
         if self.undone:
             words.append(f"undone={self.undone:x}")
+        if self.renaming_back:
+            words.append("renaming-back")
         return f"{' '.join(words)}\n".encode()
 
 
@@ -122,6 +134,7 @@ def _newest(texts: Mapping[str, str]) -> RestoreNote | None:
         stamp,
         tuple(mine),
         done="done" in words,
+        renaming_back="renaming-back" in words and "done" not in words,
         task=next((word for word in words if word in TASKS), "restore"),
         undone=max((int(id[1], 16) for id in map(_UNDONE.fullmatch, words) if id), default=0),
         source=origin["source"] if origin else "",
@@ -226,7 +239,7 @@ def refuse_unfinished(cluster: ClusterSpec, note: RestoreNote | None) -> None:
 
 def advice(cluster: ClusterSpec, note: RestoreNote) -> str:
     """Name the commands that end an unfinished run; the first one loses no write."""
-    if note.task != "restore" and not note.undone:
+    if note.task != "restore" and not note.is_undo:
         return f"{advise_rerun(cluster, note)}. If the cluster is working, `start` also finishes it"
     return (
         "run `start` to end it and keep the current data (`start -n` shows which data that is). "
@@ -236,7 +249,7 @@ def advice(cluster: ClusterSpec, note: RestoreNote) -> str:
 
 def advise_rerun(cluster: ClusterSpec, note: RestoreNote) -> str:
     undo = f"`restore --undo --confirm {cluster.name}`"
-    if note.undone:
+    if note.is_undo:
         return f"run {undo} to finish it"
     if note.task == "restore":
         return f"run the same restore command again to finish it, or {undo} to put the old data back"

@@ -47,6 +47,8 @@ class RestoreRun:
         default_factory=dict
     )
     """From the member list, which a run that continues this one cannot ask for. 0.4.0 ignores this key."""
+    renaming_back: bool = False
+    """See `RestoreNote.renaming_back`. 0.4.0 ignores this key."""
 
 
 @dataclass(frozen=True)
@@ -75,6 +77,7 @@ class Restores:
             task=run.task,
             source=untrusted.matching(NAME, run.source.rpartition(" ")[2]),
             cluster_id=run.ids[-1],
+            renaming_back=run.renaming_back and run is self.unfinished,
         )
 
     def followed_by(self, cluster: ClusterSpec, note: RestoreNote) -> RestoreRun:
@@ -86,7 +89,12 @@ class Restores:
         if note.undone:
             return RestoreRun("restore --undo", note.aside, note.stamp, note.hosts, ids, undoes=note.stamp)
         return RestoreRun(
-            "recover" if note.task == "recover" else "restore", note.source, note.stamp, note.hosts, ids
+            "recover" if note.task == "recover" else "restore",
+            note.source,
+            note.stamp,
+            note.hosts,
+            ids,
+            renaming_back=note.renaming_back,
         )
 
 

@@ -9,6 +9,8 @@ import pytest
 
 from etcdctl_remote.errors import Failed, Problem, Refused
 from etcdctl_remote.observed.host.file_state import PathState
+from etcdctl_remote.operations.recovery import revisions
+from etcdctl_remote.operations.rollout.restore_state import advice
 from etcdctl_remote.operations.session.consent import Consent
 from etcdctl_remote.plan.steps.restore import SwapData
 from tests.simulation import attached
@@ -191,3 +193,22 @@ def test_a_rerun_takes_the_peer_urls_that_the_member_list_had(operator, monkeypa
     operator.kill_before("Start", Operator.restore)
     operator.restore()
     operator.assert_serves("first")
+
+
+@pytest.mark.parametrize("title", ["Move the previous data back", "Delete the record"])
+@pytest.mark.parametrize("restore_finished", [True, False])
+def test_a_killed_undo_by_renames_is_reported_as_an_undo(operator, monkeypatch, title, restore_finished):
+    monkeypatch.setattr(revisions, "can_raise", lambda version: False)
+    if restore_finished:
+        operator.restore()
+    else:
+        operator.kill_before("Start", Operator.restore)
+    operator.kill_before(title, Operator.undo)
+    note = operator.note()
+    assert str(note).startswith("the undo of the restore")
+    assert "`restore --undo --confirm demo` to finish it" in advice(operator.deployment.cluster, note)
+    started = operator.copy()
+    started.start()
+    assert "undo" not in str(started.note())
+    operator.undo()
+    operator.assert_serves("first", "second")
