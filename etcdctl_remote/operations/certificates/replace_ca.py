@@ -29,6 +29,7 @@ from ...pki.generation import Generation, State
 from ...pki.renewal import renewed
 from ...pki.rotation import Which
 from ...plan.step import Detail, Plan, Stage
+from ...values.codes import Coded
 from ..auth import node_users
 from ..carry_out import carry_out
 from ..clients import ca_replacement
@@ -45,6 +46,10 @@ from .applications import Applications, Transition
 
 Pause = Literal["", "before-leaves", "before-drop"]
 PAUSES: dict[State, Pause] = {State.TRUST_BOTH: "before-leaves", State.NEW_LEAVES: "before-drop"}
+NOT_FRESH = (
+    "an earlier CA replacement has not finished, and whoever has had the certificate store since it began has its new "
+    "CA too; nothing was changed"
+)
 ONLY_FINISHED = (
     "this run has finished an earlier replacement, and created no CA. Whoever has had the certificate store since that "
     "began keeps access: if you need to lock them out, run `rotate-certs --ca` again"
@@ -57,6 +62,8 @@ class CaRequest:
 
     which: Collection[Which] = rotation.BOTH
     pause: Pause = ""
+    fresh: bool = False
+    """Whether the run must create its CAs, because someone who had the store is to be locked out."""
 
 
 def replace_ca(session: Session, consent: Consent, task: CaRequest) -> Plan:
@@ -65,6 +72,11 @@ def replace_ca(session: Session, consent: Consent, task: CaRequest) -> Plan:
     held = require_certificates(session)
     clock = datetime.now(UTC)
     _refuse_which(cluster, held, task.which)
+    if task.fresh and held.rotation:
+        raise Refused(
+            Coded("ca-replacement-unfinished", NOT_FRESH),
+            "finish it with `rotate-certs --ca`, then run `rotate-certs --ca --fresh` again",
+        )
     if rotation.expired(held.authorities, clock):
         return expired_ca.replace_expired_ca(session, consent, held)
     refuse_lacking(cluster, held)

@@ -16,6 +16,12 @@ from ..session.duties import Duties
 from ..session.session import Session
 from . import by_certificates
 
+NOT_LOCKED_OUT = Coded(
+    "ca-replacement-unfinished",
+    "a recipient who was removed from `pki.shared` keeps access, because members trust a CA from before the removal: "
+    "run `rotate-certs --ca`",
+)
+
 
 def trusted(held: Generation) -> list[Authority]:
     """List the CAs that hosts trust with these certificates."""
@@ -53,11 +59,25 @@ def unshared_refusal(duties: Duties, reason: str) -> Refused:
     )
 
 
+def trusts_exposed_ca(held: Generation, record: Record) -> bool:
+    """Whether members trust a CA that a removed recipient of the shared store has."""
+    return not set(record.exposed).isdisjoint(hashes(trusted(held)))
+
+
+def pending_lockout(session: Session) -> list[Coded]:
+    """Report a removed recipient who still has access. An outdated store does not show which CAs are trusted."""
+    held = session.certs.readable()
+    record = session.records.last
+    if held and record and not session.access.behind and trusts_exposed_ca(held, record):
+        return [NOT_LOCKED_OUT]
+    return []
+
+
 def exposed_by_replacement(before: Generation | None, after: Generation | None, record: Record) -> Plan:
     """Report a run that has finished a CA replacement with a CA that a removed recipient has."""
     if before is None or before.rotation is None or after is None or after.rotation:
         return Plan("")
-    if set(record.exposed).isdisjoint(hashes(trusted(after))):
+    if not trusts_exposed_ca(after, record):
         return Plan("")
     note = (
         "a recipient who was removed from `pki.shared` STILL HAS ACCESS: this run has only finished an earlier "

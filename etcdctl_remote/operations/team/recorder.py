@@ -95,6 +95,9 @@ class Recorder:
         if self._started or last:
             self._journal.saw(inventory_check.matched_runs(self._summary, self._record.inventory))
         held = self._session.certs.readable()
+        newly_exposed = last is not None and last.exposed != self._record.exposed
+        if newly_exposed and held and ca_keys.trusts_exposed_ca(held, self._record):
+            self._session.ui.warn(ca_keys.NOT_LOCKED_OUT)
         for part in (self._unshared(), ca_keys.exposed_by_replacement(self._first_held, held, self._record)):
             if part.incomplete:
                 self._session.ui.undone.append(part)

@@ -70,7 +70,16 @@ def judged(session: Session, duties: Duties, records: Records) -> Session:
         access = replace(session.access, ignored=True)
         contact = replace(session.contact, connections=None)
         return replace(session, access=access, contact=contact)
-    return session
+    return replace(session, found_unfinished=session.found_unfinished or _awaits_lockout(session))
+
+
+def _awaits_lockout(session: Session) -> bool:
+    last = session.records.last
+    if last is None or not last.exposed:
+        return False
+    from .ca_keys import pending_lockout  # noqa: PLC0415 (only after a colleague has left)
+
+    return bool(pending_lockout(session))
 
 
 def _forbids(duties: Duties, behind: Behind) -> bool:

@@ -19,6 +19,7 @@ from ..rollout import pending_change, restore_state
 from ..rollout.checks.identity import CONTINUE, describe_adoption
 from ..rollout.checks.release import member_versions
 from ..session.session import Session
+from ..team.ca_keys import pending_lockout
 from .in_store import ca_replacement
 
 
@@ -31,6 +32,7 @@ def unfinished_changes(session: Session, state: ClusterState) -> list[Coded]:
         *_member_changes(session, state),
         *_version_change(session, state),
         *ca_replacement(session.certs.readable()),
+        *pending_lockout(session),
     ]
 
 

@@ -11,9 +11,12 @@ from cryptography.hazmat.primitives import serialization as keys
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 
 from etcdctl_remote.errors import Refused, UsageError
+from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.operations.certificates.issue import issue
 from etcdctl_remote.operations.session.duties import Duties, Job
+from etcdctl_remote.operations.team.ca_keys import NOT_LOCKED_OUT
 from etcdctl_remote.operations.team.shared_store import restore_from_shared
+from etcdctl_remote.operations.unfinished.changes import unfinished_changes
 from etcdctl_remote.pki import archive, history, rotation
 from etcdctl_remote.pki.clients import client_certificates
 from etcdctl_remote.pki.clients.applications import IssueOptions
@@ -169,6 +172,10 @@ def test_only_a_replacement_from_before_a_removal_is_incomplete(first, recipient
         while (held := session.certs.held()).rotation:
             first.install(session, rotation.advanced(held))
     assert bool(session.ui.undone) is not leaves_first
+    assert NOT_LOCKED_OUT in first.warnings
+    later = first.session()
+    assert later.found_unfinished is not leaves_first
+    assert unfinished_changes(later, ClusterState({})) == ([] if leaves_first else [NOT_LOCKED_OUT])
 
 
 def test_an_old_inventory_encrypts_nothing_for_a_colleague_who_has_left(first, second, recipients):
