@@ -40,7 +40,9 @@ def certificates(session: Session, state: ClusterState, found: Found, imports: I
     if held and held.formed and held.formed.cluster_id not in state.cluster_ids and state.cluster_ids:
         raise Refused(
             f"certs/{cluster.name} belongs to another {held.formed}; nothing was changed",
-            "use another `cluster:` name, or put this inventory into its own folder",
+            "use another `cluster:` name, or put this inventory into its own folder. If this cluster was "
+            f"restored or recovered during an adoption, run `adopt --undo`, move certs/{cluster.name} aside, and run "
+            "`adopt` again",
         )
     keys = imported(cluster, imports, clock)[0]
     if not all(host.token for host in state.hosts.values()):

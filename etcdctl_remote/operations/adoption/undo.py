@@ -14,7 +14,7 @@ from ...desired.inventory.model import ClusterSpec, Version
 from ...desired.layout import Layout
 from ...errors import Refused
 from ...observed.host.disk import hidden_data
-from ...observed.state import ClusterState, HostState
+from ...observed.state import ClusterState, Data, HostState
 from ...plan.step import Plan, Stage, Step
 from ...plan.steps.adoption import EndRecord, RestorePrograms
 from ...plan.steps.node import Remove
@@ -58,14 +58,19 @@ def undo(session: Session, consent: Consent) -> Plan:
 
 
 def _turns(now: ClusterState) -> tuple[Stage, ...]:
-    names = order((name for name, host in now.hosts.items() if _pending(host)), now)
+    names = order((name for name, host in now.hosts.items() if _pending(host, now)), now)
     return tuple(give_back_stage(name, state.old_unit(now.hosts[name]), now, names) for name in names)
 
 
-def _pending(host: HostState) -> bool:
-    """Whether our unit or our process is there, or an interrupted run has left the old unit stopped."""
-    ours = Layout.ADOPTED_UNIT in host.paths or state.digest(host, Layout.UNIT) or host.unit.digest
-    return bool(ours or (host.old_unit and not host.unit.running))
+def _pending(host: HostState, now: ClusterState) -> bool:
+    """Whether our unit or our process is there, or an interrupted run has left the old unit stopped.
+
+    No run stops a member before all hosts have our files. An old unit without its data would start an empty member.
+    """
+    if Layout.ADOPTED_UNIT in host.paths or state.digest(host, Layout.UNIT) or host.unit.digest:
+        return True
+    all_prepared = all(other.installed for other in now.hosts.values())
+    return bool(all_prepared and host.old_unit and host.data is Data.MEMBER and not host.unit.running)
 
 
 def _refuse_changed(session: Session, now: ClusterState) -> None:

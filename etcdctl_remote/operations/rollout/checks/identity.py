@@ -27,14 +27,32 @@ CONTINUE = "run `adopt` to finish it, or `adopt --undo` to give the members back
 
 def look_command(cluster: ClusterSpec, more: Iterable[str] = ()) -> str:
     """Return the command that writes a new inventory from what runs on this inventory's hosts, and on `more`."""
+    return f"`adopt --cluster {cluster.name} {_host_flags(cluster, more)} -i {_new_inventory(cluster, 'adopted')}`"
+
+
+def advise_attached_repair(cluster: ClusterSpec) -> str:
+    """Say how to repair a cluster whose adoption has not given every host our files."""
+    inventory = _new_inventory(cluster, "attached")
+    return (
+        "repair the cluster under its old units: run "
+        f"`attach --cluster {cluster.name} {_host_flags(cluster)} -i {inventory}`, then `status -i {inventory}`, which "
+        "names the repair. Only if no host has any data left, start the old units before you attach, and afterwards run "
+        f"`restore --from FILE -i {inventory}`"
+    )
+
+
+def _new_inventory(cluster: ClusterSpec, suffix: str) -> str:
+    return shlex.quote(str(cluster.source.with_name(f"{cluster.source.stem}-{suffix}.yaml")))
+
+
+def _host_flags(cluster: ClusterSpec, more: Iterable[str] = ()) -> str:
     ssh = cluster.nodes[0].ssh
     login = {"--user": ssh.user, "--key": ssh.key, "--known-hosts": ssh.known_hosts}
     words = [word for flag, value in login.items() if value for word in (flag, str(value))]
     for target in map(SshTarget.of, cluster.nodes):
         words += ["--host", target.endpoint if target.user == ssh.user else str(target)]
     words += [word for host in more for word in ("--host", host)]
-    inventory = cluster.source.with_name(f"{cluster.source.stem}-adopted.yaml")
-    return f"`adopt --cluster {cluster.name} {shlex.join(words)} -i {shlex.quote(str(inventory))}`"
+    return shlex.join(words)
 
 
 def describe_adoption(hosts: Mapping[str, HostState]) -> Coded | None:
@@ -53,6 +71,16 @@ def refuse_adoption(hosts: Mapping[str, HostState]) -> None:
     """Refuse any other change while an adoption is unfinished: it would act on the wrong unit."""
     if said := describe_adoption(hosts):
         raise unchanged(Refused(said, CONTINUE))
+
+
+def refuse_early_repair(cluster: ClusterSpec, hosts: Mapping[str, HostState]) -> None:
+    """Refuse a repair while only some hosts have our files. `adopt` cannot continue while members are down."""
+    adoption = describe_adoption(hosts)
+    if adoption and not any(host.installed and not host.old_unit for host in hosts.values()):
+        advice = (
+            f"{advise_attached_repair(cluster)}. Once the cluster works, `adopt --undo` removes our files"
+        )
+        raise unchanged(Refused(adoption, advice))
 
 
 @reports("not-installed")
