@@ -147,10 +147,10 @@ def test_imported_crl_is_converted_to_der(store: Store, encoding: Encoding) -> N
 
 
 def test_the_documented_crl_cnf_makes_a_list_that_is_taken(store: Store, tmp_path: Path) -> None:
-    """As it stands in docs/certificates.md, for `openssl ca`."""
+    """As it stands in docs/authorities.md, for `openssl ca`."""
     program = shutil.which("openssl")
     assert program
-    text = (Path(__file__).parents[3] / "docs" / "certificates.md").read_text("utf-8")
+    text = (Path(__file__).parents[3] / "docs" / "authorities.md").read_text("utf-8")
     sample = text.partition("```ini\n# crl.cnf\n")[2].partition("```")[0]
     ca = held(store).authorities.client
     leaf = held(store).credential("n1", Kind.SERVER)
