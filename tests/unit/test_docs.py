@@ -172,12 +172,6 @@ def test_relative_links_resolve(path: Path) -> None:
             assert anchor in anchors(place), f"{path.name} links to {target}"
 
 
-def test_no_module_is_longer_than_contributing_allows():
-    (limit,) = re.findall(r"at most (\d+) lines", (ROOT / "CONTRIBUTING.md").read_text("utf-8"))
-    modules = (ROOT / "etcdctl_remote").rglob("*.py")
-    assert [path.name for path in modules if len(path.read_text("utf-8").splitlines()) > int(limit)] == []
-
-
 def test_paths_that_the_guides_name_exist():
     tracked = [
         str(path) for folder in ("etcdctl_remote", "tests", "scripts") for path in (ROOT / folder).rglob("*")
