@@ -25,7 +25,7 @@ SMALL = 4 << 20
 FAST = 20e6
 """Bytes a second from which a line is about as fast as gzip."""
 SAMPLE = 1 << 20
-"""The most bytes with which the line is timed. It takes at most a 64th of the snapshot."""
+"""The most bytes with which the line is timed. A sample is at most a 64th of the snapshot."""
 WORTH = 0.8
 """gzip's time, and its output's time on the line, must each be at most this part of the plain data's time."""
 GZIP = 16 + zlib.MAX_WBITS
@@ -38,7 +38,7 @@ Take = Callable[[bytes], None]
 def upload(host: Host, command: Command, path: Path, sent: Callable[[int], None] | None = None) -> Result:
     """Run a command with a file as its input, which its script reads by `gzip -cdf`. `sent` counts plain bytes."""
     with path.open("rb") as file:
-        if not _faster_up(host, file, path.stat().st_size):
+        if not _is_upload_faster_compressed(host, file, path.stat().st_size):
             return host.run(command, file, sent=sent)
         return host.run(command, io.BufferedReader(_Compressed(file, sent)))
 
@@ -50,10 +50,10 @@ def download(
 
     Raises `zlib.error` for damaged compressed data.
     """
-    speed = FAST if size is not None and size < SMALL else _speed_down(host, _probe_size(size))
+    speed = FAST if size is not None and size < SMALL else _measure_download_speed(host, _probe_size(size))
     if speed < FAST:
         command = command.after(scripts.load("transfer/slow_line"), f"{speed:.0f}")
-        out = _Plain(out).take
+        out = _Decompressor(out).take
     host.stream(command, stdin, out, err)
 
 
@@ -61,7 +61,7 @@ def _probe_size(size: int | None) -> int:
     return SAMPLE if size is None else min(SAMPLE, size // 64)
 
 
-def _faster_up(host: Host, file: BinaryIO, size: int) -> bool:
+def _is_upload_faster_compressed(host: Host, file: BinaryIO, size: int) -> bool:
     """Try gzip on parts from all over the file. The line is timed only for data that shrinks."""
     if size < SMALL:
         return False
@@ -73,27 +73,30 @@ def _faster_up(host: Host, file: BinaryIO, size: int) -> bool:
     began = time.monotonic()
     if len(zlib.compress(sample, 1)) > WORTH * len(sample):
         return False
-    compressing = time.monotonic() - began
+    compressing_seconds = time.monotonic() - began
     probe = Command(scripts.load("transfer/probe_up"), about=TIMING, root=False, writes=False, timeout=600)
-    said = host.run(probe, bytes(len(sample)), check=False).text.strip()
-    plain = (untrusted.seconds(said) or 0.0) / 1e6
-    return plain > len(sample) / FAST and compressing <= WORTH * plain
+    microseconds = host.run(probe, bytes(len(sample)), check=False).text.strip()
+    sending_seconds = (untrusted.seconds(microseconds) or 0.0) / 1e6
+    return sending_seconds > len(sample) / FAST and compressing_seconds <= WORTH * sending_seconds
 
 
-def _speed_down(host: Host, size: int) -> float:
-    """Measure the bytes a second from a host, after the first piece: it has waited for the command to start."""
+def _measure_download_speed(host: Host, size: int) -> float:
+    """Measure the bytes a second from a host. The first piece is not counted: its time includes the command's start."""
     arrivals: list[tuple[float, int]] = []
     probe = Command(scripts.load("transfer/probe_down"), (str(size),), about=TIMING, root=False, writes=False)
 
-    def arrived(data: bytes) -> None:
+    def note_arrival(data: bytes) -> None:
         arrivals.append((time.monotonic(), len(data)))
         if sum(count for _, count in arrivals) > size:
             raise Failed(f"{host.name}: {TIMING}: the host sent more than was asked for", "check that host")
 
-    host.stream(probe, None, arrived, lambda said: None)
+    host.stream(probe, None, note_arrival, lambda stderr: None)
     if len(arrivals) < 2:
         return FAST
-    return sum(count for _, count in arrivals[1:]) / max(arrivals[-1][0] - arrivals[0][0], 1e-9)
+    first_time, _ = arrivals[0]
+    last_time, _ = arrivals[-1]
+    received = sum(count for _, count in arrivals[1:])
+    return received / max(last_time - first_time, 1e-9)
 
 
 class _Compressed(io.RawIOBase):
@@ -123,7 +126,7 @@ class _Compressed(io.RawIOBase):
 
 
 @dataclass
-class _Plain:
+class _Decompressor:
     """Passes a stream on, and decompresses it if it is gzip's: in bounded pieces, however far it expands."""
 
     out: Take

@@ -28,7 +28,7 @@ logging.getLogger("paramiko").addHandler(logging.NullHandler())
 SESSION_WAIT = 30.0
 """Seconds to wait while a server is at its limit of open sessions (MaxSessions)."""
 PROHIBITED_WAIT = 2.0
-"""The same if it calls a session prohibited. Old servers say so at their limit, which our spare shells may have filled."""
+"""Seconds to wait while sessions are "prohibited". Old servers say so at their limit, which our spare shells may fill."""
 NO_REASON = "Unable to open channel."
 """paramiko's message for a refused channel when another thread has taken the real reason: a transport keeps only one
 (`Transport.get_exception`). A retry gets its own reason."""
@@ -51,14 +51,14 @@ class Link:
     """Why we gave the connection up; empty until then."""
     forwards: dict[int, Callable[[paramiko.Channel], None]] = field(default_factory=dict)
     _over: threading.Event = field(default_factory=threading.Event)
-    _global: threading.Lock = field(default_factory=threading.Lock)
+    _request_lock: threading.Lock = field(default_factory=threading.Lock)
 
     def __post_init__(self) -> None:
-        self.spares = SpareShells(self._waiting_shell)
+        self.spares = SpareShells(self._start_spare_shell)
 
     @property
     def alive(self) -> bool:
-        """Whether it still works. The socket knows first: paramiko marks a transport only after calls have failed."""
+        """Whether the connection works. The socket is asked too: paramiko marks a transport only after calls have failed."""
         return not self.lost and not self.pulse.ended and self.transport.is_active()
 
     @property
@@ -69,10 +69,10 @@ class Link:
     @property
     def ending(self) -> str:
         """Say why the connection ended; empty if we do not know."""
-        seen = getattr(self.transport, "saved_exception", None)
-        if self.lost or seen is None or self.alive:
+        error = getattr(self.transport, "saved_exception", None)
+        if self.lost or error is None or self.alive:
             return self.lost
-        return "the host closed it" if isinstance(seen, EOFError) else f"{type(seen).__name__}: {seen}"
+        return "the host closed it" if isinstance(error, EOFError) else f"{type(error).__name__}: {error}"
 
     def watch(self) -> None:
         """Close the transport once the peer stops responding. That unblocks whatever waits on it.
@@ -81,25 +81,25 @@ class Link:
         so that time in which this computer slept does not count against the peer.
         """
         tick = min(1.0, self.patience.ask_after / 3)
-        silent = 0.0
-        seen = self.pulse.seen
+        silent_seconds = 0.0
+        bytes_received = self.pulse.seen
         asking: threading.Thread | None = None
         while not self._over.wait(tick) and self.transport.is_active():
-            heard = self.pulse.seen != seen
-            silent = 0.0 if heard else silent + tick
-            seen = self.pulse.seen
-            if silent >= self.patience.lost_after:
+            heard = self.pulse.seen != bytes_received
+            silent_seconds = 0.0 if heard else silent_seconds + tick
+            bytes_received = self.pulse.seen
+            if silent_seconds >= self.patience.lost_after:
                 self.give_up(f"no response for {self.patience.lost_after:g} s")
             elif self.unread > UNREAD:
                 self.give_up("the host sent more data than was requested")
-            elif silent >= self.patience.ask_after and not (asking and asking.is_alive()):
+            elif silent_seconds >= self.patience.ask_after and not (asking and asking.is_alive()):
                 asking = start_thread(f"ssh-ask-{self.host}", self.ask)
 
     @property
     def unread(self) -> int:
         """Count the received bytes that are still unread. A server may ignore its window."""
         channels = self.transport._channels.values()  # type: ignore[attr-defined]
-        return sum(len(each.in_buffer) + len(each.in_stderr_buffer) for each in channels)
+        return sum(len(channel.in_buffer) + len(channel.in_stderr_buffer) for channel in channels)
 
     def ask(self) -> None:
         """Send a request that every server must answer, if only with a refusal. ssh forwards no global requests."""
@@ -110,8 +110,8 @@ class Link:
                 self.global_request("keepalive@openssh.com")
 
     def global_request(self, kind: str, data: tuple[Any, ...] | None = None) -> paramiko.Message | None:
-        """One at a time: the answers carry no number."""
-        with self._global:
+        """Send a global request and wait for its answer. Only one is sent at a time, because answers carry no number."""
+        with self._request_lock:
             return self.transport.global_request(kind, data, wait=True)
 
     def session(self, line: str) -> paramiko.Channel:
@@ -132,12 +132,12 @@ class Link:
         channel = self.spares.take()
         if channel is None:
             return self.session(line)
-        with suppress(OSError, EOFError):  # the exit code will tell
+        with suppress(OSError, EOFError):  # the exit code reports the failure
             channel.sendall(f"{line}\n".encode())
         return channel
 
-    def _waiting_shell(self) -> paramiko.Channel | None:
-        """None if that fails: a command meets the same trouble in a session of its own, and reports it."""
+    def _start_spare_shell(self) -> paramiko.Channel | None:
+        """Start a shell that waits for a command. None if that fails: the command then opens a session, and reports why."""
         with suppress(OSError, EOFError, paramiko.SSHException):
             channel = self.transport.open_session(timeout=self.patience.connect)
             channel.exec_command(waiting_line())
@@ -151,13 +151,14 @@ class Link:
         just closed. So a refusal is retried for a while.
         """
         began = time.monotonic()
-        # A silent host is for the watchdog to judge, so this waits longer than that does.
+        # The watchdog decides when a silent host is lost, so this timeout is longer than the watchdog's.
         timeout = self.patience.connect + self.patience.lost_after
         while True:
             try:
                 return self.transport.open_session(timeout=timeout)
             except paramiko.ChannelException as error:
-                if time.monotonic() - began > (PROHIBITED_WAIT if error.code == 1 else SESSION_WAIT):
+                longest_wait = PROHIBITED_WAIT if error.code == 1 else SESSION_WAIT
+                if time.monotonic() - began > longest_wait:
                     raise Unreachable(
                         f"{self.host}: {self.server} refuses to open another session: {error.text}",
                         "check MaxSessions in its sshd_config",
@@ -233,11 +234,14 @@ class Link:
             )
         port = int(answer.get_int())
         self.forwards[port] = handler
-        self.transport._tcp_handler = self._arrived  # type: ignore[attr-defined]
+        self.transport._tcp_handler = self._accept_forwarded  # type: ignore[attr-defined]
         return port
 
-    def _arrived(self, channel: paramiko.Channel, origin: tuple[str, int], server: tuple[str, int]) -> None:
-        handler = self.forwards.get(server[1])
+    def _accept_forwarded(
+        self, channel: paramiko.Channel, origin: tuple[str, int], server: tuple[str, int]
+    ) -> None:
+        _, port = server
+        handler = self.forwards.get(port)
         if handler is None:
             channel.close()
         else:
@@ -255,9 +259,9 @@ class Link:
         if not self.alive:
             raise self.give_up()
 
-    def give_up(self, seen: str = "") -> ConnectionLost:
+    def give_up(self, reason: str = "") -> ConnectionLost:
         """Close the connection, and return the error to report. Every later call fails too, with the first reason."""
-        self.lost = self.ending or seen.strip(" .") or "the connection was closed"
+        self.lost = self.ending or reason.strip(" .") or "the connection was closed"
         self.close()
         return ConnectionLost(
             f"{self.host}: lost the SSH connection to {self.server}: {self.lost}",
@@ -268,7 +272,7 @@ class Link:
     def close(self) -> None:
         """Close everything; safe to call twice and from any thread."""
         self._over.set()
-        with suppress(Exception):  # closing has nothing left to save
+        with suppress(Exception):  # an error while closing loses nothing
             self.transport.close()
         with suppress(Exception):
             self.pulse.close()

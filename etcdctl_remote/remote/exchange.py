@@ -94,9 +94,9 @@ class Endless(Exception):
 
 
 def pump(channel: Channel, output: Captured, until: Callable[[], bool], deadline: float) -> bool:
-    """Read both outputs until `until()` or the end of the channel; say whether it ended.
+    """Read both outputs until `until()` or the end of the channel; return whether the channel ended.
 
-    Raises Late at the deadline (a `time.monotonic()` value), Endless once more than `LARGEST` of one is held.
+    Raises Late at the deadline (a `time.monotonic()` value), Endless once an output exceeds `LARGEST`.
     """
     poll = select.poll()
     poll.register(channel.fileno(), select.POLLIN)
@@ -188,7 +188,10 @@ class Feed:
                 self.sent(len(piece))
         if self.error is None:
             with suppress(OSError, EOFError):
-                self.channel.sendall(self.last) if self.last else self.channel.shutdown_write()
+                if self.last:
+                    self.channel.sendall(self.last)
+                else:
+                    self.channel.shutdown_write()
 
     def read(self) -> bytes:
         """Read one piece. If that fails, stop the command too: it must not act on half an input."""
@@ -201,8 +204,11 @@ class Feed:
 
 
 def feed(channel: Channel, stdin: bytes | BinaryIO, sent: Callable[[int], None] | None) -> Feed:
-    """Send the input: at once if it is small, else beside the reading."""
+    """Send the input: at once if it is small, and otherwise from a thread while the outputs are read."""
     small = isinstance(stdin, bytes) and len(stdin) <= INLINE
     feeding = Feed(channel, io.BytesIO(stdin) if isinstance(stdin, bytes) else stdin, sent)
-    (feeding.run if small else feeding.start)()
+    if small:
+        feeding.run()
+    else:
+        feeding.start()
     return feeding

@@ -34,15 +34,15 @@ LATE = 79
 LOST = "lost"
 """What the script prints if this run had the lock, and no run has it now."""
 
-_FIND = "`sudo sh -c 'ls -l /proc/[0-9]*/fd/* 2>&1 | grep run/etcdctl-remote'`"
-"""Shows which process has the files open."""
+_FIND_HOLDER = "`sudo sh -c 'ls -l /proc/[0-9]*/fd/* 2>&1 | grep run/etcdctl-remote'`"
+"""The command that shows which process has the lock files open."""
 
 
 class Terms(Protocol):
     """The conditions that a command must meet before it starts."""
 
     def under(self, command: Command, now: datetime, *, ends: bool = True) -> Command:
-        """The same command with these conditions. `ends`: whether its host kills it once its time is up."""
+        """Add these conditions to a command. `ends` says whether the host kills the command once its time is up."""
         ...
 
 
@@ -55,12 +55,14 @@ class Fence:
     holder: str
 
     def under(self, command: Command, now: datetime, *, ends: bool = True) -> Command:
-        """The same command under the lock; one that only reads, or is not root, stays as it is."""
+        """Put a command under the lock, unless it only reads or does not run as root."""
         if not (command.writes and command.root):
             return command
-        what = _described(command.about, now) + (f", for {command.timeout:g} s at most" if ends else "")
-        own = (self.busy, self.lock, self.holder, what, "ends" if ends else "")
-        return command.after(scripts.load("lock/under"), *own)
+        description = _described(command.about, now) + (
+            f", for {command.timeout:g} s at most" if ends else ""
+        )
+        guard_args = (self.busy, self.lock, self.holder, description, "ends" if ends else "")
+        return command.after(scripts.load("lock/under"), *guard_args)
 
 
 @dataclass(frozen=True)
@@ -72,11 +74,11 @@ class Beside:
     whose: str
 
     def under(self, command: Command, now: datetime, *, ends: bool = True) -> Command:
-        """The same command, run exclusively. One that ends by itself, only reads or is not root stays as it is."""
+        """Make a command exclusive, unless it ends by itself, only reads or does not run as root."""
         if ends or not (command.writes and command.root):
             return command
-        own = (self.busy, self.lock, _described(f"{command.about} for {self.whose}", now))
-        return command.after(scripts.load("lock/beside"), *own)
+        guard_args = (self.busy, self.lock, _described(f"{command.about} for {self.whose}", now))
+        return command.after(scripts.load("lock/beside"), *guard_args)
 
 
 @dataclass
@@ -105,7 +107,7 @@ def _described(about: str, now: datetime) -> str:
 
 @dataclass
 class Fenced:
-    """A host whose writing commands run under such conditions; see `Host`."""
+    """A `Host` whose writing commands start only if they meet the `terms`."""
 
     name: str
     host: Host
@@ -120,11 +122,11 @@ class Fenced:
         sent: Callable[[int], None] | None = None,
     ) -> Result:
         """Run under the lock; Refused if another run has taken it meanwhile."""
-        under = self._under(command)
-        with self._explained(under is not command):
-            result = self.host.run(under, stdin, check=check, sent=sent)
-        said = result.stderr.decode("utf-8", "replace")
-        if under is not command and (problem := refused(self.name, command.about, result.exit, said)):
+        guarded = self._under(command)
+        with self._explain_refusal(guarded is not command):
+            result = self.host.run(guarded, stdin, check=check, sent=sent)
+        stderr = result.stderr.decode("utf-8", "replace")
+        if guarded is not command and (problem := refused(self.name, command.about, result.exit, stderr)):
             raise problem
         return result
 
@@ -141,9 +143,9 @@ class Fenced:
         return self.host.stream(self._under(command, ends=False), stdin, out, err)
 
     def hold(self, command: Command, stdin: bytes = b"") -> Held:
-        under = self._under(command, ends=False)
-        with self._explained(under is not command):
-            return self.host.hold(under, stdin)
+        guarded = self._under(command, ends=False)
+        with self._explain_refusal(guarded is not command):
+            return self.host.hold(guarded, stdin)
 
     def refuse_recorded(self) -> None:
         self.host.refuse_recorded()
@@ -161,22 +163,22 @@ class Fenced:
         return self.terms.under(command, datetime.now(UTC), ends=ends)
 
     @contextmanager
-    def _explained(self, changed: bool) -> Iterator[None]:
+    def _explain_refusal(self, has_guard: bool) -> Iterator[None]:
         """Turn a guard's exit code into an error that says what blocks the command."""
         try:
             yield
         except CommandFailed as error:
-            if changed and (problem := refused(self.name, error.about, error.exit_status, error.stderr)):
+            if has_guard and (problem := refused(self.name, error.about, error.exit_status, error.stderr)):
                 raise problem from error
             raise
 
 
-def refused(host: str, about: str, code: int, said: str) -> Problem | None:
+def refused(host: str, about: str, code: int, stderr: str) -> Problem | None:
     """Say why a guard did not run its command; None if the exit code is the command's own."""
     if code == TAKEN:
-        return taken(host, said)
+        return taken(host, stderr)
     if code == BUSY:
-        return still_busy(host, said)
+        return still_busy(host, stderr)
     if code == LATE:
         return Overdue(
             f"{host}: {about}: not run: its safety check had expired",
@@ -193,35 +195,36 @@ def taken(host: str, text: str) -> Problem:
             f"{host}: this run has lost the cluster's lock, and makes no more changes on this host",
             "run the task again",
         )
-    described, process, *_ = *text.strip().split("\n"), ""
-    free = f"run `sudo kill {process}` on {host} to free the lock there; the next run names any other locked host"
+    holder_json, _, rest = text.strip().partition("\n")
+    process, _, _ = rest.partition("\n")
+    how_to_free = f"run `sudo kill {process}` on {host} to free the lock there; the next run names any other locked host"
     if not re.fullmatch(r"[0-9]{1,10}", process):
-        free = f"run {_FIND} on {host} to see which process has the lock"
+        how_to_free = f"run {_FIND_HOLDER} on {host} to see which process has the lock"
     hint = (
         "wait for that run to finish. If its computer is off or disconnected, the lock expires in 30 seconds. "
-        f"If the run hangs, {free}"
+        f"If the run hangs, {how_to_free}"
     )
     try:
-        holder = json.loads(described)
+        holder = json.loads(holder_json)
         who, task, since = (untrusted.line(holder[key], 200) for key in ("who", "task", "since"))
-        seen = f"{who} has been running {task} since {since}"
+        activity = f"{who} has been running {task} since {since}"
     except (ValueError, KeyError, TypeError, RecursionError):
-        seen = "another run is active"
-    return Locked(f"{host}: the cluster is locked: {seen}", hint)
+        activity = "another run is active"
+    return Locked(f"{host}: the cluster is locked: {activity}", hint)
 
 
 def still_busy(host: str, text: str) -> Problem:
     """Name the command that another run started and left running."""
-    end = f"stop it with `sudo kill PROCESS` on {host}"
+    how_to_stop = f"stop it with `sudo kill PROCESS` on {host}"
     if not text.strip():
-        end = f"run {_FIND} on {host} to find its process"
+        how_to_stop = f"run {_FIND_HOLDER} on {host} to find its process"
     return Refused(
         f"{host}: a command of another run is still running: {listed(text)}",
-        f"wait until it finishes, then run the task again. If it hangs, {end}",
+        f"wait until it finishes, then run the task again. If it hangs, {how_to_stop}",
     )
 
 
 def listed(text: str) -> str:
     """Describe the commands that run on a host, as they recorded themselves."""
-    said = "; ".join(text.strip().split("\n"))
-    return untrusted.line(said, 1000) or "an unknown command"
+    commands = "; ".join(text.strip().split("\n"))
+    return untrusted.line(commands, 1000) or "an unknown command"

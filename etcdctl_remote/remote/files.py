@@ -35,7 +35,7 @@ USUAL_SIZE = 32 << 20
 
 
 WRITE_ONLY = Command(scripts.load("files/write"))
-"""Writes, and does nothing more."""
+"""The command that writes files, and does nothing more."""
 
 
 def write(
@@ -65,16 +65,16 @@ def written(
     nonce: str,
     by: Command = WRITE_ONLY,
 ) -> tuple[Command, bytes]:
-    """Build the command and its input; pure but for the nonce it is given."""
+    """Build the command that writes these files, and its input. `nonce` names the temporary directories."""
     placed = [file.path for file in files] + [link.path for link in links]
     for path in placed + [entry.path for entry in dirs]:
         refuse_odd(path)
-    places = dict.fromkeys(posixpath.dirname(path) for path in placed)
-    aside = {place: posixpath.join(place, f".etcdctl-remote.{nonce}") for place in places}
+    parents = dict.fromkeys(posixpath.dirname(path) for path in placed)
+    aside = {place: posixpath.join(place, f".etcdctl-remote.{nonce}") for place in parents}
     payload = archive(files, links, aside)
     args = [f"sum={content_sum(files)}", f"need={kib(len(payload))}", *entries(files, dirs, links, aside)]
-    keys = any(file.secret for file in files)
-    return replace(by, args=(*by.args, *args), about=about(files, dirs, links), secret=keys), payload
+    has_secret = any(file.secret for file in files)
+    return replace(by, args=(*by.args, *args), about=about(files, dirs, links), secret=has_secret), payload
 
 
 def entries(
@@ -97,7 +97,7 @@ def entries(
 
 
 def refuse_odd(path: str) -> None:
-    """Paths are absolute and hold no NUL; everything else is quoted."""
+    """Refuse a path that is relative, ends in a slash or holds a NUL. All other characters are quoted."""
     if not path.startswith("/") or path.endswith("/") or "\0" in path:
         raise UsageError(f"not an absolute file path: {path!r}")
 
@@ -196,9 +196,9 @@ def download(host: Host, url: str, login: Login | None, remote: str, sha256: str
         if error.exit_status != BAD_SUM:
             raise explained(error) from error
         # A line with a URL may show the login, or the token of a redirect.
-        said = [line for line in error.stderr.splitlines() if line.strip() and "://" not in line]
-        return untrusted.line(said[0]) if said else "no message"
-    except Refused as refused:  # sudo would record the login; any other refusal meets the upload too
+        messages = [line for line in error.stderr.splitlines() if line.strip() and "://" not in line]
+        return untrusted.line(messages[0]) if messages else "no message"
+    except Refused as refused:  # sudo would record the login; any other refusal also stops the upload
         return bare(host.name, refused)
     return ""
 

@@ -79,7 +79,7 @@ class Fleet:
         meanwhile: Callable[[], object] = lambda: None,
         called: str = "host",
     ) -> tuple[Fleet, dict[str, Problem]]:
-        """Connect to all nodes at once; the fleet, and why the others are not in it.
+        """Connect to all nodes at once. Return the fleet, and the problem of each node that is not in it.
 
         With `require_all` one unreachable host is an error that names every one of them.
         `password` is called for sudo's password and for passphrases, at most once each, for
@@ -90,7 +90,7 @@ class Fleet:
         connector = _Connector(cluster, read_only, password, patience, tell)
         fleet = cls({}, [connector.close], reconnect=connector.reconnect)
         try:
-            found = fleet.spread(
+            outcomes = fleet.spread(
                 {node.name: node for node in cluster.nodes}, connector.connect, HOSTS, meanwhile
             )
         except BaseException:
@@ -98,17 +98,18 @@ class Fleet:
             raise
         if connector.unchecked:
             tell(UNCHECKED.format(", ".join(sorted(connector.unchecked))))
-        failures = {name: error for name, error in found.items() if isinstance(error, Exception)}
-        if failures and (require_all or not all(isinstance(error, Problem) for error in failures.values())):
+        failures = {name: error for name, error in outcomes.items() if isinstance(error, Exception)}
+        unexpected = any(not isinstance(error, Problem) for error in failures.values())
+        if unexpected or (failures and require_all):
             fleet.close()
             raise gather(failures, "connect")
-        fleet.hosts = {name: host for name, host in found.items() if not isinstance(host, Exception)}
+        fleet.hosts = {name: host for name, host in outcomes.items() if not isinstance(host, Exception)}
         return fleet, {name: error for name, error in failures.items() if isinstance(error, Problem)}
 
     def each(
         self, do: Callable[[Host], T], hosts: Collection[str] | None = None, doing: str = "the step"
     ) -> dict[str, T]:
-        """Do the same on the named hosts, or on all; the results by host name.
+        """Call `do` for the named hosts, or for all, and return the results by host name.
 
         Waits for all of them. If any failed, raises one error of the gravest kind with a line
         for each host that failed.
@@ -116,10 +117,10 @@ class Fleet:
         chosen = {name: host for name, host in self.hosts.items() if hosts is None or name in hosts}
         if missing := set(hosts or ()) - set(chosen):
             raise Failed(f"{doing}: not connected to {', '.join(sorted(missing))}")
-        found = self.spread(chosen, do)
-        if failures := {name: error for name, error in found.items() if isinstance(error, Exception)}:
+        outcomes = self.spread(chosen, do)
+        if failures := {name: error for name, error in outcomes.items() if isinstance(error, Exception)}:
             raise gather(failures, doing)
-        return {name: value for name, value in found.items() if not isinstance(value, Exception)}
+        return {name: value for name, value in outcomes.items() if not isinstance(value, Exception)}
 
     def spread(
         self,
@@ -128,7 +129,7 @@ class Fleet:
         workers: int = WORKERS,
         meanwhile: Callable[[], object] = lambda: None,
     ) -> dict[str, T | Exception]:
-        """Call `do` for each item, at most so many at a time; a result or an exception for each.
+        """Call `do` for each item, at most `workers` at a time. Return a result or an exception for each.
 
         The calling thread runs `meanwhile` before it waits, unless it does the only item itself.
         """
@@ -171,7 +172,7 @@ class Fleet:
             yield
         except BaseException:
             if main:
-                signal.signal(signal.SIGINT, lambda *_: _leave(restore))
+                signal.signal(signal.SIGINT, lambda *_: _exit_at_once(restore))
             self.stopping.set()
             self.close()
             end = time.monotonic() + ENDING
@@ -187,7 +188,7 @@ class Fleet:
             closer()
 
 
-def _leave(restore: Callable[[], None]) -> None:
+def _exit_at_once(restore: Callable[[], None]) -> None:
     restore()
     os._exit(130)
 
@@ -199,7 +200,7 @@ def terminal_state() -> Callable[[], None]:
     except OSError:  # there is no terminal, so nothing to restore
         return lambda: None
     try:
-        found = termios.tcgetattr(descriptor)
+        saved = termios.tcgetattr(descriptor)
     except termios.error:
         return lambda: None
     finally:
@@ -207,12 +208,12 @@ def terminal_state() -> Callable[[], None]:
 
     def restore() -> None:
         with suppress(OSError, termios.error):
-            again = os.open("/dev/tty", os.O_RDWR | os.O_NOCTTY)
+            terminal = os.open("/dev/tty", os.O_RDWR | os.O_NOCTTY)
             try:
-                if termios.tcgetattr(again) != found:  # setting it would stop a run in the background
-                    termios.tcsetattr(again, termios.TCSANOW, found)
+                if termios.tcgetattr(terminal) != saved:  # setting it would stop a run in the background
+                    termios.tcsetattr(terminal, termios.TCSANOW, saved)
             finally:
-                os.close(again)
+                os.close(terminal)
 
     return restore
 
@@ -249,15 +250,15 @@ class _Connector:
         self._slots = defaultdict[tuple[str, int], threading.Semaphore](lambda: threading.Semaphore(LOGINS))
         self._began = time.monotonic()
         self._gateways: Gateways | None = None
-        self._open: list[Callable[[], None]] = []
+        self._closers: list[Callable[[], None]] = []
         self._closed = False
-        self._seen: list[KnownKey] = []
+        self._new_host_keys: list[KnownKey] = []
         self._hosts: dict[str, tuple[NodeSpec, SshHost]] = {}
 
     def connect(self, node: NodeSpec) -> Host:
         """Connect to a node. If it times out slowly, report that now: the run may still wait for other nodes."""
         try:
-            host = self._connected(node)
+            host = self._open_host(node)
         except Unanswered:
             if time.monotonic() - self._began > SOON and not self._closed:
                 self.tell(f"{node.name} is unreachable")
@@ -271,15 +272,15 @@ class _Connector:
         host.close()
         if self._closed:
             raise KeyboardInterrupt
-        host.link = self._connected(node).link
+        host.link = self._open_host(node).link
 
-    def _connected(self, node: NodeSpec) -> SshHost:
+    def _open_host(self, node: NodeSpec) -> SshHost:
         """Resolve the route, then connect."""
         ssh_route = route(node.ssh, node.host)
-        if any(each.unchecked for each in (*ssh_route.hops, ssh_route.target)):
+        if any(server.unchecked for server in (*ssh_route.hops, ssh_route.target)):
             self.unchecked.add(node.name)
         if self.read_only:
-            ssh_route = ssh_route.remembering(self._seen)
+            ssh_route = ssh_route.remembering(self._new_host_keys)
         patience = self.patience or Timeouts(connect=node.ssh.timeout)
         with self._lock:
             slot = self._slots[ssh_route.target.host, ssh_route.target.port]
@@ -288,7 +289,7 @@ class _Connector:
         link.spares.fill()
         host = SshHost(node.name, link, self.sudo, self.read_only, sudo=link.server.user != "root")
         with self._lock:
-            self._open.append(link.close)
+            self._closers.append(link.close)
             closed = self._closed
         if closed:
             link.close()
@@ -310,6 +311,8 @@ class _Connector:
     def close(self) -> None:
         with self._lock:
             self._closed = True
-            closers = [*self._open, *([self._gateways.close] if self._gateways else [])]
+            closers = list(self._closers)
+            if self._gateways:
+                closers.append(self._gateways.close)
         for closer in closers:
             closer()

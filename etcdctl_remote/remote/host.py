@@ -23,16 +23,16 @@ class Command:
     script: Script
     args: tuple[str, ...] = ()
     about: str = ""
-    """What it does, for errors and progress: "start etcd.service"."""
+    """What the command does, for errors and progress: "start etcd.service"."""
     root: bool = True
     writes: bool = True
     """False only for pure reads. A read-only connection refuses every other command."""
     timeout: float = 60.0
     """Seconds for the whole command, connection trouble included."""
     secret: bool = False
-    """Whether it is given keys or passwords: Refused where sudo would record them."""
+    """Whether the command is given keys or passwords. It is then refused where sudo would record them."""
     detects_log: bool = False
-    """Whether its script must be able to detect sudo's recording: see `sudo_log`."""
+    """Whether the script must be able to detect sudo's recording: see `sudo_log`."""
 
     def after(self, first: Script, *args: str) -> Command:
         """Return the same command, with another script and its arguments before it."""
@@ -59,15 +59,15 @@ class Held(Protocol):
     first_line: str
 
     def ended(self) -> str:
-        """Say why it has ended, as far as we know; empty while it runs."""
+        """Say why the command has ended, as far as we know; empty while it runs."""
         ...
 
     def beat(self) -> None:
-        """Send it an empty line as a heartbeat. Harmless if it has ended."""
+        """Send the command an empty line as a heartbeat. Harmless if it has ended."""
         ...
 
     def close(self, patience: float = 2.0) -> None:
-        """Stop it, and wait at most `patience` seconds until it is gone. Its lock is then free."""
+        """Stop the command, and wait at most `patience` seconds until it is gone. Its lock is then free."""
         ...
 
 
@@ -140,7 +140,7 @@ class Host(Protocol):
         ...
 
     def relay(self, address: str, port: int) -> Tunnel:
-        """Open such a connection through the host's bash, for when its sshd forbids `dial`.
+        """Open a TCP connection through the host's bash, for when its sshd forbids `dial`.
 
         We must be the side that sends first. If the connection fails, the tunnel ends before its first byte.
         """

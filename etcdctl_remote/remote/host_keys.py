@@ -87,14 +87,20 @@ def parse(line: str, file: Path, number: int) -> KnownKey | None:
     if not fields or fields[0].startswith("#") or fields[0] == "@cert-authority":
         return None
     revoked = fields[0] == "@revoked"
-    if len(fields) < 3 + revoked or (fields[0].startswith("@") and not revoked):
+    if revoked:
+        fields = fields[1:]
+    elif fields[0].startswith("@"):
         return None
-    names, *rest = fields[revoked:]
+    if len(fields) < 3:
+        return None
+    names, kind, encoded = fields[:3]
     try:
-        blob = base64.b64decode(rest[1], validate=True)
+        blob = base64.b64decode(encoded, validate=True)
     except (ValueError, binascii.Error):
         return None
-    return KnownKey(names, rest[0], blob, revoked, file, number) if whole(rest[0], blob) else None
+    if not whole(kind, blob):
+        return None
+    return KnownKey(names, kind, blob, revoked=revoked, file=file, line=number)
 
 
 def whole(kind: str, blob: bytes) -> bool:
@@ -111,8 +117,8 @@ def whole(kind: str, blob: bytes) -> bool:
 
 def known_keys(server: Server) -> list[KnownKey]:
     """Everything the files say about a server, in their order."""
-    found = [key for file in server.known_hosts for key in read(file) if covers(key, server.key_name)]
-    return found + [key for key in server.remembered or () if key.names == server.key_name]
+    stored = [key for file in server.known_hosts for key in read(file) if covers(key, server.key_name)]
+    return stored + [key for key in server.remembered or () if key.names == server.key_name]
 
 
 def known_kinds(server: Server) -> tuple[str, ...]:
@@ -144,8 +150,15 @@ def verify(server: Server, offered: OfferedKey, host: str) -> None:
         if server.remembered is None:
             append(server, offered, host)
         else:
-            seen = KnownKey(server.key_name, offered.kind, offered.blob, False, Path("(seen just now)"), 0)
-            server.remembered.append(seen)
+            new_key = KnownKey(
+                server.key_name,
+                offered.kind,
+                offered.blob,
+                revoked=False,
+                file=Path("(seen just now)"),
+                line=0,
+            )
+            server.remembered.append(new_key)
 
 
 def refuse_revoked(known: Iterable[KnownKey], offered: OfferedKey, server: Server, host: str) -> None:
@@ -160,7 +173,7 @@ def refuse_revoked(known: Iterable[KnownKey], offered: OfferedKey, server: Serve
 
 
 def known_without_port(server: Server, offered: OfferedKey) -> bool:
-    """OpenSSH takes a key filed under the plain name for any port, if it is the same."""
+    """Whether the offered key is stored under the host's name without a port. OpenSSH accepts it then for any port."""
     if server.alias or server.port == 22:
         return False
     name = server.host.lower()
@@ -170,7 +183,7 @@ def known_without_port(server: Server, offered: OfferedKey) -> bool:
 
 
 def append(server: Server, offered: OfferedKey, host: str) -> None:
-    """Add one line to the first file, under a lock other processes honour too."""
+    """Add a key to the first known_hosts file, under a lock that other processes honour too."""
     file = server.known_hosts[0]
     try:
         file.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
@@ -182,10 +195,10 @@ def append(server: Server, offered: OfferedKey, host: str) -> None:
         ) from error
     with os.fdopen(handle, "ab") as stream:
         fcntl.flock(stream, fcntl.LOCK_EX)
-        since = [key for key in read(file) if covers(key, server.key_name)]
-        if since and all(key.blob != offered.blob for key in since):
-            raise changed(since, offered, server, host)
-        if not since:
+        added_meanwhile = [key for key in read(file) if covers(key, server.key_name)]
+        if added_meanwhile and all(key.blob != offered.blob for key in added_meanwhile):
+            raise changed(added_meanwhile, offered, server, host)
+        if not added_meanwhile:
             stream.write(line_for(file, server, offered))
             stream.flush()
             if file.is_file():
@@ -208,12 +221,14 @@ def unknown(offered: OfferedKey, server: Server, host: str) -> HostKeyRefused:
     folder = server.known_hosts[0].parent
     make = "" if folder.is_dir() else f"mkdir -p -m 700 {shlex.quote(str(folder))} && "
     scan = f"{make}ssh-keyscan -p {server.port} {server.host} >> {shlex.quote(str(server.known_hosts[0]))}"
-    elsewhere = server.alias or server.proxy_command  # ssh-keyscan would record another name, or not reach it
+    or_scan = f", or (without a jump host) run `{scan}`"
+    if server.alias or server.proxy_command:
+        or_scan = ""  # ssh-keyscan would record another name, or not reach the server
     return HostKeyRefused(
         f"{host}: the host key of {server} is unknown. The host offers {offered.kind} {offered.fingerprint}, and "
         f"{server.key_name} is not in {files}",
-        f"{_compare(offered)}. If the fingerprint matches, "
-        f"log in once with `{server.by_hand}`{'' if elsewhere else f', or (without a jump host) run `{scan}`'}. "
+        f"{_how_to_compare(offered)}. If the fingerprint matches, "
+        f"log in once with `{server.by_hand}`{or_scan}. "
         "To trust new hosts automatically, set `ssh: {host_keys: accept-new}`",
     )
 
@@ -224,13 +239,13 @@ def changed(known: list[KnownKey], offered: OfferedKey, server: Server, host: st
     return HostKeyRefused(
         f"{host}: the host key of {server} has changed: the known key is {old.kind} {fingerprint(old.blob)} "
         f"({old.file}:{old.line}), but the host offers {offered.kind} {offered.fingerprint}",
-        f"an attacker may be intercepting the connection. First {_compare(offered)}. Only if that shows the offered "
+        f"an attacker may be intercepting the connection. First {_how_to_compare(offered)}. Only if that shows the offered "
         f"fingerprint, run `ssh-keygen -R '{server.key_name}' -f {old.file}`, log in once with `{server.by_hand}`, "
         "then run the task again",
     )
 
 
-def _compare(offered: OfferedKey) -> str:
+def _how_to_compare(offered: OfferedKey) -> str:
     """Give the command that prints the host's own fingerprint of the offered type; other types would not match."""
     kind = next((kind for kind in ("ecdsa", "rsa") if kind in offered.kind), "ed25519")
     return f"run `ssh-keygen -lf /etc/ssh/ssh_host_{kind}_key.pub` on the host's console"

@@ -30,12 +30,13 @@ class Gateways:
         with self._lock:
             lock = self._locks.setdefault(hops, threading.Lock())
         with lock:
-            found = self._links.get(hops)
-            if found is None:
-                found = self._links[hops] = self._open(hops, host)
-        if isinstance(found, Problem):
-            raise found
-        return found
+            outcome = self._links.get(hops)
+            if outcome is None:
+                outcome = self._open(hops, host)
+                self._links[hops] = outcome
+        if isinstance(outcome, Problem):
+            raise outcome
+        return outcome
 
     def _open(self, hops: tuple[Server, ...], host: str) -> Link | Problem:
         try:
@@ -44,8 +45,8 @@ class Gateways:
                 f"jump host {hops[-1].host}",
                 self.keyring,
                 self.patience,
-                self.reach(hops[:-1], host),
-                hops[:-1],
+                via=self.reach(hops[:-1], host),
+                hops=hops[:-1],
             )
         except Problem as problem:
             return problem
@@ -59,4 +60,4 @@ class Gateways:
 def open_route(ssh_route: Route, host: str, gateways: Gateways, patience: Timeouts) -> Link:
     """Connect to a host through its hops."""
     via = gateways.reach(ssh_route.hops, host)
-    return open_link(ssh_route.target, host, gateways.keyring, patience, via, ssh_route.hops)
+    return open_link(ssh_route.target, host, gateways.keyring, patience, via=via, hops=ssh_route.hops)

@@ -21,7 +21,8 @@ def may_exist(path: Path) -> bool:
 
 def wants_touch(path: Path) -> bool:
     """Whether a key is on a FIDO token, which waits to be touched."""
-    return (public_blob(path) or b"")[4:7] == b"sk-"
+    blob = public_blob(path) or b""
+    return blob[4:].startswith(b"sk-")  # the key's type follows four bytes of length
 
 
 def public_blob(path: Path) -> bytes | None:
@@ -61,7 +62,7 @@ def _from_private(path: Path) -> bytes | None:
 
 
 def _first_public(data: bytes) -> bytes | None:
-    """Skip cipher, KDF and its options; after a count comes the public key."""
+    """Return the first public key of an OpenSSH key file. It follows the cipher, the KDF, the KDF's options and a count."""
     for _ in range(3):
         data = data[4 + int.from_bytes(data[:4], "big") :]
     size = int.from_bytes(data[4:8], "big")

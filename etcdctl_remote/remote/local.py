@@ -12,24 +12,24 @@ from .host import Command, Result
 
 @dataclass(frozen=True)
 class ThisComputer:
-    """Of `Host` it has only `name` and `run`. Commands run as the operator, in `folder`."""
+    """A `Host` with only `name` and `run`. Commands run as the operator, in `folder`."""
 
     name: str
     folder: Path
 
     def run(self, command: Command) -> Result:
         """Run to the end; CommandFailed on a non-zero exit."""
-        words = ["sh", "-c", command.script, "sh", *command.args]
+        argv = ["sh", "-c", command.script, "sh", *command.args]
         try:
-            done = subprocess.run(  # noqa: S603
-                words, cwd=self.folder, capture_output=True, timeout=command.timeout, check=False
+            process = subprocess.run(  # noqa: S603
+                argv, cwd=self.folder, capture_output=True, timeout=command.timeout, check=False
             )
         except subprocess.TimeoutExpired:
             raise TimedOut(
                 f"{self.name}: {command.about}: not finished after {command.timeout:g} s"
             ) from None
-        if done.returncode:
+        if process.returncode:
             raise CommandFailed(
-                self.name, command.about, done.returncode, done.stderr.decode("utf-8", "replace")
+                self.name, command.about, process.returncode, process.stderr.decode("utf-8", "replace")
             )
-        return Result(0, done.stdout, done.stderr)
+        return Result(0, process.stdout, process.stderr)

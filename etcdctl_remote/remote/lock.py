@@ -39,11 +39,11 @@ PATIENCE = 30.0
 RELEASE = 2.0
 """Seconds given to all hosts to free their locks at the end. A frozen host does not respond."""
 QUICK_RELEASE = 0.3
-"""The same after Ctrl-C: the connections are closed next, and that frees the locks too."""
+"""Seconds given to free the locks after Ctrl-C: the connections are closed next, and that frees the locks too."""
 BEAT = 5.0
 """Seconds between two heartbeats to the processes that hold our locks."""
 SILENCE = 30.0
-"""Seconds without a heartbeat after which they exit. Long enough for a laptop that is busy, or paused for a moment."""
+"""Seconds without a heartbeat after which a host frees our lock. Long enough for a busy or briefly paused laptop."""
 
 
 @dataclass(frozen=True)
@@ -53,16 +53,16 @@ class Lock:
     fence: Fence
     held: dict[str, Held] = field(default_factory=dict)
     left_out: dict[str, Problem] = field(default_factory=dict)
-    """Why the other hosts are not locked. Nothing is written there."""
+    """The hosts that could not be locked, each with the reason. Nothing is written there."""
 
     def fenced(self, fleet: Fleet) -> Fleet:
         """The hosts that are locked; every command that writes there does so under this lock."""
         locked = replace(fleet, hosts={name: fleet.hosts[name] for name in self.held})
-        return _on(locked, self.fence)
+        return _with_terms(locked, self.fence)
 
-    def beat(self, over: threading.Event) -> None:
-        """Send every host a regular heartbeat until `over` is set."""
-        while not over.wait(BEAT):
+    def beat(self, released: threading.Event) -> None:
+        """Send every host a regular heartbeat until `released` is set."""
+        while not released.wait(BEAT):
             for held in list(self.held.values()):
                 held.beat()
 
@@ -95,7 +95,7 @@ def hold(
     The first host by name is locked first and alone. So if two runs start together, one gets
     every lock and the other none. `tell` is told what we wait for.
     """
-    with _lock(fleet, who, task, now, path) as lock:
+    with _new_lock(fleet, who, task, now, path) as lock:
         names = sorted(fleet.hosts)
         for hosts in (names[:1], names[1:]):
             if hosts:
@@ -117,45 +117,45 @@ def hold_most(
     The hosts are tried one by one until one is locked, then the rest together. Another
     run's lock on any of them is still Refused.
     """
-    with _lock(fleet, who, task, None, path) as lock:
+    with _new_lock(fleet, who, task, None, path) as lock:
         lock.left_out.update(unreachable)
-        nodes = len(unreachable) + len(fleet.hosts)
+        node_count = len(unreachable) + len(fleet.hosts)
         waiting = sorted(fleet.hosts)
-        while waiting and 2 * len(lock.left_out) < nodes:
+        while waiting and 2 * len(lock.left_out) < node_count:
             hosts = waiting if lock.held else waiting[:1]
             waiting = waiting[len(hosts) :]
-            lock.left_out.update(_failures(lock, fleet, hosts, tell))
-        if 2 * len(lock.left_out) >= nodes:
-            raise _too_few(lock.left_out, nodes)
+            lock.left_out.update(_try_to_take(lock, fleet, hosts, tell))
+        if 2 * len(lock.left_out) >= node_count:
+            raise _too_few(lock.left_out, node_count)
         yield lock
 
 
 @contextmanager
-def _lock(fleet: Fleet, who: str, task: str, now: datetime | None, path: str) -> Iterator[Lock]:
+def _new_lock(fleet: Fleet, who: str, task: str, now: datetime | None, path: str) -> Iterator[Lock]:
     """Yield a lock that has no host yet. On exit, release it on every host that was locked."""
     since = (now or datetime.now(UTC)).isoformat(timespec="seconds")
     holder = json.dumps({"who": who, "task": task, "since": since, "run": secrets.token_hex(8)})
     lock = Lock(Fence(path, busy_file(path), holder))
     patience = RELEASE
-    over = threading.Event()
-    start_thread("lock-beat", lock.beat, over)
+    released = threading.Event()
+    start_thread("lock-beat", lock.beat, released)
     try:
         yield lock
     except KeyboardInterrupt:
         patience = QUICK_RELEASE
         raise
     finally:
-        over.set()
-        end = time.monotonic() + patience
-        fleet.spread(lock.held, lambda held: held.close(max(0.0, end - time.monotonic())))
+        released.set()
+        deadline = time.monotonic() + patience
+        fleet.spread(lock.held, lambda held: held.close(max(0.0, deadline - time.monotonic())))
 
 
 def beside(fleet: Fleet, whose: str, path: str = Layout.LOCK) -> Fleet:
     """Return the same hosts without a lock. A command can stay open there only while no other run is active."""
-    return _on(fleet, Beside(path, busy_file(path), whose))
+    return _with_terms(fleet, Beside(path, busy_file(path), whose))
 
 
-def _on(fleet: Fleet, terms: Terms) -> Fleet:
+def _with_terms(fleet: Fleet, terms: Terms) -> Fleet:
     return replace(fleet, hosts={name: Fenced(name, host, terms) for name, host in fleet.hosts.items()})
 
 
@@ -164,37 +164,39 @@ def busy_file(path: str) -> str:
     return f"{path.removesuffix('.lock')}.busy"
 
 
-def _failures(lock: Lock, fleet: Fleet, hosts: list[str], tell: Callable[[str], None]) -> dict[str, Problem]:
+def _try_to_take(
+    lock: Lock, fleet: Fleet, hosts: list[str], tell: Callable[[str], None]
+) -> dict[str, Problem]:
     """Lock these hosts, and return why some failed. Raises if another run has the lock, or two nodes are one host."""
-    found = fleet.spread({name: fleet.hosts[name] for name in hosts}, partial(_take, lock, tell))
-    failures = {name: error for name, error in found.items() if isinstance(error, Exception)}
-    ends = {
+    outcomes = fleet.spread({name: fleet.hosts[name] for name in hosts}, partial(_take, lock, tell))
+    failures = {name: error for name, error in outcomes.items() if isinstance(error, Exception)}
+    fatal = {
         name: error
         for name, error in failures.items()
         if isinstance(error, Locked | UsageError) or not isinstance(error, Problem)
     }
-    if ends:
-        raise gather(ends, "take the lock")
+    if fatal:
+        raise gather(fatal, "take the lock")
     return {name: error for name, error in failures.items() if isinstance(error, Problem)}
 
 
-def _too_few(left_out: Mapping[str, Problem], nodes: int) -> Problem:
+def _too_few(left_out: Mapping[str, Problem], node_count: int) -> Problem:
     problem = gather(left_out, "take the lock")
     if len(left_out) == 1:
         return problem
-    seen = f"{len(left_out)} of {nodes} hosts cannot be locked, and the task needs a majority; nothing was changed"
+    message = f"{len(left_out)} of {node_count} hosts cannot be locked, and the task needs a majority; nothing was changed"
     fix = (
         "; if the hosts are lost for good, `status` shows how to recover the cluster"
         if isinstance(problem, Unreachable)
         else ""
     )
-    return type(problem)(seen, f"{problem.hint}{fix}", problem.hosts)
+    return type(problem)(message, f"{problem.hint}{fix}", problem.hosts)
 
 
 def _take(lock: Lock, tell: Callable[[str], None], host: Host) -> None:
     """Take one host's lock, and wait for any command that an earlier run left running there."""
     fence = lock.fence
-    end = time.monotonic() + PATIENCE
+    deadline = time.monotonic() + PATIENCE
     announced = False
     args = (fence.lock, fence.busy, fence.holder, f"{SILENCE:g}")
     command = Command(scripts.load("lock/hold"), args, about=f"take the lock {fence.lock}", timeout=20.0)
@@ -212,7 +214,7 @@ def _take(lock: Lock, tell: Callable[[str], None], host: Host) -> None:
                 raise taken(host.name, error.stderr) from error
             if error.exit_status != BUSY:
                 raise
-            if time.monotonic() > end:
+            if time.monotonic() > deadline:
                 raise still_busy(host.name, error.stderr) from error
             if not announced:
                 tell(f"{host.name}: waiting for a command of another run: {listed(error.stderr)}")

@@ -1,7 +1,4 @@
-"""Log in with a key: the one the inventory names, the agent's, or those that OpenSSH would try.
-
-With `remote.connection` the only module that knows paramiko.
-"""
+"""Log in with a key: the one the inventory names, the agent's, or those that OpenSSH would try."""
 
 from __future__ import annotations
 
@@ -65,14 +62,17 @@ class SshKeys:
         for path in paths:
             try:
                 refuse_open_to_others(path)
-                yield self.load(path) if ask or not has_passphrase(path) else self._read_locked(path)
+                if ask or not has_passphrase(path):
+                    yield self.load(path)
+                else:
+                    yield self._load_without_asking(path)
             except LoginFailed as problem:
                 refused.append(problem)
 
-    def _read_locked(self, path: Path) -> paramiko.PKey:
+    def _load_without_asking(self, path: Path) -> paramiko.PKey:
         """Return a key that was unlocked before; LoginFailed if it was not."""
-        found = self._loaded.get(path)
-        return found if isinstance(found, paramiko.PKey) else read_key(path, no_passphrase(path).reveal)
+        key = self._loaded.get(path)
+        return key if isinstance(key, paramiko.PKey) else read_key(path, no_passphrase(path).reveal)
 
     def load(self, path: Path) -> paramiko.PKey:
         """Read a key file, asking for its passphrase if it has one."""
@@ -82,10 +82,10 @@ class SshKeys:
                     self._loaded[path] = self._read(path)
                 except Problem as problem:
                     self._loaded[path] = problem
-            found = self._loaded[path]
-        if isinstance(found, Problem):
-            raise found
-        return found
+            outcome = self._loaded[path]
+        if isinstance(outcome, Problem):
+            raise outcome
+        return outcome
 
     def _read(self, path: Path) -> paramiko.PKey:
         try:
@@ -114,19 +114,19 @@ class SshKeys:
 
         A key the inventory names comes before everything: it is the one that works.
         """
-        held = {key.blob: key for key in agent}
-        waiting: list[Path] = []
+        agent_keys = {key.blob: key for key in agent}
+        key_files: list[Path] = []
         for path in server.identities:
             blob = public_blob(path)
-            if blob in held:
-                yield held.pop(blob)
+            if blob in agent_keys:
+                yield agent_keys.pop(blob)
             elif path == server.required:
                 yield certified(self.load(path), server)
             else:
-                waiting.append(path)
+                key_files.append(path)
         if not server.identities_only:
-            yield from held.values()
-        for key in self.files(filter(may_exist, waiting), refused, ask=ask):
+            yield from agent_keys.values()
+        for key in self.files(filter(may_exist, key_files), refused, ask=ask):
             yield certified(key, server)
 
 
@@ -155,7 +155,8 @@ def has_passphrase(path: Path) -> bool:
 def read_key(path: Path, password: bytes | None) -> paramiko.PKey:
     """Read one key file; TypeError if it has a passphrase and none was given."""
     try:
-        if b"-----BEGIN PRIVATE" in (text := whole(path)) or b"-----BEGIN ENCRYPTED" in text:
+        text = whole(path)
+        if b"-----BEGIN PRIVATE" in text or b"-----BEGIN ENCRYPTED" in text:
             return read_pkcs8(path, password)
         return paramiko.PKey.from_path(path, password)  # type: ignore[arg-type]
     except TypeError:
@@ -166,7 +167,7 @@ def read_key(path: Path, password: bytes | None) -> paramiko.PKey:
         raise LoginFailed(f"the key {path} cannot be read: {error.strerror}", "fix `ssh.key`") from error
     except (ValueError, UnsupportedAlgorithm, paramiko.SSHException, paramiko.pkey.UnknownKeyType) as error:
         if is_public(path):
-            raise _public_half(path) from error
+            raise _private_key_needed(path) from error
         raise LoginFailed(
             f"{path} is not a private key in a supported format: {error}", "set `ssh.key` to another key"
         ) from error
@@ -178,14 +179,15 @@ def read_pkcs8(path: Path, password: bytes | None) -> paramiko.PKey:
     text = loaded.private_bytes(Encoding.PEM, PrivateFormat.OpenSSH, NoEncryption()).decode()
     name = loaded.public_key().public_bytes(Encoding.OpenSSH, PublicFormat.OpenSSH).split()[0]
     kinds: dict[bytes, Any] = {b"ssh-rsa": paramiko.RSAKey, b"ssh-ed25519": paramiko.Ed25519Key}
-    key: paramiko.PKey = kinds.get(name, paramiko.ECDSAKey)(file_obj=io.StringIO(text))
+    key_class = kinds.get(name, paramiko.ECDSAKey)
+    key: paramiko.PKey = key_class(file_obj=io.StringIO(text))
     certificate = path.with_name(f"{path.name}-cert.pub")
     if may_exist(certificate):
         key.load_certificate(str(certificate))
     return key
 
 
-def _public_half(path: Path) -> LoginFailed:
+def _private_key_needed(path: Path) -> LoginFailed:
     """Say that the private key is needed, and which file that is."""
     private = path.with_suffix("") if path.suffix == ".pub" else None
     return LoginFailed(
@@ -198,9 +200,9 @@ def certified(key: paramiko.PKey, server: Server) -> paramiko.PKey:
     """Attach the CertificateFile that belongs to the key, if there is one."""
     for path in server.certificates:
         with suppress(OSError, ValueError, UnsupportedAlgorithm, paramiko.SSHException):
-            public: Any = load_ssh_public_identity(path.read_bytes())
-            own: Any = load_ssh_public_identity(f"{key.get_name()} {key.get_base64()}".encode())
-            if public.public_key() == own:
+            certificate: Any = load_ssh_public_identity(path.read_bytes())
+            public_key: Any = load_ssh_public_identity(f"{key.get_name()} {key.get_base64()}".encode())
+            if certificate.public_key() == public_key:
                 key.load_certificate(str(path))
     return key
 
@@ -212,10 +214,10 @@ class SocketAgent(paramiko.agent.AgentSSH):
         super().__init__()
         if path:
             with suppress(OSError, paramiko.SSHException):
-                dialled = socket.socket(socket.AF_UNIX)
-                dialled.settimeout(120)  # a person may have to touch a token
-                dialled.connect(path)
-                self._connect(dialled)  # type: ignore[attr-defined]
+                agent_socket = socket.socket(socket.AF_UNIX)
+                agent_socket.settimeout(120)  # a person may have to touch a token
+                agent_socket.connect(path)
+                self._connect(agent_socket)  # type: ignore[attr-defined]
 
     def close(self) -> None:
         self._close()  # type: ignore[attr-defined]
@@ -232,7 +234,7 @@ class KeyLogin:
     """Whether to ask for passphrases of keys that the inventory does not name."""
 
     def authenticate(self, transport: paramiko.Transport) -> None:
-        """Called by paramiko once the host key is trusted."""
+        """Try the keys until one is accepted. paramiko calls this once the host key is trusted."""
         agent = SocketAgent(self.server.agent)
         tried: list[str] = []
         unusable: list[LoginFailed] = []
@@ -245,10 +247,10 @@ class KeyLogin:
         raise self.refused(tried, unusable)
 
     def try_key(self, transport: paramiko.Transport, key: paramiko.PKey, tried: list[str]) -> bool:
-        """Offer one key; remember it if it was refused."""
+        """Offer one key, add it to `tried`, and return whether the server accepted it."""
         tried.append(f"{key.get_name()} {OfferedKey('', key.asbytes()).fingerprint}")
         try:
-            more = transport.auth_publickey(self.server.user, key)
+            further_methods = transport.auth_publickey(self.server.user, key)
         except paramiko.BadAuthenticationType as error:
             raise self.wants(error.allowed_types) from error
         except paramiko.AuthenticationException as error:
@@ -257,8 +259,8 @@ class KeyLogin:
             if not transport.is_active():
                 raise self.refused(tried) from error
             return False
-        if more:
-            raise self.wants(more)
+        if further_methods:
+            raise self.wants(further_methods)
         return True
 
     def wants(self, methods: list[str]) -> LoginFailed:
@@ -270,14 +272,14 @@ class KeyLogin:
         )
 
     def refused(self, tried: list[str], unusable: Sequence[LoginFailed] = ()) -> LoginFailed:
-        seen = f"refused {', '.join(tried)}" if tried else "needs a key, but no usable key was found"
+        reason = f"refused {', '.join(tried)}" if tried else "needs a key, but no usable key was found"
         files = ", ".join(str(path) for path in self.server.identities) or "no key file"
         files += " and the agent" if self.server.agent else ""
         others = "".join(f"; {problem.message}" for problem in unusable)
-        first = f"{unusable[0].hint}; or " if unusable and unusable[0].hint else ""
+        key_hint = f"{unusable[0].hint}; or " if unusable and unusable[0].hint else ""
         return LoginFailed(
-            f"{self.host}: {self.server} {seen} (from {files}){others}",
-            f"{first}try `{self.server.by_hand}`; set the user and key with "
+            f"{self.host}: {self.server} {reason} (from {files}){others}",
+            f"{key_hint}try `{self.server.by_hand}`; set the user and key with "
             "`ssh: {user: …, key: …}`, or put the key on the host with ssh-copy-id",
         )
 
@@ -289,10 +291,10 @@ def unlock(server: Server, keyring: SshKeys, host: str) -> None:
         return
     blob = public_blob(path)
     agent = SocketAgent(server.agent) if blob and server.agent else None
-    held = {key.asbytes() for key in agent.get_keys()} if agent else set()
+    agent_keys = {key.asbytes() for key in agent.get_keys()} if agent else set()
     if agent:
         agent.close()
-    if blob not in held:
+    if blob not in agent_keys:
         try:
             keyring.load(path)
         except LoginFailed as problem:

@@ -66,39 +66,44 @@ def open_link(
     login = KeyLogin(server, host, keyring)
     try:
         unlock(server, keyring, host)
-        return _by_paramiko(login, patience, via)
+        return _connect_by_paramiko(login, patience, via)
     except Unanswered:
         raise
     except (Unreachable, NoCommonAlgorithm) as error:
         if server.required and not may_exist(server.required) and public_blob(server.required) is None:
-            raise  # the operator named this one
-        known = shared(server, patience) if isinstance(error, LoginFailed) else None
+            raise  # the key that the inventory names is missing
+        shared_socket = shared(server, patience) if isinstance(error, LoginFailed) else None
         greeted = isinstance(error, LoginFailed | HostKeyRefused | NoCommonAlgorithm)
-        if known is None and any(map(wants_touch, server.identities)):
+        if shared_socket is None and any(map(wants_touch, server.identities)):
             keyring.tell(f"{host}: logging in with ssh; if your security key blinks, touch it")
-        found = known or _by_ssh(server, hops, patience, SSH_RUNS if greeted else 1)
-        if not isinstance(found, str):
-            pulse = CountingSocket(found)
-            return _watched(Link(host, server, patience, SharedTransport(pulse), pulse))
+        socket_or_error = shared_socket or _connect_by_ssh(server, hops, patience, SSH_RUNS if greeted else 1)
+        if not isinstance(socket_or_error, str):
+            counting_socket = CountingSocket(socket_or_error)
+            return _start_watchdog(
+                Link(host, server, patience, SharedTransport(counting_socket), counting_socket)
+            )
         if isinstance(error, NoCommonAlgorithm):
-            raise disagreed(error, found, server, host) from error
+            raise disagreed(error, socket_or_error, server, host) from error
         locked = any(may_exist(path) and has_passphrase(path) for path in server.identities)
-        if not (isinstance(error, LoginFailed) and locked and keyring.asks) or server.required:
+        passphrase_may_help = isinstance(error, LoginFailed) and locked and keyring.asks
+        if server.required or not passphrase_may_help:
             raise
-    return _by_paramiko(replace(login, ask=True), patience, via)
+    return _connect_by_paramiko(replace(login, ask=True), patience, via)
 
 
-def _by_ssh(server: Server, hops: Sequence[Server], patience: Timeouts, runs: int) -> socket.socket | str:
+def _connect_by_ssh(
+    server: Server, hops: Sequence[Server], patience: Timeouts, runs: int
+) -> socket.socket | str:
     """Have ssh log in. Retry if the connection was only dropped, at the host or at a jump host."""
     with _AT_A_TIME:
-        found = logged_in(server, hops, patience)
-    if runs == 1 or not isinstance(found, str) or not DROPPED.search(found):
-        return found
+        socket_or_error = logged_in(server, hops, patience)
+    if runs == 1 or not isinstance(socket_or_error, str) or not DROPPED.search(socket_or_error):
+        return socket_or_error
     pause(random.uniform(0.3, 1.0))  # noqa: S311 (jitter, no secret)
-    return _by_ssh(server, hops, patience, runs - 1)
+    return _connect_by_ssh(server, hops, patience, runs - 1)
 
 
-def _by_paramiko(login: KeyLogin, patience: Timeouts, via: Link | None) -> Link:
+def _connect_by_paramiko(login: KeyLogin, patience: Timeouts, via: Link | None) -> Link:
     """Connect with paramiko, and retry only the connect phase.
 
     sshd drops connections at random when many start at once, and that must not fail a deploy. Retries last as long as the
@@ -106,12 +111,12 @@ def _by_paramiko(login: KeyLogin, patience: Timeouts, via: Link | None) -> Link:
     """
     server = login.server
     host = login.host
-    end = time.monotonic() + patience.connect
+    deadline = time.monotonic() + patience.connect
     for attempt in itertools.count():
         try:
             return _open(login, patience, via)
         except (ConnectionResetError, BrokenPipeError, EOFError) as error:
-            seen: Exception = error
+            last_error: Exception = error
         except paramiko.AuthenticationException as error:
             raise Unreachable(
                 f"{host}: {server}: the login was interrupted: {error}", "run the task again"
@@ -119,23 +124,23 @@ def _by_paramiko(login: KeyLogin, patience: Timeouts, via: Link | None) -> Link:
         except NoCommonAlgorithm:
             raise
         except paramiko.SSHException as error:
-            seen = error
+            last_error = error
             if "banner" not in str(error) or endless(error):
                 break
         except OSError as error:
-            seen = error
+            last_error = error
             break
-        if time.monotonic() > end or (server.proxy_command and attempt + 1 >= PROXY_RUNS):
+        if time.monotonic() > deadline or (server.proxy_command and attempt + 1 >= PROXY_RUNS):
             break
         pause(random.uniform(0.3, 1.0) * min(LONGEST_PAUSE, 0.25 * 2**attempt))  # noqa: S311 (jitter, no secret)
-    raise not_connected(seen, server, host) from seen
+    raise not_connected(last_error, server, host) from last_error
 
 
 def _open(login: KeyLogin, patience: Timeouts, via: Link | None) -> Link:
-    """One attempt."""
+    """Try once to connect and log in."""
     server = login.server
     host = login.host
-    pulse = CountingSocket(
+    counting_socket = CountingSocket(
         via.dial(server.host, server.port, patience.connect) if via else dial(server, patience)
     )
     connection = Connection(
@@ -145,7 +150,7 @@ def _open(login: KeyLogin, patience: Timeouts, via: Link | None) -> Link:
         config=Config(overrides={"load_ssh_configs": False}, lazy=True),
         connect_timeout=max(1, round(patience.connect)),
         connect_kwargs={
-            "sock": pulse,
+            "sock": counting_socket,
             "banner_timeout": patience.connect,
             "auth_timeout": patience.connect,
             "channel_timeout": patience.connect,
@@ -158,23 +163,25 @@ def _open(login: KeyLogin, patience: Timeouts, via: Link | None) -> Link:
     try:
         connection.open()
     except BaseException as error:
-        waited = time.monotonic() - began > 0.9 * patience.connect and not pulse.ended
+        timed_out = time.monotonic() - began > 0.9 * patience.connect and not counting_socket.ended
         connection.client.close()
-        pulse.close()
-        if waited and isinstance(error, (paramiko.SSHException, EOFError)):
-            raise stalled(server, host, patience, greeted=pulse.seen > 0) from error
+        counting_socket.close()
+        if timed_out and isinstance(error, (paramiko.SSHException, EOFError)):
+            raise stalled(server, host, patience, greeted=counting_socket.seen > 0) from error
         raise
-    return _watched(Link(host, server, patience, connection.transport, pulse, held=connection))
+    return _start_watchdog(
+        Link(host, server, patience, connection.transport, counting_socket, held=connection)
+    )
 
 
-def _watched(link: Link) -> Link:
+def _start_watchdog(link: Link) -> Link:
     start_thread(f"ssh-watch-{link.host}", link.watch)
     return link
 
 
-def disagreed(error: NoCommonAlgorithm, said: str, server: Server, host: str) -> Unreachable:
+def disagreed(error: NoCommonAlgorithm, ssh_error: str, server: Server, host: str) -> Unreachable:
     """Say what the server offers, why the fallback to ssh failed, and what to change."""
-    if "Host key verification failed" in said:
+    if "Host key verification failed" in ssh_error:
         return HostKeyRefused(
             f"{host}: ssh does not trust the host key of {server}: it is unknown, or has changed",
             f"run `{server.by_hand}` to see which. If the key has changed and the host was not reinstalled, do not "
@@ -182,7 +189,7 @@ def disagreed(error: NoCommonAlgorithm, said: str, server: Server, host: str) ->
         )
     return Unreachable(
         f"{host}: no common {error.setting} with {server}, which offers {', '.join(error.theirs)}; "
-        f"logging in with ssh also failed: {said}",
+        f"logging in with ssh also failed: {ssh_error}",
         f"make `{server.by_hand}` log in without a prompt. Or add a supported algorithm to `{error.setting}` in the "
         f"host's sshd_config, then run `sshd -t && systemctl reload ssh` there. Supported: {', '.join(error.ours)}",
     )

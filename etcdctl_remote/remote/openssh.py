@@ -54,26 +54,32 @@ def logged_in(server: Server, hops: Sequence[Server], patience: Timeouts) -> soc
     """Return a socket that speaks the connection protocol with a server, or what ssh said when it could not."""
     with (
         tempfile.TemporaryDirectory(prefix="etcdctl-remote-", dir=SHORT) as folder,
-        tempfile.TemporaryFile() as said,
+        tempfile.TemporaryFile() as stderr,
     ):
         path = Path(folder) / "ssh"
         proxy = ("-o", f"ProxyCommand={through(hops, folder)}") if hops else ()
-        words = ["ssh", *_sharing(path, server, patience), *trust(server, folder), *proxy, *server.by_name]
+        argv = [
+            "ssh",
+            *_sharing_options(path, server, patience),
+            *trust(server, folder),
+            *proxy,
+            *server.by_name,
+        ]
         try:
             subprocess.run(  # noqa: S603 (arguments are a list, and `--` ends the options)
-                words,
+                argv,
                 stdin=subprocess.DEVNULL,
                 stdout=subprocess.DEVNULL,
-                stderr=said,
+                stderr=stderr,
                 timeout=LONGEST,
                 start_new_session=True,  # no terminal, so neither ssh nor its proxies can prompt
             )
-            found = _proxy(path, patience)
-            found.ending = partial(_end, _greeted(path, patience))
-            return found
+            connection = _open_proxy(path, patience)
+            connection.ending = partial(_terminate, _connect_control(path, patience))
+            return connection
         except (OSError, subprocess.TimeoutExpired) as error:
-            said.seek(0)
-            lines = said.read().decode("utf-8", "replace").splitlines()
+            stderr.seek(0)
+            lines = stderr.read().decode("utf-8", "replace").splitlines()
             useful = [line for line in lines if not DROPPED.search(line)] or lines
             return untrusted.line(useful[-1], 200) if useful else str(error)
 
@@ -84,11 +90,14 @@ def shared(server: Server, patience: Timeouts) -> socket.socket | None:
     A path that does not name the host is ignored: it could lead to any host.
     """
     path = server.shared
-    named = (server.host, server.by_name[-1]) if server.by_name else (server.host,)
-    if path is None or not (re.search("[0-9a-f]{40}", path.name) or any(name in path.name for name in named)):
+    if path is None:
+        return None
+    names = (server.host, server.by_name[-1]) if server.by_name else (server.host,)
+    has_host_hash = re.search("[0-9a-f]{40}", path.name)  # ssh's token %C
+    if not has_host_hash and not any(name in path.name for name in names):
         return None
     try:
-        return _proxy(path, patience)
+        return _open_proxy(path, patience)
     except OSError:
         return None
 
@@ -97,86 +106,84 @@ def through(hops: Sequence[Server], folder: str) -> str:
     """Return the ProxyCommand that goes through all hops, with the inventory's settings for each."""
     *before, last = hops
     proxy = ("-o", f"ProxyCommand={through(before, folder)}") if before else ()
-    words = ("ssh", *QUIET, *trust(last, folder), *proxy, "-W", "[HOST]:PORT", *last.by_name)
-    return shlex.join(words).replace("%", "%%").replace("[HOST]:PORT", "[%h]:%p")
+    argv = ("ssh", *QUIET, *trust(last, folder), *proxy, "-W", "[HOST]:PORT", *last.by_name)
+    return shlex.join(argv).replace("%", "%%").replace("[HOST]:PORT", "[%h]:%p")
 
 
-def _sharing(path: Path, server: Server, patience: Timeouts) -> tuple[str, ...]:
+def _sharing_options(path: Path, server: Server, patience: Timeouts) -> tuple[str, ...]:
     """Have ssh log in, share the connection, go to the background, and notice a peer that is silent."""
-    ask = max(1, round(patience.ask_after))
+    keepalive_interval = max(1, round(patience.ask_after))
     limit = {} if server.proxy_command else {"ConnectTimeout": max(1, round(patience.connect))}
     options = {
         "ControlPath": path,
         "ControlMaster": "yes",
         "ControlPersist": LINGERS,
         "ClearAllForwardings": "yes",
-        "ServerAliveInterval": ask,
-        "ServerAliveCountMax": max(1, round(patience.lost_after / ask)),
+        "ServerAliveInterval": keepalive_interval,
+        "ServerAliveCountMax": max(1, round(patience.lost_after / keepalive_interval)),
         **limit,
     }
-    return (
-        "-N",
-        "-f",
-        *QUIET,
-        *(word for name, value in options.items() for word in ("-o", f"{name}={value}")),
-    )
+    arguments = ["-N", "-f", *QUIET]
+    for name, value in options.items():
+        arguments += ["-o", f"{name}={value}"]
+    return tuple(arguments)
 
 
 def trust(server: Server, folder: str) -> tuple[str, ...]:
     """Make ssh trust host keys as we do. In a read-only run, ssh records new keys in a temporary file."""
     if not server.accept_new:
         return ("-o", "StrictHostKeyChecking=yes")
-    note = ("-o", "StrictHostKeyChecking=accept-new")
+    accept_new = ("-o", "StrictHostKeyChecking=accept-new")
     if server.remembered is None:
-        return note
+        return accept_new
     files = " ".join(literal(file) for file in (Path(folder) / "known_hosts", *server.known_hosts))
-    return (*note, "-o", f"UserKnownHostsFile={files}")
+    return (*accept_new, "-o", f"UserKnownHostsFile={files}")
 
 
-def _proxy(path: Path, patience: Timeouts) -> SocketWithCleanup:
+def _open_proxy(path: Path, patience: Timeouts) -> SocketWithCleanup:
     """Ask the ssh behind a control socket to pass packets on."""
-    dialled = _greeted(path, patience)
+    control = _connect_control(path, patience)
     try:
-        dialled.sendall(struct.pack(">III", 8, PROXY, 0))
-        if _answer(dialled) != PROXIED:
+        control.sendall(struct.pack(">III", 8, PROXY, 0))
+        if _read_answer(control) != PROXIED:
             raise ConnectionError("ssh does not share its connection: OpenSSH 7.4 or newer is needed")
     except BaseException:
-        dialled.close()
+        control.close()
         raise
-    return dialled
+    return control
 
 
-def _greeted(path: Path, patience: Timeouts) -> SocketWithCleanup:
+def _connect_control(path: Path, patience: Timeouts) -> SocketWithCleanup:
     """Connect to a control socket."""
-    dialled = SocketWithCleanup(socket.AF_UNIX)
+    control = SocketWithCleanup(socket.AF_UNIX)
     try:
-        dialled.settimeout(patience.connect)
-        dialled.connect(str(path))
-        dialled.sendall(struct.pack(">III", 8, HELLO, VERSION))
-        if _answer(dialled) != HELLO:
+        control.settimeout(patience.connect)
+        control.connect(str(path))
+        control.sendall(struct.pack(">III", 8, HELLO, VERSION))
+        if _read_answer(control) != HELLO:
             raise ConnectionError("the program on the control socket is not ssh")
     except BaseException:
-        dialled.close()
+        control.close()
         raise
-    return dialled
+    return control
 
 
-def _end(control: socket.socket) -> None:
-    """Have ssh hang up at once: it would wait for the commands that run."""
+def _terminate(control: socket.socket) -> None:
+    """Have ssh hang up at once. Otherwise ssh would wait for the running commands."""
     with control, suppress(OSError):
         control.settimeout(1)
         control.sendall(struct.pack(">III", 8, TERMINATE, 0))
-        _answer(control)
+        _read_answer(control)
 
 
-def _answer(dialled: socket.socket) -> int:
-    """Read one answer of the control socket; its kind."""
-    size = int.from_bytes(_exactly(dialled, 4), "big")
-    return int.from_bytes(_exactly(dialled, size)[:4], "big")
+def _read_answer(control: socket.socket) -> int:
+    """Read one answer from the control socket, and return its kind."""
+    size = int.from_bytes(_read_exactly(control, 4), "big")
+    return int.from_bytes(_read_exactly(control, size)[:4], "big")
 
 
-def _exactly(dialled: socket.socket, size: int) -> bytes:
-    data = dialled.recv(size, socket.MSG_WAITALL)
+def _read_exactly(control: socket.socket, size: int) -> bytes:
+    data = control.recv(size, socket.MSG_WAITALL)
     if len(data) < size:
         raise ConnectionError("ssh exited")
     return data

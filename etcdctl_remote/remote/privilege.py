@@ -22,7 +22,7 @@ from .host import Command
 
 PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 ENVIRONMENT = f"/usr/bin/env -i PATH={PATH} LC_ALL=C"
-"""No proxies, no locale, nothing of the login shell's; sudo may keep some, hence twice."""
+"""Clears the login shell's variables, such as proxies and the locale. It runs again after sudo, which may set some."""
 KILL_AFTER = 2
 """Seconds between SIGTERM and SIGKILL for a command that is over its time."""
 
@@ -87,8 +87,8 @@ def streaming(command: Command) -> bytes:
     Its input is ours, encoded by `piece`, up to `NO_MORE`. It is not stopped if it never reads its
     input and was given more than a pipe holds (64 KiB).
     """
-    own = script(command).decode("utf-8", "surrogateescape")
-    return script(Command(scripts.load("ssh/stream"), (str(KILL_AFTER), own)))
+    inner_script = script(command).decode("utf-8", "surrogateescape")
+    return script(Command(scripts.load("ssh/stream"), (str(KILL_AFTER), inner_script)))
 
 
 NO_MORE = b"0\n"
@@ -137,14 +137,14 @@ class SudoPassword:
     def accept(self) -> None:
         self.accepted = True
 
-    def reject(self, host: str, said: str) -> SudoFailed:
+    def reject(self, host: str, reason: str) -> SudoFailed:
         """Record that the password is wrong. It is not tried on other hosts, unless it has worked before.
 
-        `said` is what sudo did. The other hosts' errors name the host that rejected it.
+        `reason` is what sudo did. The other hosts' errors name the host that rejected it.
         """
         if not self.accepted:
-            self.rejected = f"{said} on {host}, so it was not tried here"
-        return SudoFailed(f"{host}: {said}", RETYPE)
+            self.rejected = f"{reason} on {host}, so it was not tried here"
+        return SudoFailed(f"{host}: {reason}", RETYPE)
 
 
 def in_sudoers(user: str) -> str:
@@ -152,7 +152,7 @@ def in_sudoers(user: str) -> str:
     return user if re.fullmatch(r"[a-z_][\w.@+-]*", user) else f'"{user}"'
 
 
-def refused(host: str, user: str, seen: str, missing: bool) -> SudoFailed:
+def refused(host: str, user: str, message: str, missing: bool) -> SudoFailed:
     """Say why sudo did not run anything, and the two usual fixes."""
     if missing:
         return SudoFailed(
@@ -162,7 +162,7 @@ def refused(host: str, user: str, seen: str, missing: bool) -> SudoFailed:
     name = in_sudoers(user)
     rule = shlex.quote(f"{name} ALL=(ALL) NOPASSWD: ALL")
     return SudoFailed(
-        f"{host}: sudo does not let {user} run commands as root: {seen or 'no message'}",
+        f"{host}: sudo does not let {user} run commands as root: {message or 'no message'}",
         f"as root on the host, run `echo {rule} >>{SUDOERS} && chmod 440 {SUDOERS}` "
         f"(add `Defaults:{name} !requiretty` if sudo requires a terminal). Or log in as root with `ssh: {{user: root}}`",
     )

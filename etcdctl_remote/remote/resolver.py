@@ -14,8 +14,9 @@ from ..desired.inventory.words import is_ip_address
 from .host import Command, Host
 
 KEPT = 30.0
+"""Seconds for which a name's addresses are used again."""
 KEPT_EMPTY = 2.0
-"""Seconds for which an answer is used again. A task that looks again must not get the same failure."""
+"""Seconds for which a failure is used again. A task that looks again must not get the same failure."""
 
 
 @dataclass(frozen=True)
@@ -28,13 +29,15 @@ class Resolver:
         """Return the name's address, or the name if it has several for sshd to try; OSError if it has none."""
         if is_ip_address(name):
             return name
-        if name not in self.answers or time.monotonic() > self.answers[name][0]:
+        expires, _ = self.answers.get(name, (None, set()))
+        if expires is None or time.monotonic() > expires:
             command = Command(
                 scripts.load("preflight/resolve"), (name,), f"resolve {name}", root=False, writes=False
             )
-            found = set(filter(is_ip_address, host.run(command).text.split()))
-            self.answers[name] = time.monotonic() + (KEPT if found else KEPT_EMPTY), found
-        _, found = self.answers[name]
-        if not found:
+            addresses = set(filter(is_ip_address, host.run(command).text.split()))
+            lifetime = KEPT if addresses else KEPT_EMPTY
+            self.answers[name] = (time.monotonic() + lifetime, addresses)
+        _, addresses = self.answers[name]
+        if not addresses:
             raise OSError(errno.EHOSTUNREACH, f"{name} does not resolve")
-        return name if len(found) > 1 else min(found)
+        return name if len(addresses) > 1 else min(addresses)

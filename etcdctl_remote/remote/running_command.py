@@ -46,22 +46,25 @@ class RunningCommand:
 
         sudo-rs puts the prompt into one of its own: `[sudo: PROMPT] Password: `.
         """
-        said = bytes(self.output.stderr)
+        output = bytes(self.output.stderr)
         if self.ready:
-            return said
-        _, asked, after = said.rpartition(prompt(self.nonce))
-        return after.partition(b"\n")[2] if asked and after.startswith(b"]") else after
+            return output
+        _, asked, after = output.rpartition(prompt(self.nonce))
+        if asked and after.startswith(b"]"):
+            _, _, after = after.partition(b"\n")
+        return after
 
     @property
     def said(self) -> str:
         """The end of standard error, or else of standard output, as text."""
-        said = self.stderr.strip() or bytes(self.output.stdout[-2000:]).strip()
-        return said[-2000:].decode("utf-8", "replace")
+        output = self.stderr.strip() or bytes(self.output.stdout[-2000:]).strip()
+        return output[-2000:].decode("utf-8", "replace")
 
     def until(self, condition: Callable[[], bool]) -> bool:
         """Read until the condition holds; False if the command ended first. Failed if its output is too long."""
         try:
-            return not pump(self.channel, self.output, condition, self.deadline) or condition()
+            ended = pump(self.channel, self.output, condition, self.deadline)
+            return not ended or condition()
         except Endless as endless:
             raise Failed(
                 f"{self.host}: {self.command.about or 'a command'}: stopped after more than {LARGEST >> 20} MiB of output",
@@ -72,18 +75,20 @@ class RunningCommand:
         """Take whole lines out of what has arrived; at the end also one without its newline."""
         if not self.ready:
             return
-        *whole, rest = bytes(self.output.stdout).split(b"\n")
+        *lines, rest = bytes(self.output.stdout).split(b"\n")
         self.output.stdout[:] = b"" if ended else rest
-        for text in (*whole, *([rest] if ended and rest else [])):
+        if ended and rest:
+            lines.append(rest)
+        for text in lines:
             yield text.decode("utf-8", "replace")
 
     def pass_output(self, out: Callable[[bytes], None], err: Callable[[bytes], None]) -> None:
         """Pass on what has arrived on both outputs so far."""
-        said = bytes(self.output.stdout)
-        complained = self.stderr
+        stdout = bytes(self.output.stdout)
+        stderr = self.stderr
         self.output.stdout.clear()
         self.output.stderr.clear()
-        if said:
-            out(said)
-        if complained:
-            err(complained)
+        if stdout:
+            out(stdout)
+        if stderr:
+            err(stderr)

@@ -16,7 +16,7 @@ WRITE = 255 << 10
 READ = 64 << 10
 """Bytes that every OpenSSH accepts and returns in one request. A request costs us the same whatever its size."""
 PORTABLE = 32 << 10
-"""The same for any other server."""
+"""Bytes in one request to a server that is not OpenSSH."""
 WINDOW = 16 << 20
 """Bytes that are requested before the first of them arrive."""
 _EXTENDED = 200
@@ -43,9 +43,9 @@ class Sftp:
     def files(self, folder: str) -> dict[str, RemoteFile]:
         """List the regular files of a folder."""
         return {
-            found.filename: RemoteFile(found.st_size or 0, found.st_mtime or 0)
-            for found in self.client.listdir_attr(folder)
-            if S_ISREG(found.st_mode or 0)
+            entry.filename: RemoteFile(entry.st_size or 0, entry.st_mtime or 0)
+            for entry in self.client.listdir_attr(folder)
+            if S_ISREG(entry.st_mode or 0)
         }
 
     def size(self, path: str) -> int | None:
@@ -83,7 +83,7 @@ class Sftp:
             file.set_pipelined(False)
             file.seek(file.tell() - len(last))
             file.write(last)
-            with suppress(OSError):  # to the disk, where the server knows how: OpenSSH's does
+            with suppress(OSError):  # not every server can sync a file; OpenSSH can
                 self.client._request(_EXTENDED, "fsync@openssh.com", file.handle)
 
     def read(self, path: str, start: int, take: Callable[[bytes], object]) -> None:
@@ -93,16 +93,20 @@ class Sftp:
             file.MAX_REQUEST_SIZE = READ if self.openssh else PORTABLE
             file.seek(start)
             for begin in range(start, size, WINDOW):
-                self._ask(file, begin, min(size, begin + WINDOW))
-                while (left := min(size, begin + WINDOW) - file.tell()) > 0:
-                    if not (data := file.read(min(left, file.MAX_REQUEST_SIZE))):
+                end = min(size, begin + WINDOW)
+                self._request_range(file, begin, end)
+                while (left := end - file.tell()) > 0:
+                    data = file.read(min(left, file.MAX_REQUEST_SIZE))
+                    if not data:
                         file.stat()  # a lost connection looks like the end of the file; this raises in that case
                         raise OSError(errno.EIO, "the file became shorter during the transfer")
                     take(data)
 
-    def _ask(self, file: Any, begin: int, end: int) -> None:
+    def _request_range(self, file: Any, begin: int, end: int) -> None:
         """Request a whole range, like `prefetch`, but without its thread: that prints a traceback if the link dies."""
-        each = file.MAX_REQUEST_SIZE
+        request_size = file.MAX_REQUEST_SIZE
         file._prefetching = True
         file._prefetch_done = False
-        file._prefetch_thread([(at, min(each, end - at)) for at in range(begin, end, each)], None)
+        file._prefetch_thread(
+            [(at, min(request_size, end - at)) for at in range(begin, end, request_size)], None
+        )

@@ -14,7 +14,7 @@ from ..local.background import started
 from .exchange import Channel, hang_up
 
 SPARES = 2
-"""One for each round trip that a new shell takes."""
+"""How many shells wait: one for each round trip that a new shell takes."""
 
 
 class SpareShells:
@@ -30,7 +30,7 @@ class SpareShells:
         """Start the shells that are missing."""
         with self._lock:
             while len(self._spares) < self._wanted:
-                self._spares.append(started(self._new))
+                self._spares.append(started(self._start_or_give_up))
 
     def take(self) -> Channel | None:
         """Return a waiting shell, and start the next. None: the caller opens a session of its own."""
@@ -52,7 +52,7 @@ class SpareShells:
         for spare in spares:
             spare.add_done_callback(_end)
 
-    def _new(self) -> Channel | None:
+    def _start_or_give_up(self) -> Channel | None:
         shell = self._start()
         if shell is None:
             self.give_up()

@@ -27,7 +27,7 @@ TOKEN = re.compile(r"%(.)|\$\{(\w+)\}")
 NOWHERE = Path(os.devnull)
 """The known_hosts file of a configuration that keeps no keys."""
 DEPTH = 8
-"""More hops than that is a loop in the configuration."""
+"""The depth of nested jump hosts at which the configuration counts as a loop."""
 
 
 @dataclass(frozen=True)
@@ -116,12 +116,12 @@ class Route:
 
 def route(spec: SshSpec, host: str) -> Route:
     """Resolve one host: what the inventory says wins over OpenSSH's configuration."""
-    asked = ask_openssh(host, spec.user, spec.port)
-    target = endpoint(spec, host, asked)
+    config = ask_openssh(host, spec.user, spec.port)
+    target = endpoint(spec, host, config)
     if spec.key is not None:
         only = ("-o", "IdentitiesOnly=yes", *target.by_name)
         target = replace(target, identities_only=True, identities=(spec.key.expanduser(),), by_name=only)
-    jump = spec.jump or jump_of(asked, host)
+    jump = spec.jump or jump_of(config, host)
     if jump:
         target = replace(target, proxy_command=None)
     if spec.jump:
@@ -135,61 +135,76 @@ def hops(spec: SshSpec, jump: Sequence[str], depth: int = 0) -> tuple[Server, ..
         return ()
     if depth >= DEPTH:
         raise UsageError(f"ProxyJump forms a loop at {jump[0]}", "fix ~/.ssh/config")
-    found: list[Server] = []
+    servers: list[Server] = []
     for number, text in enumerate(jump):
         user, host, port = parse_hop(text)
-        asked = ask_openssh(host, user, port, *([] if number == 0 else ["-o", "ProxyJump=none"]))
         if number == 0:
-            found += hops(spec, jump_of(asked, host), depth + 1)
-        hop = endpoint(replace(spec, user=user, port=port), host, asked)
-        found.append(replace(hop, required=None, proxy_command=None if found else hop.proxy_command))
-    return tuple(found)
+            config = ask_openssh(host, user, port)
+            servers += hops(spec, jump_of(config, host), depth + 1)
+        else:
+            config = ask_openssh(host, user, port, "-o", "ProxyJump=none")
+        hop = endpoint(replace(spec, user=user, port=port), host, config)
+        servers.append(replace(hop, required=None, proxy_command=None if servers else hop.proxy_command))
+    return tuple(servers)
 
 
-def endpoint(spec: SshSpec, name: str, asked: Mapping[str, Sequence[str]]) -> Server:
+def endpoint(spec: SshSpec, name: str, config: Mapping[str, Sequence[str]]) -> Server:
     """Merge the inventory's settings with OpenSSH's answer for one server."""
-    host = first(asked, "hostname") or name
-    port = spec.port or int(first(asked, "port") or 22)
-    user = spec.user or first(asked, "user") or getpass.getuser()
-    known = tokens(name, host, port, user, jump=first(asked, "proxyjump") or "")
-    alias = expanded(first(asked, "hostkeyalias") or "", known) or None
-    known["k"] = alias or name
+    host = first(config, "hostname") or name
+    port = spec.port or int(first(config, "port") or 22)
+    user = spec.user or first(config, "user") or getpass.getuser()
+    token_values = tokens(name, host, port, user, jump=first(config, "proxyjump") or "")
+    alias = expanded(first(config, "hostkeyalias") or "", token_values) or None
+    token_values["k"] = alias or name
     required = spec.key.expanduser() if spec.key else None
-    own = literal(spec.known_hosts.expanduser()) if spec.known_hosts else None
-    trusted = ("-o", f"UserKnownHostsFile={own}") if own else ()
+    identities = []
+    options = []
+    arguments = []
+    if required:
+        identities.append(required)
+        options += ["-i", str(required)]
+        arguments += ["-o", f"IdentityFile={literal(required)}"]
+    if spec.known_hosts:
+        known_hosts_option = ["-o", f"UserKnownHostsFile={literal(spec.known_hosts.expanduser())}"]
+        options += known_hosts_option
+        arguments += known_hosts_option
+    arguments += _user_and_port(spec.user, spec.port)
     return Server(
         host=host,
         port=port,
         user=user,
-        identities=((required,) if required else ()) + (identities_of(asked, known)),
-        identities_only=first(asked, "identitiesonly") == "yes",
+        identities=(*identities, *identities_of(config, token_values)),
+        identities_only=first(config, "identitiesonly") == "yes",
         required=required,
-        agent=agent_of(asked),
-        certificates=paths(asked, "certificatefile", known),
-        known_hosts=known_hosts_of(spec, asked, known),
-        accept_new=accepts_new(spec, asked),
+        agent=agent_of(config),
+        certificates=paths(config, "certificatefile", token_values),
+        known_hosts=known_hosts_of(spec, config, token_values),
+        accept_new=accepts_new(spec, config),
         alias=alias,
-        proxy_command=expanded(first(asked, "proxycommand") or "", known, environment=False) or None,
-        source=first(asked, "bindaddress"),
-        revocations=first(asked, "revokedhostkeys") is not None,
-        shared=next(iter(paths(asked, "controlpath", known)), None),
-        options=(*(("-i", str(required)) if required else ()), *trusted),
-        by_name=(
-            *(("-o", f"IdentityFile={literal(required)}") if required else ()),
-            *trusted,
-            *(("-l", spec.user) if spec.user else ()),
-            *(("-p", str(spec.port)) if spec.port else ()),
-            "--",
-            name,
-        ),
+        proxy_command=expanded(first(config, "proxycommand") or "", token_values, environment=False) or None,
+        source=first(config, "bindaddress"),
+        revocations=first(config, "revokedhostkeys") is not None,
+        shared=next(iter(paths(config, "controlpath", token_values)), None),
+        options=tuple(options),
+        by_name=(*arguments, "--", name),
     )
 
 
-def accepts_new(spec: SshSpec, asked: Mapping[str, Sequence[str]]) -> bool:
+def _user_and_port(user: str | None, port: int | None) -> list[str]:
+    """Return ssh's arguments for a user and a port, as far as they are given."""
+    arguments = []
+    if user:
+        arguments += ["-l", user]
+    if port:
+        arguments += ["-p", str(port)]
+    return arguments
+
+
+def accepts_new(spec: SshSpec, config: Mapping[str, Sequence[str]]) -> bool:
     """Whether an unknown host key is accepted and recorded. A changed key never is."""
     if spec.host_keys is not None:
         return spec.host_keys == "accept-new"
-    return first(asked, "stricthostkeychecking") in ("accept-new", "no", "off", "false")
+    return first(config, "stricthostkeychecking") in ("accept-new", "no", "off", "false")
 
 
 def tokens(name: str, host: str, port: int, user: str, jump: str) -> dict[str, str]:
@@ -213,22 +228,26 @@ def tokens(name: str, host: str, port: int, user: str, jump: str) -> dict[str, s
     }
 
 
-def expanded(value: str, known: Mapping[str, str], *, environment: bool = True) -> str:
+def expanded(value: str, token_values: Mapping[str, str], *, environment: bool = True) -> str:
     """Expand tokens and variables. Unknown ones stay as they are."""
 
-    def meant(found: re.Match[str]) -> str:
-        letter, variable = found.groups()
-        if variable and not environment:
-            return found[0]
-        return (os.environ.get(variable) if variable else known.get(letter)) or found[0]
+    def replacement(match: re.Match[str]) -> str:
+        letter, variable = match.groups()
+        if not variable:
+            return token_values.get(letter) or match.group()
+        if environment:
+            return os.environ.get(variable) or match.group()
+        return match.group()
 
-    return TOKEN.sub(meant, value)
+    return TOKEN.sub(replacement, value)
 
 
-def paths(asked: Mapping[str, Sequence[str]], keyword: str, known: Mapping[str, str]) -> tuple[Path, ...]:
+def paths(
+    config: Mapping[str, Sequence[str]], keyword: str, token_values: Mapping[str, str]
+) -> tuple[Path, ...]:
     """Return the files that a keyword names, with their paths expanded."""
-    values = (value for value in asked.get(keyword, ()) if value not in ("none", ""))
-    return tuple(home(expanded(value, known)) for value in values)
+    values = (value for value in config.get(keyword, ()) if value not in ("none", ""))
+    return tuple(home(expanded(value, token_values)) for value in values)
 
 
 def home(path: str) -> Path:
@@ -250,9 +269,9 @@ def ask_openssh(host: str, user: str | None, port: int | None, *options: str) ->
 
     User and port are passed along because `Match user` may depend on them.
     """
-    given = [*(["-l", user] if user else []), *(["-p", str(port)] if port else []), *options]
+    given = [*_user_and_port(user, port), *options]
     try:
-        done = subprocess.run(  # noqa: S603 (arguments are a list, and `--` ends the options)
+        process = subprocess.run(  # noqa: S603 (arguments are a list, and `--` ends the options)
             ["ssh", "-G", *given, "--", host],  # noqa: S607 (the operator's own ssh)
             capture_output=True,
             stdin=subprocess.DEVNULL,
@@ -260,12 +279,12 @@ def ask_openssh(host: str, user: str | None, port: int | None, *options: str) ->
         )
     except (FileNotFoundError, PermissionError, subprocess.TimeoutExpired):
         return {}
-    if done.returncode:
-        seen = done.stderr.decode("utf-8", "replace").strip()
+    if process.returncode:
+        stderr = process.stderr.decode("utf-8", "replace").strip()
         raise UsageError(
-            f"{host}: ssh -G could not read the OpenSSH configuration: {seen}", "fix ~/.ssh/config"
+            f"{host}: ssh -G could not read the OpenSSH configuration: {stderr}", "fix ~/.ssh/config"
         )
-    return parse_answer(done.stdout.decode("utf-8", "replace"))
+    return parse_answer(process.stdout.decode("utf-8", "replace"))
 
 
 def parse_answer(text: str) -> dict[str, list[str]]:
@@ -277,17 +296,19 @@ def parse_answer(text: str) -> dict[str, list[str]]:
     return answer
 
 
-def first(asked: Mapping[str, Sequence[str]], keyword: str) -> str | None:
+def first(config: Mapping[str, Sequence[str]], keyword: str) -> str | None:
     """The first value of a keyword; None if it is absent or `none`."""
-    values = asked.get(keyword) or ("none",)
+    values = config.get(keyword) or ("none",)
     return None if values[0] in ("none", "") else values[0]
 
 
-def jump_of(asked: Mapping[str, Sequence[str]], name: str) -> tuple[str, ...]:
+def jump_of(config: Mapping[str, Sequence[str]], name: str) -> tuple[str, ...]:
     """The hops of OpenSSH's own configuration, first hop first."""
     letters = {"h": "hostname", "p": "port", "r": "user"}
-    known = {"%": "%", "n": name} | {letter: first(asked, word) or "" for letter, word in letters.items()}
-    jump = expanded(first(asked, "proxyjump") or "", known, environment=False)
+    token_values = {"%": "%", "n": name} | {
+        letter: first(config, word) or "" for letter, word in letters.items()
+    }
+    jump = expanded(first(config, "proxyjump") or "", token_values, environment=False)
     return tuple(hop.strip() for hop in jump.split(",") if hop.strip())
 
 
@@ -306,17 +327,17 @@ def parse_hop(text: str) -> tuple[str | None, str, int | None]:
     return user or None, host, int(port) if port else None
 
 
-def identities_of(asked: Mapping[str, Sequence[str]], known: Mapping[str, str]) -> tuple[Path, ...]:
+def identities_of(config: Mapping[str, Sequence[str]], token_values: Mapping[str, str]) -> tuple[Path, ...]:
     """Return the keys of the configuration, or those that OpenSSH looks for where there is no OpenSSH to ask."""
     default = tuple(Path.home() / ".ssh" / name for name in DEFAULT_IDENTITIES)
-    return paths(asked, "identityfile", known) if asked else default
+    return paths(config, "identityfile", token_values) if config else default
 
 
-def agent_of(asked: Mapping[str, Sequence[str]]) -> str | None:
+def agent_of(config: Mapping[str, Sequence[str]]) -> str | None:
     """The agent's socket: IdentityAgent, else SSH_AUTH_SOCK."""
-    if "identityagent" not in asked:
+    if "identityagent" not in config:
         return os.environ.get("SSH_AUTH_SOCK") or None
-    value = first(asked, "identityagent") or ""
+    value = first(config, "identityagent") or ""
     if value == "SSH_AUTH_SOCK":
         return os.environ.get("SSH_AUTH_SOCK") or None
     if value.startswith("$"):
@@ -325,29 +346,35 @@ def agent_of(asked: Mapping[str, Sequence[str]]) -> str | None:
 
 
 def known_hosts_of(
-    spec: SshSpec, asked: Mapping[str, Sequence[str]], known: Mapping[str, str]
+    spec: SshSpec, config: Mapping[str, Sequence[str]], token_values: Mapping[str, str]
 ) -> tuple[Path, ...]:
     """Return the files to look a host key up in; a new key is added to the first."""
-    if not asked:
-        own, shared = (tuple(path.expanduser() for path in DEFAULT_KNOWN_HOSTS[n : n + 1]) for n in (0, 1))
+    if not config:
+        user_file, global_file = DEFAULT_KNOWN_HOSTS
+        user_files: tuple[Path, ...] = (user_file.expanduser(),)
+        global_files: tuple[Path, ...] = (global_file.expanduser(),)
     else:
-        own, shared = (each_of(asked, f"{kind}knownhostsfile", known) for kind in ("user", "global"))
+        user_files = each_of(config, "userknownhostsfile", token_values)
+        global_files = each_of(config, "globalknownhostsfile", token_values)
     if spec.known_hosts is not None:
-        own = (spec.known_hosts.expanduser(),)
-    return (*own, *shared) or (NOWHERE,)
+        user_files = (spec.known_hosts.expanduser(),)
+    return (*user_files, *global_files) or (NOWHERE,)
 
 
-def each_of(asked: Mapping[str, Sequence[str]], keyword: str, known: Mapping[str, str]) -> tuple[Path, ...]:
+def each_of(
+    config: Mapping[str, Sequence[str]], keyword: str, token_values: Mapping[str, str]
+) -> tuple[Path, ...]:
     """Return the files that `ssh -G` names in one line: it puts no quotes around one with a space in its name."""
-    words = " ".join(asked.get(keyword, ())).split()
-    found = list[Path]()
+    words = " ".join(config.get(keyword, ())).split()
+    files = list[Path]()
     while words:
         ends = range(len(words), 0, -1)
-        longest = next((end for end in ends if _file(words[:end], known).exists()), 1)
-        found += [_file(words[:longest], known)] if words[0] != "none" else []
+        longest = next((end for end in ends if _file(words[:end], token_values).exists()), 1)
+        if words[0] != "none":
+            files.append(_file(words[:longest], token_values))
         del words[:longest]
-    return tuple(found)
+    return tuple(files)
 
 
-def _file(words: Sequence[str], known: Mapping[str, str]) -> Path:
-    return home(expanded(" ".join(words), known))
+def _file(words: Sequence[str], token_values: Mapping[str, str]) -> Path:
+    return home(expanded(" ".join(words), token_values))

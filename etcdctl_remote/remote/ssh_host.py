@@ -62,7 +62,7 @@ class SshHost:
             self._require_input(command, feeding)
             return self._finish(running, check, time.monotonic() - began)
         except Late as late:
-            raise self._late(running) from late
+            raise self._timeout_error(running) from late
         finally:
             hang_up(running.channel)
             feeding.end()
@@ -71,14 +71,14 @@ class SshHost:
         """Yield lines as they come; see `Host.lines`."""
         running = self._begin(command, streaming(command), None)
         try:
-            with suppress(OSError, EOFError):  # the exit code will tell
+            with suppress(OSError, EOFError):  # the exit code reports the failure
                 running.channel.sendall(NO_MORE)
             running.deadline = time.monotonic() + FOREVER
             ended = False
             while not ended:
                 ended = not running.until(lambda: running.ready and b"\n" in running.output.stdout)
                 yield from running.take_lines(ended)
-            self._finish(running, True, 0.0)
+            self._finish(running, check=True, took=0.0)
         finally:
             hang_up(running.channel)
 
@@ -96,8 +96,8 @@ class SshHost:
         running = self._begin(command, streaming(command), None)
         try:
             running.deadline = time.monotonic() + FOREVER
-            given = Feed(running.channel, stdin or io.BytesIO(), piece=piece, last=NO_MORE)
-            given.start()  # not waited for: a terminal's pipe may never end
+            feeding = Feed(running.channel, stdin or io.BytesIO(), piece=piece, last=NO_MORE)
+            feeding.start()  # not waited for: a terminal's pipe may never end
             ended = False
             while not ended:
                 ended = not running.until(
@@ -105,8 +105,8 @@ class SshHost:
                 )
                 if running.ready:
                     running.pass_output(out, err)
-            self._require_input(command, given)
-            return self._finish(running, False, 0.0).exit
+            self._require_input(command, feeding)
+            return self._finish(running, check=False, took=0.0).exit
         finally:
             hang_up(running.channel)
 
@@ -119,13 +119,13 @@ class SshHost:
             if running.until(lambda: running.ready and b"\n" in running.output.stdout):
                 first, _, _ = bytes(running.output.stdout).partition(b"\n")
                 return SshHeld(first.decode("utf-8", "replace"), running.channel, self.link)
-            self._finish(running, True, 0.0)
+            self._finish(running, check=True, took=0.0)
             raise CommandFailed(
                 self.name, command.about, 0, "the command exited, but should have kept running"
             )
         except Late as late:
             hang_up(running.channel)
-            raise self._late(running) from late
+            raise self._timeout_error(running) from late
         except BaseException:
             hang_up(running.channel)
             raise
@@ -134,9 +134,9 @@ class SshHost:
         """Refuse to send a secret through a sudo that records it; see `Host.refuse_recorded`."""
         if self._unrecorded or not self.sudo:
             return
-        kept = recording(self.run(LOOK).text.splitlines())
-        if kept and kept.given:
-            raise Refused(f"{self.name}: {kept}", kept.fix)
+        recorded = recording(self.run(LOOK).text.splitlines())
+        if recorded and recorded.given:
+            raise Refused(f"{self.name}: {recorded}", recorded.fix)
         self._unrecorded = True
 
     def dial(self, address: str, port: int, timeout: float) -> Tunnel:
@@ -152,7 +152,7 @@ class SshHost:
         about = f"connect to {address} port {port}"
         command = Command(scripts.load("ssh/relay"), where, about, root=False, writes=False)
         running = self._begin(command, script(command), RELAY_SECONDS)
-        self._until(running, lambda: running.ready)
+        self._read_until(running, lambda: running.ready)
         return SshTunnel(running.channel)
 
     def listen_back(self, address: str = "127.0.0.1") -> Listener:
@@ -176,45 +176,47 @@ class SshHost:
             self.refuse_recorded()
         if self._mode == "free":
             return self._start(command, text, "free", limit)
-        running = None if self._mode == "password" else self._try_free(command, text, limit)
-        return running or self._with_password(command, text, limit)
+        running = None if self._mode == "password" else self._start_without_password(command, text, limit)
+        return running or self._start_with_password(command, text, limit)
 
     def _start(self, command: Command, text: bytes, mode: Mode, limit: float | None) -> RunningCommand:
         nonce = secrets.token_hex(8)
         deadline = time.monotonic() + command.timeout + GRACE
-        shown = line(mode, nonce, len(text), limit, detects_log=command.detects_log)
-        running = RunningCommand(self.name, command, self.link.shell(shown), nonce, deadline)
+        command_line = line(mode, nonce, len(text), limit, detects_log=command.detects_log)
+        running = RunningCommand(self.name, command, self.link.shell(command_line), nonce, deadline)
         if mode != "password":
-            with suppress(OSError, EOFError):  # the exit code will tell
+            with suppress(OSError, EOFError):  # the exit code reports the failure
                 running.channel.sendall(text)
         return running
 
-    def _try_free(self, command: Command, text: bytes, limit: float | None) -> RunningCommand | None:
+    def _start_without_password(
+        self, command: Command, text: bytes, limit: float | None
+    ) -> RunningCommand | None:
         """Start by `sudo -n`, which either works or runs nothing at all."""
         running = self._start(command, text, "free", limit)
-        if self._until(running, lambda: running.ready):
+        if self._read_until(running, lambda: running.ready):
             self._mode = "free"
             return running
         hang_up(running.channel)
-        status = self._status(running)
+        status = self._read_exit_code(running)
         if status == 127:
             raise refused(self.name, self.link.server.user, running.said, missing=not self._has_sudo())
         return None
 
     def _has_sudo(self) -> bool:
         """Whether sudo is installed. Exit code 127 may also come from the command that it was to run."""
-        look = Command(scripts.load("ssh/has_sudo"), about="look for sudo", root=False, writes=False)
-        return self.run(look, check=False).exit == 0
+        command = Command(scripts.load("ssh/has_sudo"), about="look for sudo", root=False, writes=False)
+        return self.run(command, check=False).exit == 0
 
-    def _with_password(self, command: Command, text: bytes, limit: float | None) -> RunningCommand:
+    def _start_with_password(self, command: Command, text: bytes, limit: float | None) -> RunningCommand:
         """Start by `sudo --stdin`: the password goes out only after our own prompt was seen."""
         running = self._start(command, text, "password", limit)
         try:
-            self._until(running, lambda: running.ready or running.asked > 0)
+            self._read_until(running, lambda: running.ready or running.asked > 0)
             if running.asked and not running.ready:
                 self._type_password(running)
             if not running.ready:
-                self._status(running)
+                self._read_exit_code(running)
                 raise refused(self.name, self.link.server.user, running.said, missing=False)
         except BaseException:
             hang_up(running.channel)
@@ -240,25 +242,25 @@ class SshHost:
         running.deadline = time.monotonic() + running.command.timeout + GRACE
         with suppress(OSError, EOFError):
             running.channel.sendall(secret.reveal + b"\n")
-        self._until(running, lambda: running.ready or running.asked > 1)
+        self._read_until(running, lambda: running.ready or running.asked > 1)
         if running.ready:
             self.password.accept()
             return
         user = self.link.server.user
         if running.asked > 1:
             raise self.password.reject(self.name, f"sudo rejected the password of {user}")
-        self._status(running)
+        self._read_exit_code(running)
         if NOT_ALLOWED.search(running.said):
             raise refused(self.name, user, running.said, missing=False)
         raise self.password.reject(self.name, f"sudo did not accept the password of {user} ({running.said})")
 
-    def _until(self, running: RunningCommand, condition: Callable[[], bool]) -> bool:
+    def _read_until(self, running: RunningCommand, condition: Callable[[], bool]) -> bool:
         try:
             return running.until(condition)
         except BaseException as error:
             hang_up(running.channel)
             if isinstance(error, Late):
-                raise self._late(running) from error
+                raise self._timeout_error(running) from error
             raise
 
     def _require_input(self, command: Command, feeding: Feed) -> None:
@@ -268,43 +270,43 @@ class SshHost:
 
     def _finish(self, running: RunningCommand, check: bool, took: float) -> Result:
         """Turn a finished command into a result, or raise the matching error."""
-        status = self._status(running)
+        status = self._read_exit_code(running)
         if not running.ready:
             raise LoginFailed(
                 f"{self.name}: {self.link.server.user} can log in, but cannot run commands: exit {status}: {running.said}",
                 "check the user's login shell, and ForceCommand in sshd_config",
             )
         if status in (124, KILLED) and took >= running.command.timeout:
-            raise self._late(running)
+            raise self._timeout_error(running)
         result = Result(status, bytes(running.output.stdout), running.stderr)
         if check and status:
             raise CommandFailed(self.name, running.command.about or "a command", status, running.said)
         return result
 
-    def _status(self, running: RunningCommand) -> int:
+    def _read_exit_code(self, running: RunningCommand) -> int:
         """The exit code; ConnectionLost if the connection ended before the command did."""
         status = running.channel.recv_exit_status() if running.channel.status_event.is_set() else -1
         if status == -1:
-            self._alive_or_lost(running)
+            self._require_connection(running)
             return KILLED
         return status
 
-    def _alive_or_lost(self, running: RunningCommand) -> None:
-        """A killed process still closes its output in order; a broken connection does not."""
+    def _require_connection(self, running: RunningCommand) -> None:
+        """Raise ConnectionLost if the link broke. A process that was only killed still closes its output in order."""
         if not self.link.alive or not running.channel.eof_received:
-            raise self._lost(running)
+            raise self._lost_error(running)
 
-    def _lost(self, running: RunningCommand) -> ConnectionLost:
+    def _lost_error(self, running: RunningCommand) -> ConnectionLost:
         problem = self.link.give_up()
         return ConnectionLost(
             f"{problem.message}, during: {running.command.about or 'a command'}", problem.hint
         )
 
-    def _late(self, running: RunningCommand) -> TimedOut:
-        said = running.stderr.decode("utf-8", "replace").strip()
+    def _timeout_error(self, running: RunningCommand) -> TimedOut:
+        stderr = running.stderr.decode("utf-8", "replace").strip()
         return TimedOut(
             f"{self.name}: {running.command.about or 'a command'}: timed out after {running.command.timeout:g} s"
-            + (f": {said[-500:]}" if said else ""),
+            + (f": {stderr[-500:]}" if stderr else ""),
             "check the host with `uptime` and `dmesg`, then run the task again",
             rerun=True,
         )
@@ -317,27 +319,27 @@ class SshHeld:
     first_line: str
     channel: Channel
     link: Link
-    said: str = ""
-    """What it has written to standard error so far."""
+    stderr: str = ""
+    """What the command has written to standard error so far."""
 
     def ended(self) -> str:
-        """Say why it has ended; see `Held.ended`."""
+        """Say why the command has ended; see `Held.ended`."""
         if not self.link.alive:
             return f"the SSH connection was lost: {self.link.ending or 'it was closed'}"
         if self.channel.status_event.is_set():
             if self.channel.recv_stderr_ready():
-                self.said += self.channel.recv_stderr(500).decode("utf-8", "replace")
-            detail = f": {self.said.strip()}" if self.said else ""
+                self.stderr += self.channel.recv_stderr(500).decode("utf-8", "replace")
+            detail = f": {self.stderr.strip()}" if self.stderr else ""
             return f"the process that held it exited with {self.channel.recv_exit_status()}{detail}"
         return "its session was closed" if self.channel.closed else ""
 
     def beat(self) -> None:
-        """Send it a heartbeat; see `Held.beat`."""
-        with suppress(Exception):  # `ended` tells what has become of it
+        """Send the command a heartbeat; see `Held.beat`."""
+        with suppress(Exception):  # `ended` reports why the command is gone
             self.channel.sendall(b"\n")
 
     def close(self, patience: float = 2.0) -> None:
-        """End it by closing its input; see `Held.close`."""
+        """End the command by closing its input; see `Held.close`."""
         with suppress(OSError, EOFError):
             self.channel.shutdown_write()
         if self.link.alive:

@@ -27,9 +27,9 @@ class Recording:
     """What sudo records."""
 
     given: bool = False
-    """The input, which includes keys."""
+    """Whether sudo records the input, which includes keys."""
     printed: bool = False
-    """The output, which includes all data of a backup."""
+    """Whether sudo records the output, which includes all data of a backup."""
     rule: str = ""
     """The sudoers line that stops recording for us only. The last matching rule wins, and its tags override `Defaults`."""
 
@@ -46,12 +46,12 @@ class Recording:
 
 def recording(lines: Iterable[str]) -> Recording | None:
     """Parse the output of `recorded`; None if sudo records nothing."""
-    found = [line.split(" ", 2) for line in lines if line.count(" ") >= 2]
-    if not found:
+    rows = [line.split(" ", 2) for line in lines if line.count(" ") >= 2]
+    if not rows:
         return None
-    kept = {words[0] for words in found}
-    _, asks, login = found[0]
+    streams = {stream for stream, _, _ in rows}
+    _, sudo_mode, login = rows[0]
     user = in_sudoers(login) if re.fullmatch(r"[\w.@+-]{1,64}", login) else "USER"
-    free = "" if asks == "password" else "NOPASSWD: "
-    rule = f"{user} ALL=(root) {free}NOLOG_INPUT: NOLOG_OUTPUT: /usr/bin/env"
-    return Recording("input" in kept, "output" in kept, rule)
+    no_password_tag = "" if sudo_mode == "password" else "NOPASSWD: "
+    rule = f"{user} ALL=(root) {no_password_tag}NOLOG_INPUT: NOLOG_OUTPUT: /usr/bin/env"
+    return Recording("input" in streams, "output" in streams, rule)

@@ -89,14 +89,16 @@ class CloseSafeTransport(paramiko.Transport):
 
     def _send_message(self, data: paramiko.Message) -> None:
         """Send one message. paramiko holds a lock here, so a close is sent before or after it, never in between."""
-        said = data.asbytes()
-        if said[0] not in LATE or self._open(int.from_bytes(said[1:5], "big")):
+        payload = data.asbytes()
+        kind = payload[0]
+        recipient = int.from_bytes(payload[1:5], "big")
+        if kind not in LATE or self._is_channel_open(recipient):
             super()._send_message(data)  # type: ignore[misc]
 
-    def _open(self, recipient: int) -> bool:
-        """Whether a channel that we have not closed has that number on the other side."""
+    def _is_channel_open(self, recipient: int) -> bool:
+        """Whether the channel that the server numbers `recipient` is still open on our side."""
         channels = self._channels.values()  # type: ignore[attr-defined]
-        return any(each.remote_chanid == recipient and not each.closed for each in channels)
+        return any(channel.remote_chanid == recipient and not channel.closed for channel in channels)
 
 
 class BoundedPacketizer(Packetizer):
@@ -128,9 +130,9 @@ class PlainPacketizer(BoundedPacketizer):
 
     def send_message(self, data: paramiko.Message) -> None:
         """Send one packet whole."""
-        said = data.asbytes()
+        payload = data.asbytes()
         with self._writing:
-            self.write_all(struct.pack(">IB", len(said) + 1, 0) + said)
+            self.write_all(struct.pack(">IB", len(payload) + 1, 0) + payload)
 
     def read_message(self) -> tuple[int, paramiko.Message]:
         """Read one packet: its type, and what follows."""
@@ -146,7 +148,8 @@ class SharedTransport(CloseSafeTransport):
 
     def __init__(self, sock: Any) -> None:
         super().__init__(sock, packetizer_class=PlainPacketizer)
-        self.initial_kex_done = self.active = True
+        self.initial_kex_done = True
+        self.active = True
         self.clear_to_send.set()
         self.start()
 
@@ -157,12 +160,12 @@ class SharedTransport(CloseSafeTransport):
         """Hand each packet to the channel that it is for, until the connection ends."""
         try:
             while self.active:
-                self._take(*self.packetizer.read_message())
+                self._dispatch(*self.packetizer.read_message())
         except Exception as error:  # after any error reading stops, so every waiting thread must be told
             self.saved_exception = error
-        self._over()
+        self._wake_waiters()
 
-    def _take(self, kind: int, message: paramiko.Message) -> None:
+    def _dispatch(self, kind: int, message: paramiko.Message) -> None:
         if kind in self._channel_handler_table:  # type: ignore[attr-defined]
             channel = self._channels.get(message.get_int())  # type: ignore[attr-defined]
             if channel is not None:
@@ -170,7 +173,7 @@ class SharedTransport(CloseSafeTransport):
         elif kind in self._handler_table:  # type: ignore[attr-defined]
             self._handler_table[kind](message)  # type: ignore[attr-defined]
 
-    def _over(self) -> None:
+    def _wake_waiters(self) -> None:
         """Wake whatever waits for an answer."""
         self.active = False
         self.packetizer.close()
@@ -183,14 +186,14 @@ class SharedTransport(CloseSafeTransport):
 
 def transport(sock: Any, server: Server, patience: Timeouts, options: dict[str, Any]) -> paramiko.Transport:
     """Prefer what is quick and safe, and the kind of host key we can verify."""
-    made = CloseSafeTransport(sock, packetizer_class=BoundedPacketizer, **options)
-    made.handshake_timeout = patience.connect
-    choice = made.get_security_options()
-    choice.kex = ordered(choice.kex, KEX_FIRST)
-    choice.ciphers = ordered(choice.ciphers, CIPHERS_FIRST)
-    choice.digests = ordered(choice.digests, ())
-    choice.key_types = ordered(choice.key_types, host_key_types(server))
-    return made
+    ssh_transport = CloseSafeTransport(sock, packetizer_class=BoundedPacketizer, **options)
+    ssh_transport.handshake_timeout = patience.connect
+    algorithms = ssh_transport.get_security_options()
+    algorithms.kex = ordered(algorithms.kex, KEX_FIRST)
+    algorithms.ciphers = ordered(algorithms.ciphers, CIPHERS_FIRST)
+    algorithms.digests = ordered(algorithms.digests, ())
+    algorithms.key_types = ordered(algorithms.key_types, host_key_types(server))
+    return ssh_transport
 
 
 def ordered(offered: Any, first: tuple[str, ...]) -> tuple[str, ...]:

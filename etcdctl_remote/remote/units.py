@@ -34,7 +34,7 @@ def restart() -> Command:
 
 
 def stop(unit: str = UNIT) -> Command:
-    """Stop and wait until it has: systemd kills it after TimeoutStopSec."""
+    """Stop a unit and wait for its end. systemd kills the unit after TimeoutStopSec."""
     return Command(scripts.load("systemd/stop"), (unit,), about=f"systemctl stop {unit}", timeout=180.0)
 
 
@@ -77,7 +77,7 @@ def lint(program: str, may_be_ignored: Sequence[str] = ()) -> Command:
 
 
 def forget_unit(path: str) -> Command:
-    """Disable our unit and remove its file; drop-ins stay. Nothing to do is no error."""
+    """Disable our unit and remove its file; drop-ins stay. A missing unit is not an error."""
     return Command(scripts.load("systemd/forget"), (UNIT, path), about=f"disable and remove {path}")
 
 
@@ -88,11 +88,14 @@ def journal(lines: int, unit: str = UNIT, *, follow: bool = False, since: int = 
     """
     fields = "--output-fields=MESSAGE,PRIORITY,_PID,_SYSTEMD_INVOCATION_ID,INVOCATION_ID"
     options: tuple[str, ...] = ("-q", "--no-pager", "-u", unit, "-n", str(lines), "-o", "json", fields)
-    options += (f"--since=-{since}s",) if since else ()
+    if since:
+        options += (f"--since=-{since}s",)
+    if follow:
+        options += ("--follow",)
     timeout = 7 * 86400.0 if follow else 60.0
     return Command(
         scripts.load("systemd/journal"),
-        (*options, *(("--follow",) if follow else ())),
+        options,
         about=f"read the journal of {unit}",
         writes=False,
         timeout=timeout,

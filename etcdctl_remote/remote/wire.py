@@ -37,7 +37,7 @@ class EndlessGreeting(Exception):
 
 
 def endless(error: BaseException) -> bool:
-    """Whether that is why a connection failed; paramiko wraps what is raised while it reads the greeting."""
+    """Whether a connection failed on an endless greeting. paramiko wraps what is raised while it reads the greeting."""
     return isinstance(error.__context__, EndlessGreeting)
 
 
@@ -89,7 +89,7 @@ class SocketWithCleanup(socket.socket):
     ending: Callable[[], object] | None = None
 
     def close(self) -> None:
-        """Close it, and run the cleanup once."""
+        """Close the socket, and run the cleanup once."""
         ending = self.ending
         self.ending = None
         super().close()
@@ -102,32 +102,32 @@ def dial(server: Server, patience: Timeouts) -> socket.socket:
     if server.proxy_command:
         return proxied(server)
     source = (server.source, 0) if server.source else None
-    dialled = socket.create_connection((server.host, server.port), patience.connect, source)
-    dialled.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-    return dialled
+    connection = socket.create_connection((server.host, server.port), patience.connect, source)
+    connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+    return connection
 
 
 def proxied(server: Server) -> socket.socket:
     """Run ProxyCommand in the user's shell, with a socket for input and output, and hang up on it, as OpenSSH does."""
-    words = [os.environ.get("SHELL") or "/bin/sh", "-c", f"exec {server.proxy_command}"]
+    argv = [os.environ.get("SHELL") or "/bin/sh", "-c", f"exec {server.proxy_command}"]
     pair, theirs = socket.socketpair()
     ours = SocketWithCleanup(fileno=pair.detach())
     with theirs:
-        proxy = subprocess.Popen(words, stdin=theirs.fileno(), stdout=theirs.fileno())  # noqa: S603
+        proxy = subprocess.Popen(argv, stdin=theirs.fileno(), stdout=theirs.fileno())  # noqa: S603
     ours.ending = partial(proxy.send_signal, signal.SIGHUP)
     return ours
 
 
 def stalled(server: Server, host: str, patience: Timeouts, *, greeted: bool) -> Unreachable:
     """Say that the connection was accepted and then stalled, and how far it got."""
-    seen = (
+    reason = (
         "sshd sent its banner, then did not respond"
         if greeted
         else "the port is open, but there was no response"
     )
     kind = Unreachable if server.proxy_command and not greeted else Unanswered  # a proxy may be slow
     return kind(
-        f"{host}: cannot connect to {server}: {seen} for {patience.connect:g} s",
+        f"{host}: cannot connect to {server}: {reason} for {patience.connect:g} s",
         "the host is frozen or overloaded (check its console), or the port is not sshd's (check `ssh.port`); "
         "raise `ssh.timeout` to wait longer",
     )
@@ -144,20 +144,23 @@ def not_connected(error: Exception, server: Server, host: str) -> Unreachable:
     hint = next(
         (text for kind, text in hints.items() if isinstance(error, kind)), "check that the host is up"
     )
-    said = (error.strerror if isinstance(error, OSError) else None) or str(error) or type(error).__name__
+    os_message = error.strerror if isinstance(error, OSError) else None
+    reason = os_message or str(error) or type(error).__name__
     if server.proxy_command:
-        ended = isinstance(error, EOFError | ConnectionError) or "protocol banner" in said
-        said = f"ProxyCommand did not connect ({'it exited before sshd sent its banner' if ended else said})"
+        ended = isinstance(error, EOFError | ConnectionError) or "protocol banner" in reason
+        reason = (
+            f"ProxyCommand did not connect ({'it exited before sshd sent its banner' if ended else reason})"
+        )
         hint = f"run `{server.by_hand}` to see why"
-    elif "protocol banner" in said or isinstance(error, (EOFError, ConnectionResetError)):
-        said = "the connection was accepted, then closed before sshd sent its banner"
+    elif "protocol banner" in reason or isinstance(error, (EOFError, ConnectionResetError)):
+        reason = "the connection was accepted, then closed before sshd sent its banner"
         hint = (
             "check `journalctl -u ssh -u sshd` on the host (MaxStartups, PerSourcePenalties), and `ssh.port`"
         )
     if endless(error):
-        said = "the server sends an endless banner"
-    if endless(error) or "protocol version" in said:
+        reason = "the server sends an endless banner"
+    if endless(error) or "protocol version" in reason:
         hint = "the program on that port is not sshd: check `ssh.port`"
     silent = isinstance(error, OSError | EOFError) or "banner" in str(error) or endless(error)
     kind = Unanswered if silent and not server.proxy_command else Unreachable
-    return kind(f"{host}: cannot connect to {server}: {said}", hint)
+    return kind(f"{host}: cannot connect to {server}: {reason}", hint)

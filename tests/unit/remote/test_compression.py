@@ -48,7 +48,7 @@ class OnLine(LocalHost):
 
 
 def downloaded(host, path: Path, size: int | None, monkeypatch) -> bytes:
-    monkeypatch.setattr(compression, "_speed_down", lambda host, size: host.speed)
+    monkeypatch.setattr(compression, "_measure_download_speed", lambda host, size: host.speed)
     pieces: list[bytes] = []
     compression.download(
         host,
@@ -123,7 +123,7 @@ def test_a_host_that_answers_the_probe_without_end_is_stopped() -> None:
 
 
 def sending(data: bytes, monkeypatch) -> CannedHost:
-    monkeypatch.setattr(compression, "_speed_down", lambda host, size: SLOW)
+    monkeypatch.setattr(compression, "_measure_download_speed", lambda host, size: SLOW)
     host = CannedHost("n1")
     monkeypatch.setattr(host, "stream", lambda command, stdin, out, err: out(data))
     return host

@@ -72,7 +72,7 @@ def test_openssh_login_is_retried_only_after_a_dropped_connection(monkeypatch: p
     monkeypatch.setattr(opening, "logged_in", lambda *_: said.pop(0))
     monkeypatch.setattr(opening, "pause", lambda _: None)
     server = Server("10.0.0.1", 22, "ops")
-    assert opening._by_ssh(server, (), opening.Timeouts(), 5) == "Permission denied (publickey)."
+    assert opening._connect_by_ssh(server, (), opening.Timeouts(), 5) == "Permission denied (publickey)."
 
 
 def test_key_in_an_unreadable_folder_is_assumed_to_exist(monkeypatch: pytest.MonkeyPatch) -> None:
