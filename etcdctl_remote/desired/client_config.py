@@ -24,7 +24,10 @@ class TlsFiles(NamedTuple):
 def patroni(endpoints: Sequence[str], files: TlsFiles, login: Login | None = None) -> str:
     """Return Patroni's section."""
     scheme = urlsplit(endpoints[0]).scheme
-    section: dict[str, object] = {"hosts": [urlsplit(each).netloc for each in endpoints], "protocol": scheme}
+    section: dict[str, object] = {
+        "hosts": [urlsplit(endpoint).netloc for endpoint in endpoints],
+        "protocol": scheme,
+    }
     if scheme == "https":
         section |= {"cacert": files.ca, "cert": files.certificate, "key": files.key}
     if login:
@@ -46,9 +49,11 @@ def kubeadm(endpoints: Sequence[str], files: TlsFiles) -> str:
 
 def apiserver(endpoints: Sequence[str], files: TlsFiles) -> str:
     """Return kube-apiserver's flags as a variable, for a unit's `EnvironmentFile`."""
-    names = ("servers", "cafile", "certfile", "keyfile")
     flags = (
-        f"--etcd-{name}={value}" for name, value in zip(names, (",".join(endpoints), *files), strict=True)
+        f"--etcd-servers={','.join(endpoints)}",
+        f"--etcd-cafile={files.ca}",
+        f"--etcd-certfile={files.certificate}",
+        f"--etcd-keyfile={files.key}",
     )
     return f'KUBE_ETCD_ARGS="{" ".join(flags)}"'
 
@@ -57,30 +62,31 @@ def prometheus(
     cluster: ClusterSpec, endpoints: Sequence[str], files: TlsFiles, targets_file: str = ""
 ) -> str:
     """Return a prometheus.yml with one job. With a `targets_file`, Prometheus follows changes by itself."""
-    urls = [urlsplit(metrics_url(cluster, each)) for each in endpoints]
+    urls = [urlsplit(metrics_url(cluster, endpoint)) for endpoint in endpoints]
     job: dict[str, object] = {"job_name": f"etcd-{cluster.name}", "scheme": urls[0].scheme}
     if urls[0].scheme == "https":
         job["tls_config"] = {"ca_file": files.ca, "cert_file": files.certificate, "key_file": files.key}
     if targets_file:
         job["file_sd_configs"] = [{"files": [targets_file]}]
     else:
-        job["static_configs"] = [{"targets": [each.netloc for each in urls]}]
+        job["static_configs"] = [{"targets": [target.netloc for target in urls]}]
     return as_yaml({"scrape_configs": [job]})
 
 
 def metrics_url(cluster: ClusterSpec, endpoint: str) -> str:
     """Return where other hosts get the metrics of the member with this client URL."""
-    own = urlsplit(endpoint)
+    client_url = urlsplit(endpoint)
     port = cluster.ports.metrics
-    for entry in cluster.listen.metrics or ([f"{OWN_ADDRESS}:{port}"] if port else []):
+    default = [f"{OWN_ADDRESS}:{port}"] if port else []
+    for entry in cluster.listen.metrics or default:
         parts = urlsplit(entry if "://" in entry else f"//{entry}")
         if not is_local(parts.hostname or ""):
             anywhere = parts.hostname in (OWN_ADDRESS, "0.0.0.0", "::")  # noqa: S104
-            host = own.netloc.rpartition(":")[0].strip("[]") if anywhere else parts.hostname
-            return url(host or "", parts.port or 0, plain=(parts.scheme or own.scheme) == "http")
+            host = client_url.netloc.rpartition(":")[0].strip("[]") if anywhere else parts.hostname
+            return url(host or "", parts.port or 0, plain=(parts.scheme or client_url.scheme) == "http")
     return endpoint
 
 
 def as_yaml(content: object) -> str:
-    """Write it in block style, in the order given."""
+    """Write data as YAML in block style, with the keys in the order given."""
     return yaml.safe_dump(content, sort_keys=False, default_flow_style=False, width=1000).rstrip()

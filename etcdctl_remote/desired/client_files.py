@@ -16,7 +16,7 @@ from .monitoring import files as monitoring
 
 CURRENT = "current"
 LOADED = "loaded"
-"""The link to the set with which the client was last reloaded. So a killed run's reload is made up for."""
+"""The link to the set with which the client was last reloaded. It shows a reload that a killed run left undone."""
 CA = "ca.crt"
 CERTIFICATE = "client.crt"
 KEY = "client.key"
@@ -41,7 +41,7 @@ class ClientFiles:
     """One set of files."""
 
     name: str
-    """Of its directory: the same files, the same name."""
+    """The name of the set's directory, which is a hash of the files."""
     files: tuple[FileSpec, ...]
 
 
@@ -51,47 +51,53 @@ def source(cluster: ClusterSpec, client: ClientSpec) -> str:
 
 
 def client_files(
-    cluster: ClusterSpec, client: ClientSpec, own: ClientSecrets, members: Mapping[str, str]
+    cluster: ClusterSpec, client: ClientSpec, secrets: ClientSecrets, members: Mapping[str, str]
 ) -> ClientFiles:
-    """Say which files a client should have. `members` has the client URL of each."""
+    """Say which files a client should have. `members` has each member's client URL."""
     texts = {
         SOURCE: source(cluster, client),
         ENDPOINTS: ",".join(members.values()),
-        **_config(cluster, client, own, members),
+        **_config(cluster, client, secrets, members),
     }
     contents: dict[str, bytes | Secret] = {name: f"{text}\n".encode() for name, text in texts.items()}
-    contents |= {CA: own.bundle, CERTIFICATE: own.certificate, KEY: own.key}
-    if own.login:
-        contents |= {"username": own.login.user.encode(), PASSWORD: own.login.password}
-        contents |= {
-            name: Secret(f"{text}\n".encode()) for name, text in texts.items() if name == "patroni.yml"
-        }
+    contents |= {CA: secrets.bundle, CERTIFICATE: secrets.certificate, KEY: secrets.key}
+    if secrets.login:
+        contents |= {"username": secrets.login.user.encode(), PASSWORD: secrets.login.password}
+        if "patroni.yml" in texts:  # this file then holds the password
+            contents["patroni.yml"] = Secret(f"{texts['patroni.yml']}\n".encode())
     name = generation(contents)
-    private = (0o640 if client.group else 0o600, "root", client.group or "root")
-    return ClientFiles(
-        name,
-        tuple(
-            FileSpec(f"{client.to}/{name}/{file}", content, *(private if isinstance(content, Secret) else ()))
-            for file, content in sorted(contents.items())
-        ),
-    )
+    secret_mode = 0o640 if client.group else 0o600
+    files = []
+    for file, content in sorted(contents.items()):
+        path = f"{client.to}/{name}/{file}"
+        if isinstance(content, Secret):
+            files.append(FileSpec(path, content, secret_mode, group=client.group or "root"))
+        else:
+            files.append(FileSpec(path, content))
+    return ClientFiles(name, tuple(files))
 
 
 def _config(
-    cluster: ClusterSpec, client: ClientSpec, own: ClientSecrets, members: Mapping[str, str]
+    cluster: ClusterSpec, client: ClientSpec, secrets: ClientSecrets, members: Mapping[str, str]
 ) -> dict[str, str]:
     """Return the pieces of configuration for the client's kind, by file name."""
-    place = f"{client.to}/{CURRENT}"
+    directory = f"{client.to}/{CURRENT}"
     endpoints = list(members.values())
-    files = TlsFiles(*(f"{place}/{name}" for name in (CA, CERTIFICATE, KEY)))
+    files = TlsFiles(f"{directory}/{CA}", f"{directory}/{CERTIFICATE}", f"{directory}/{KEY}")
     if client.kind == "patroni":
-        return {"patroni.yml": client_config.patroni(endpoints, files, own.login)}
+        return {"patroni.yml": client_config.patroni(endpoints, files, secrets.login)}
     if client.kind == "apiserver":
         return {
             "kubeadm.yaml": client_config.kubeadm(endpoints, files),
             "kube-apiserver.env": client_config.apiserver(endpoints, files),
         }
     if client.kind == "prometheus":
-        return monitoring.files(cluster, members, files, f"{place}/")
-    settings = zip(("ENDPOINTS", "CACERT", "CERT", "KEY"), (",".join(endpoints), *files), strict=True)
-    return {"etcdctl.env": "\n".join(f"ETCDCTL_{name}={shlex.quote(value)}" for name, value in settings)}
+        return monitoring.files(cluster, members, files, f"{directory}/")
+    settings = {
+        "ENDPOINTS": ",".join(endpoints),
+        "CACERT": files.ca,
+        "CERT": files.certificate,
+        "KEY": files.key,
+    }
+    lines = [f"ETCDCTL_{name}={shlex.quote(value)}" for name, value in settings.items()]
+    return {"etcdctl.env": "\n".join(lines)}

@@ -31,17 +31,15 @@ class Layout:
     OWN = "/var/lib/etcdctl-remote"  # root's, for a task's files; every user can write to /var/tmp
     PENDING_CHANGE = f"{OWN}/member-change"
     LAST_CHANGE = f"{OWN}/last-change"
-    ADOPTED_CONFIG = (
-        "/etc/etcdctl-remote"  # `config` after `adopt`: others may read the old installation's /etc/etcd
-    )
+    # `config` after `adopt`: others may read the old installation's /etc/etcd.
+    ADOPTED_CONFIG = "/etc/etcdctl-remote"
     ADOPTION = f"{OWN}/adoption"  # what `adopt --undo` needs; `scripts/lib/adoption.sh` describes it
     STAGED_UNIT = f"{ADOPTION}/staged.service"
     ADOPTED_UNIT = f"{ADOPTION}/adopted.service"
     OLD_UNIT_NAME = f"{ADOPTION}/unit"
     OBSOLETE = f"{ADOPTION}/obsolete"
-    RESTORE_RELEASES = (
-        "/opt/etcdctl-remote-restore"  # on an attached cluster, where `RELEASES` may be its owner's
-    )
+    # On an attached cluster, `RELEASES` may belong to the tool that runs the members.
+    RESTORE_RELEASES = "/opt/etcdctl-remote-restore"
     POD_LOGS = f"{OWN}/pod-logs"
     FORMER_DRILLS = "/var/tmp/etcdctl-remote"  # noqa: S108 (0.1.0 worked there; only root's files are removed)
     LOCK = "/run/etcdctl-remote.lock"
@@ -62,7 +60,7 @@ class Layout:
 
     @property
     def etcdctl_env(self) -> str:
-        """The settings of that wrapper."""
+        """The file with the settings of our wrapper `etcdctl.sh`."""
         return f"{self.config}/etcdctl.env"
 
     @property
@@ -72,7 +70,7 @@ class Layout:
 
     @property
     def certificates(self) -> str:
-        """The link to the set in use."""
+        """The link to the set of certificates in use."""
         return f"{self.config}/{self.CURRENT}"
 
     @property
@@ -82,7 +80,7 @@ class Layout:
 
     @property
     def marker(self) -> str:
-        """The link to that file, which says that the member has run here."""
+        """The link to the identity file. The link says that the member has run here."""
         return f"{self.config}/{self.MARKER}"
 
     @property
@@ -107,7 +105,8 @@ class Layout:
         Never `wal` itself, which may be a mount point: etcd creates the log as `wal.tmp` beside this directory, removes
         this one and renames (server/storage/wal/wal.go, `Create`). After `adopt` it is a link to `wal`, the old `wal-dir`.
         """
-        return f"{self.wal or f'{self.data}/member'}/wal"
+        parent = self.wal or f"{self.data}/member"
+        return f"{parent}/wal"
 
     @property
     def arguments(self) -> tuple[str, ...]:
@@ -123,8 +122,8 @@ class Layout:
     @classmethod
     def release_of(cls, path: str) -> str:
         """Return the version whose directory holds this file; empty if none does."""
-        found = re.match(rf"{cls.RELEASES}/v([0-9.]+)/", path)
-        return found[1] if found else ""
+        match = re.match(rf"{cls.RELEASES}/v([0-9.]+)/", path)
+        return match[1] if match else ""
 
     def argv(self, endpoints: str, etcdctl: str = "") -> tuple[str, ...]:
         """Return etcdctl, or another version's, with this host's certificates, up to the sub-command."""

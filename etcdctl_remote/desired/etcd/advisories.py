@@ -11,13 +11,17 @@ from .advisory_table import ADVISORIES, HIDDEN, KILLED, Advisory
 
 def cost(version: Version) -> str:
     """Say why a version should be avoided, as a warning before a change to it; empty if it is fine."""
-    bad = [f"{each.what} ({each.name})" for each in ADVISORIES if each.avoid and each.hits(version)]
-    return f"etcd {version} should be avoided: {'; '.join(bad)}" if bad else ""
+    reasons = [
+        f"{advisory.what} ({advisory.name})"
+        for advisory in ADVISORIES
+        if advisory.avoid and advisory.hits(version)
+    ]
+    return f"etcd {version} should be avoided: {'; '.join(reasons)}" if reasons else ""
 
 
 def has(name: str, version: Version) -> bool:
     """Whether a version has the problem of that name."""
-    return any(each.name == name and each.hits(version) for each in ADVISORIES)
+    return any(advisory.name == name and advisory.hits(version) for advisory in ADVISORIES)
 
 
 def hides_status(version: Version) -> bool:
@@ -31,11 +35,11 @@ def diverges_when_killed(version: Version) -> bool:
 
 
 def known(version: Version) -> tuple[str, ...]:
-    """List the other known problems of a version and their fixes, one line each, security first."""
-    hits = [each for each in ADVISORIES if each.hits(version) and not each.avoid]
+    """List a version's problems that are no reason to avoid it, each with its fix, security first."""
+    hits = [advisory for advisory in ADVISORIES if advisory.hits(version) and not advisory.avoid]
     return tuple(
-        f"known issue in etcd {version}: {each.what} ({each.name}{_fixed_in(each.nearest_fix(version))})"
-        for each in sorted(hits, key=lambda each: not each.security)
+        f"known issue in etcd {version}: {advisory.what} ({advisory.name}{_fixed_in(advisory.nearest_fix(version))})"
+        for advisory in sorted(hits, key=lambda advisory: not advisory.security)
     )
 
 
@@ -55,8 +59,9 @@ class Hit:
 
 def affecting(running: Mapping[str, Version]) -> tuple[Hit, ...]:
     """List the advisories that affect the running versions, with their nodes, security first."""
-    found = []
+    hits = []
     for advisory in sorted(ADVISORIES, key=lambda each: not each.security):
         if nodes := tuple(name for name, version in sorted(running.items()) if advisory.hits(version)):
-            found.append(Hit(advisory, nodes, advisory.nearest_fix(min(running[name] for name in nodes))))
-    return tuple(found)
+            oldest = min(running[name] for name in nodes)
+            hits.append(Hit(advisory, nodes, advisory.nearest_fix(oldest)))
+    return tuple(hits)

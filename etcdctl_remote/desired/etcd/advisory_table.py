@@ -47,8 +47,8 @@ class Advisory:
     def nearest_fix(self, version: Version) -> str:
         """Name the nearest release without the problem; empty if there is none."""
         later = [Version.parse(text) for text in self.fixed if Version.parse(text) > version]
-        same = [found for found in later if found.line == version.line]
-        return str(min(same or later)) if later else ""
+        same_minor = [fix for fix in later if fix.line == version.line]
+        return str(min(same_minor or later)) if later else ""
 
 
 def _bug(name: str, what: str, ranges: str, fixed: str, source: str = "", *, avoid: bool = False) -> Advisory:
@@ -58,11 +58,12 @@ def _bug(name: str, what: str, ranges: str, fixed: str, source: str = "", *, avo
 
 
 def _vuln(name: str, what: str, ranges: str, fixed: str, source: str = "") -> Advisory:
-    said = source or "etcd's security advisory; etcd changelogs"
-    return Advisory(name, what, _ranges(ranges), tuple(fixed.split()), said, security=True)
+    reference = source or "etcd's security advisory; etcd changelogs"
+    return Advisory(name, what, _ranges(ranges), tuple(fixed.split()), reference, security=True)
 
 
 def _ranges(text: str) -> tuple[tuple[str, str], ...]:
+    """Read ranges such as `3.4.0-3.4.20 3.5.3` as pairs of the first and the last version."""
     pairs = (part.split("-") for part in text.split())
     return tuple((pair[0], pair[-1]) for pair in pairs)
 

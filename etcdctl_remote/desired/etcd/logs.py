@@ -22,58 +22,58 @@ def files(flags: Mapping[str, str]) -> tuple[str, ...]:
 
 
 def directories(flags: Mapping[str, str]) -> tuple[str, ...]:
-    """List the directories of these files, each once."""
+    """List the directories of etcd's log files, each once."""
     return tuple(dict.fromkeys(posixpath.dirname(path) for path in files(flags)))
 
 
 def only_files(flags: Mapping[str, str]) -> tuple[str, ...]:
     """List the files if etcd logs to files only: the journal then has only systemd's own messages."""
-    found = files(flags)
-    return found if len(found) == len(_targets(flags)) else ()
+    log_files = files(flags)
+    return log_files if len(log_files) == len(_targets(flags)) else ()
 
 
 def complaints(
-    merged: Mapping[str, str], taken: Mapping[str, str], options: Mapping[str, object]
+    flags: Mapping[str, str], used_paths: Mapping[str, str], options: Mapping[str, object]
 ) -> Iterator[Complaint]:
     """List what would prevent etcd from logging, and so from starting.
 
-    `taken` are the directories under `paths`; `options` are the unit options under `service`.
+    `used_paths` are the directories under `paths`; `options` are the unit options under `service`.
     """
-    key = _key(merged)
-    targets = _targets(merged)
+    key = _key(flags)
+    targets = _targets(flags)
     alone = next((target for target in targets if target in ALONE), None)
     if alone and len(targets) > 1:
         yield Complaint(key, f"`{alone}` cannot be combined with other targets; use `stderr` instead")
-    for path in files(merged):
-        if text := _misplaced(path, taken, options):
+    for path in files(flags):
+        if text := _misplaced(path, used_paths, options):
             yield Complaint(key, f"`{key}`: {text}")
-    if merged.get("enable-log-rotation") == "true":
-        yield from _rotation(merged)
+    if flags.get("enable-log-rotation") == "true":
+        yield from _rotation(flags)
 
 
-def _misplaced(path: str, taken: Mapping[str, str], options: Mapping[str, object]) -> str:
+def _misplaced(path: str, used_paths: Mapping[str, str], options: Mapping[str, object]) -> str:
     """Say why etcd cannot, or must not, log to a file; empty if it can."""
     try:
         place = posixpath.dirname(words.log_file(path))
     except ValueError as error:
         return str(error)
-    for name, other in taken.items():
+    for name, other in used_paths.items():
         if f"{place}/".startswith(f"{other}/") or f"{other}/".startswith(f"{place}/"):
             return f"{place} and {other} (`paths.{name}`) overlap; expected a separate directory"
     return service.hidden(place, options, writes=True)
 
 
-def _rotation(merged: Mapping[str, str]) -> Iterator[Complaint]:
-    if len(files(merged)) != 1:
-        count = len(files(merged)) or "none"
+def _rotation(flags: Mapping[str, str]) -> Iterator[Complaint]:
+    if len(files(flags)) != 1:
+        count = len(files(flags)) or "none"
         text = f"log rotation needs exactly one file in `log-outputs`; found {count}"
         yield Complaint("enable-log-rotation", text)
     key = "log-rotation-config-json"
     try:
-        fits = isinstance(json.loads(merged.get(key, "{}")), dict)
+        is_object = isinstance(json.loads(flags.get(key, "{}")), dict)
     except ValueError:
-        fits = False
-    if not fits:
+        is_object = False
+    if not is_object:
         yield Complaint(key, f"`{key}` is not a JSON object; expected text such as '{{\"maxsize\": 100}}'")
 
 

@@ -44,8 +44,13 @@ def local_archive(pattern: str, version: Version, arch: str) -> str:
 
 def parse_sums(text: str) -> dict[str, str]:
     """Read a SHA256SUMS file: archive file name → checksum. Other lines are skipped."""
-    found = (LINE.fullmatch(line.strip()) for line in text.splitlines())
-    return {match[2].rpartition("/")[2]: match[1].lower() for match in found if match}
+    sums = {}
+    for line in text.splitlines():
+        if match := LINE.fullmatch(line.strip()):
+            checksum, path = match.groups()
+            _, _, name = path.rpartition("/")
+            sums[name] = checksum.lower()
+    return sums
 
 
 def pinned(release: ReleaseSpec, version: Version, arch: str) -> str | None:

@@ -58,13 +58,18 @@ class Complaint:
 @cache
 def flags() -> dict[str, Flag]:
     """Return the table of all flags of all known minor versions."""
-    found = {}
+    table = {}
     for name, entry in versions.table()["flags"].items():
         choices = tuple(entry.get("choices", ()))
-        found[name] = Flag(
-            name, entry["kind"], entry["lines"], entry.get("becomes"), entry.get("gate"), choices
+        table[name] = Flag(
+            name,
+            kind=entry["kind"],
+            lines=entry["lines"],
+            becomes=entry.get("becomes"),
+            gate=entry.get("gate"),
+            choices=choices,
         )
-    return found
+    return table
 
 
 def gates(version: Version) -> tuple[str, ...]:
@@ -107,52 +112,54 @@ def resolve(version: Version, *layers: Mapping[str, Value]) -> dict[str, str]:
     etcd refuses to start when it sees both.
     """
     merged = defaults(version)
-    on = split_gates(merged.pop(GATES, ""))
+    gate_states = split_gates(merged.pop(GATES, ""))
     for layer in layers:
         for name, value in translated(layer, version).items():
             if name == GATES:
-                on = {} if value is None else on | split_gates(value)
+                gate_states = {} if value is None else gate_states | split_gates(value)
                 continue
             for alias in _aliases(name):
                 merged.pop(alias, None)
-                on.pop(alias, None)
+                gate_states.pop(alias, None)
             merged.pop(name, None)
             if value is not None:
                 merged[name] = _converted(name, as_text(value))
-    if on:
-        merged[GATES] = ",".join(f"{gate}={state}" for gate, state in sorted(on.items()))
+    if gate_states:
+        merged[GATES] = ",".join(f"{gate}={state}" for gate, state in sorted(gate_states.items()))
     return dict(sorted(merged.items()))
 
 
 def at_release(cluster: ClusterSpec, version: Version) -> ClusterSpec:
     """Return the cluster as it would be with another release, without settings that this release lacks."""
-    has = known(version)
+    known_flags = known(version)
     nodes = []
     for node in cluster.nodes:
         merged = resolve(version, *node.written_settings)
-        nodes.append(replace(node, settings={name: value for name, value in merged.items() if name in has}))
+        nodes.append(
+            replace(node, settings={name: value for name, value in merged.items() if name in known_flags})
+        )
     return replace(cluster, version=version, nodes=tuple(nodes))
 
 
 def translated(written: Mapping[str, Value], version: Version) -> dict[str, Value]:
     """Translate settings to the names that a version uses. Settings that it lacks stay unchanged."""
-    found: dict[str, Value] = {}
+    settings: dict[str, Value] = {}
     as_gates: dict[str, str] = {}
     for name, value in written.items():
         flag = flags().get(name)
         if flag is None or flag.known_to(version):
-            found[name] = value
+            settings[name] = value
         elif name == GATES:
             states = split_gates(value or "")
-            found |= {_flag_of_gate(gate, version) or gate: state for gate, state in states.items()}
+            settings |= {_flag_of_gate(gate, version) or gate: state for gate, state in states.items()}
         elif flag.gate and flag.gate in gates(version):
             # A gate cannot be null, so etcd's default state is used instead.
             as_gates[flag.gate] = as_text(flag.gate in ON_BY_DEFAULT if value is None else value)
         else:
-            found[_renamed(flag, version) or name] = value
+            settings[_renamed(flag, version) or name] = value
     if as_gates:
-        found[GATES] = split_gates(found.get(GATES) or "") | as_gates
-    return found
+        settings[GATES] = split_gates(settings.get(GATES) or "") | as_gates
+    return settings
 
 
 def _renamed(flag: Flag, version: Version) -> str | None:
@@ -176,11 +183,14 @@ def _available(flag: Flag, version: Version) -> bool:
 
 def check(settings: Mapping[str, Value], version: Version) -> list[Complaint]:
     """List everything wrong with the operator's settings for this release."""
-    return [complaint for name, value in settings.items() for complaint in _check(name, value, version)] + [
-        Complaint(name, f"`{name}` and `{alias}` are the same setting; expected only one of them")
-        for name in settings
-        for alias in _spellings(name, settings)
-    ]
+    complaints: list[Complaint] = []
+    for name, value in settings.items():
+        complaints += _check(name, value, version)
+    for name in settings:
+        for alias in _spellings(name, settings):
+            text = f"`{name}` and `{alias}` are the same setting; expected only one of them"
+            complaints.append(Complaint(name, text))
+    return complaints
 
 
 def as_text(value: Value) -> str:
@@ -260,8 +270,8 @@ def _check_value(flag: Flag, value: Value, version: Version) -> Iterator[Complai
     elif flag.name == "logger" and text == "capnslog" and version.line != "3.4":
         yield Complaint(flag.name, "capnslog was removed in 3.5; expected zap")
     elif flag.name == "quota-backend-bytes" and re.search("[KMG]B$", as_text(value), re.I):
-        said = f"{value} is {text} bytes; for binary units, as in etcd's manual, write GiB or MiB"
-        yield Complaint(flag.name, said, warning=True)
+        warning = f"{value} is {text} bytes; for binary units, as in etcd's manual, write GiB or MiB"
+        yield Complaint(flag.name, warning, warning=True)
 
 
 def _converted(name: str, text: str) -> str:
@@ -274,8 +284,10 @@ def _converted(name: str, text: str) -> str:
     elif name.endswith("-megabytes") and (size := read_size(text)) is not None:
         count = math.ceil(size / 2**20)
     elif name in flags() and flags()[name].kind in ("duration", "retention") and not DURATION.fullmatch(text):
-        whole = ((read_duration(text, unit), unit) for unit in ("h", "m", "s", "ms", "us"))
-        return next((f"{number}{unit}" for number, unit in whole if number is not None), text)
+        for unit in ("h", "m", "s", "ms", "us"):
+            number = read_duration(text, unit)
+            if number is not None:
+                return f"{number}{unit}"
     return text if count is None else str(count)
 
 
@@ -287,10 +299,12 @@ def _unit(name: str) -> str:
 
 
 def _check_gates(value: Value, version: Version) -> Iterator[Complaint]:
-    has = gates(version) or [flag.gate for flag in flags().values() if flag.gate and flag.known_to(version)]
+    known_gates = gates(version) or [
+        flag.gate for flag in flags().values() if flag.gate and flag.known_to(version)
+    ]
     for gate, state in split_gates(value).items():
-        if gate not in has:
-            hint = meant(gate, has, f"one of {', '.join(has)}")
+        if gate not in known_gates:
+            hint = meant(gate, known_gates, f"one of {', '.join(known_gates)}")
             yield Complaint(GATES, f"etcd {version.line} has no feature gate `{gate}`; {hint}")
         elif state not in ("true", "false"):
             yield Complaint(GATES, f"feature gate `{gate}` is {state!r}; expected true or false")
@@ -314,8 +328,8 @@ def _former_flags(name: str) -> list[Flag]:
 def _aliases(name: str) -> list[str]:
     """Other spellings of one setting: the old or the new flag, the feature gate."""
     flag = flags().get(name)
-    own = [word for word in (flag.becomes, flag.gate) if word] if flag else []
-    return own + [other.name for other in _former_flags(name)]
+    newer_names = [word for word in (flag.becomes, flag.gate) if word] if flag else []
+    return newer_names + [other.name for other in _former_flags(name)]
 
 
 def _spellings(name: str, settings: Mapping[str, Value]) -> list[str]:
@@ -323,7 +337,7 @@ def _spellings(name: str, settings: Mapping[str, Value]) -> list[str]:
     flag = flags().get(name)
     if flag is None or settings[name] is None:
         return []
-    found = [flag.becomes] if flag.becomes and settings.get(flag.becomes) is not None else []
+    duplicates = [flag.becomes] if flag.becomes and settings.get(flag.becomes) is not None else []
     if flag.gate and flag.gate in split_gates(settings.get(GATES) or ""):
-        found.append(f"{GATES}: {flag.gate}")
-    return found
+        duplicates.append(f"{GATES}: {flag.gate}")
+    return duplicates

@@ -66,34 +66,42 @@ def upward(running: Mapping[str, Version], target: Version, *, back: bool = Fals
         )
     if low == high == target:
         return ()
-    lines = versions.lines()[versions.lines().index(low.line) : versions.lines().index(target.line) + 1]
+    lines = versions.lines()
+    between = lines[lines.index(low.line) + 1 : lines.index(target.line)]
     _refuse_too_far_apart(running, low, high)
     stops = [*_before_leaving(low, high, target)]
-    stops += [
-        max(versions.newest(line), high) if line == high.line else versions.newest(line)
-        for line in lines[1:-1]
-    ]
+    for line in between:
+        newest_patch = versions.newest(line)
+        stops.append(max(newest_patch, high) if line == high.line else newest_patch)
     return (*stops, target)
 
 
 def intermediates(running: Mapping[str, Version], stops: Sequence[Version]) -> dict[Version, str]:
     """Map each intermediate version to the reason why it is needed."""
-    left = min(running.values()).line
-    return {stop: _needed(stop, left) for stop in stops[:-1]}
+    first_line = min(running.values()).line
+    return {stop: _why_needed(stop, first_line) for stop in stops[:-1]}
 
 
-def _needed(stop: Version, left: str) -> str:
-    if stop.line != left:
+def _why_needed(stop: Version, first_line: str) -> str:
+    if stop.line != first_line:
         return "etcd upgrades one minor version at a time"
-    floor, why = FLOORS[left]
+    floor, why = FLOORS[first_line]
     return f"every member must run {floor} or newer before the next minor version: {why}"
 
 
 def _before_leaving(low: Version, high: Version, target: Version) -> tuple[Version, ...]:
     """Return the patch to run first, if a member is too old to go to the next minor version."""
-    if low.line == target.line or low.line not in FLOORS or low >= Version.parse(FLOORS[low.line][0]):
+    if low.line == target.line or not _is_below_floor(low):
         return ()
     return (max(versions.newest(low.line), high),) if high.line == low.line else ()
+
+
+def _is_below_floor(version: Version) -> bool:
+    """Whether a patch is too old to run beside the next minor version."""
+    if version.line not in FLOORS:
+        return False
+    floor, _ = FLOORS[version.line]
+    return version < Version.parse(floor)
 
 
 def _refuse_unknown_lines(running: Mapping[str, Version]) -> None:
@@ -111,12 +119,12 @@ def _refuse_too_far_apart(running: Mapping[str, Version], low: Version, high: Ve
     """Refuse a mix of versions from which no upgrade is safe."""
     lines = versions.lines()
     apart = lines.index(high.line) - lines.index(low.line)
-    seen = {node: f"runs etcd {version}" for node, version in sorted(running.items())}
+    by_node = {node: f"runs etcd {version}" for node, version in sorted(running.items())}
     if apart > 1:
         raise Refused(
             f"the members are {apart} minor versions apart, but etcd allows only one; nothing was changed",
             f"undo the manual version change by hand, so that no member is newer than {lines[lines.index(low.line) + 1]}",
-            seen,
+            by_node,
         )
     floor, why = FLOORS.get(low.line, ("0.0.0", ""))
     if apart == 1 and low < Version.parse(floor):
@@ -125,7 +133,7 @@ def _refuse_too_far_apart(running: Mapping[str, Version], low: Version, high: Ve
             "nothing was changed",
             f"{why}. While the cluster version is still {low.line}, roll the members on {high.line} back to "
             f"{versions.newest(low.line)} by hand, then upgrade again",
-            seen,
+            by_node,
         )
 
 
@@ -148,8 +156,7 @@ def downward(running: Mapping[str, Version], target: Version) -> bool:
         )
     if apart == 1 and low.line != target.line:
         _refuse_3_4(target)
-    too_old = target.line in FLOORS and target < Version.parse(FLOORS[target.line][0])
-    if apart == 1 and too_old and target not in running.values():
+    if apart == 1 and _is_below_floor(target) and target not in running.values():
         raise Refused(
             f"{_members_on(running, high)}, and {target} is too old to run beside it; nothing was changed",
             f"run `downgrade --to {target.line}`, then `downgrade --to {target}`",

@@ -74,17 +74,17 @@ def after(line: str) -> str | None:
 @cache
 def advice(version: Version) -> tuple[str, ...]:
     """List the reasons not to run this version, one sentence each; empty if there are none."""
-    said = [
-        f"etcd {version}: {each.what} ({each.name})"
-        for each in ADVISORIES
-        if each.avoid and each.hits(version)
+    reasons = [
+        f"etcd {version}: {advisory.what} ({advisory.name})"
+        for advisory in ADVISORIES
+        if advisory.avoid and advisory.hits(version)
     ]
     safe = SAFE.get(version.line)
     if safe is None:
-        said.append(f"etcd {version.line} gets no more fixes; {newest(version.line)} was its last version")
+        reasons.append(f"etcd {version.line} gets no more fixes; {newest(version.line)} was its last version")
     elif version < Version.parse(safe):
-        said.append(f"etcd {version} has known vulnerabilities; use {safe} or newer")
-    return tuple(said)
+        reasons.append(f"etcd {version} has known vulnerabilities; use {safe} or newer")
+    return tuple(reasons)
 
 
 def _numbers(line: str) -> tuple[int, ...]:

@@ -16,7 +16,7 @@ from . import listeners, render, service
 from .spec import DirSpec, FileSpec, HostSpec, LinkSpec, Platform
 
 CONFIG_MODE = 0o750
-"""Of `paths.config` and all directories in it: keys are read by etcd's group only."""
+"""The mode of `paths.config` and all directories in it: keys are read by etcd's group only."""
 BOOTSTRAP_ONLY = frozenset({"initial-cluster", "initial-cluster-state", "initial-cluster-token"})
 """Flags that etcd reads only when it has no data. If they were in the digest, adding a node would restart all members."""
 LISTS = {"client-crl-file": "ca.crl", "peer-crl-file": "peer-ca.crl"}
@@ -35,7 +35,7 @@ class Membership:
     token: str
     state: Literal["new", "existing"]
     pki: Pki
-    """Its certificates and keys."""
+    """The node's certificates and keys."""
     identity: bytes | None = None
     """Content of the identity file (`identity.Identity`). A link to it marks that a member has run here.
     systemd creates the link when etcd is first ready, so the link is only required after that."""
@@ -45,15 +45,15 @@ class Membership:
 
 def host_spec(cluster: ClusterSpec, node: NodeSpec, membership: Membership, platform: Platform) -> HostSpec:
     """Say what `node` should look like; the same input gives the same bytes."""
-    everything = flags(cluster, node, membership)
+    all_flags = flags(cluster, node, membership)
     pki = membership.pki
-    stamp = digest(cluster, everything, pki, platform.dropins, platform.build)
-    text = render.unit(cluster, everything, stamp, platform)
+    start_digest = digest(cluster, all_flags, pki, platform.dropins, platform.build)
+    unit = render.unit(cluster, all_flags, start_digest, platform)
     paths = cluster.paths
     group = cluster.user
     current = generation(pki)
     files = [
-        FileSpec(Layout.UNIT, text.encode()),
+        FileSpec(Layout.UNIT, unit.encode()),
         FileSpec(paths.etcdctl_env, render.etcdctl_env(cluster, node).encode(), 0o640, group=group),
         FileSpec(
             f"{paths.etcdctl}.sh", render.etcdctl_sh(cluster, login=Layout.LOGIN in pki).encode(), 0o755
@@ -67,18 +67,30 @@ def host_spec(cluster: ClusterSpec, node: NodeSpec, membership: Membership, plat
         files.append(FileSpec(paths.identity, membership.identity))
         if membership.state == "existing":
             links = (*links, LinkSpec(paths.marker, "identity"))
-    lasting = frozenset(
-        f"--{name}={value}" for name, value in everything.items() if name not in BOOTSTRAP_ONLY
+    lasting_flags = frozenset(
+        f"--{name}={value}" for name, value in all_flags.items() if name not in BOOTSTRAP_ONLY
     )
-    dirs = (*_dirs(cluster, current), *log_dirs(cluster, everything))
+    dirs = (*_dirs(cluster, current), *log_dirs(cluster, all_flags))
     stock = not platform.dropins and not customised(cluster, node)
-    return HostSpec(node.name, dirs, tuple(files), links, stamp, lasting, stock)
+    return HostSpec(
+        node.name,
+        dirs=dirs,
+        files=tuple(files),
+        links=links,
+        digest=start_digest,
+        flags=lasting_flags,
+        stock=stock,
+    )
 
 
 def customised(cluster: ClusterSpec, node: NodeSpec) -> bool:
     """Whether the inventory changes the default unit through `service`, `paths`, `user` or `settings`."""
-    ours = (service.resolve({}), Layout(), "etcd", settings.resolve(cluster.version))
-    return ours != (dict(cluster.service), cluster.paths, cluster.user, dict(node.settings))
+    return (
+        dict(cluster.service) != service.resolve({})
+        or cluster.paths != Layout()
+        or cluster.user != "etcd"
+        or dict(node.settings) != settings.resolve(cluster.version)
+    )
 
 
 def flags(cluster: ClusterSpec, node: NodeSpec, membership: Membership) -> dict[str, str]:
@@ -124,7 +136,7 @@ def _tls_flags(prefix: str, stem: str, ca: str, node: NodeSpec) -> dict[str, str
 
 
 def digest(
-    cluster: ClusterSpec, everything: Mapping[str, str], pki: Pki, dropins: str, build: str = ""
+    cluster: ClusterSpec, all_flags: Mapping[str, str], pki: Pki, dropins: str, build: str = ""
 ) -> str:
     """Hash everything that etcd reads only at start. A process with another digest needs a restart.
 
@@ -133,19 +145,20 @@ def digest(
     """
     read_at_start = {
         "version": str(cluster.version),
-        "flags": {name: value for name, value in everything.items() if name not in BOOTSTRAP_ONLY},
+        "flags": {name: value for name, value in all_flags.items() if name not in BOOTSTRAP_ONLY},
         "service": {key: list(lines) for key, lines in cluster.service.items()},
         "paths": [cluster.paths.bin, cluster.paths.config, cluster.paths.data, cluster.paths.wal],
         "user": cluster.user,
         "ca": {name: _sha256(_bytes(pki[name])) for name in _READ_AT_START if name in pki},
         "dropins": dropins,
-        **({"build": build} if build else {}),
     }
+    if build:
+        read_at_start["build"] = build
     return _sha256(json.dumps(read_at_start, sort_keys=True).encode())
 
 
 def generation(pki: Pki) -> str:
-    """Name the directory of this set of certificates and keys: the same set, the same name."""
+    """Name the directory of a set of certificates and keys by a hash of their content."""
     total = hashlib.sha256()
     for name in sorted(pki):
         total.update(f"{name}\0{_sha256(_bytes(pki[name]))}\n".encode())
@@ -164,23 +177,23 @@ def root_key(cluster: ClusterSpec, pki: Pki) -> str:
     return "etcdctl.key" if Layout.TOKEN_KEY in pki and cluster.auth is not False else ""
 
 
-def _certificates(place: str, cluster: ClusterSpec, pki: Pki) -> Iterator[FileSpec]:
+def _certificates(directory: str, cluster: ClusterSpec, pki: Pki) -> Iterator[FileSpec]:
     for name, content in sorted(pki.items()):
         if name == root_key(cluster, pki):
-            yield FileSpec(f"{place}/{name}", content, 0o600)
+            yield FileSpec(f"{directory}/{name}", content, 0o600)
         elif name == Layout.TOKEN_KEY:  # it can sign a token for root, so the group may not read it
-            yield FileSpec(f"{place}/{name}", content, 0o400, cluster.user, cluster.user)
+            yield FileSpec(f"{directory}/{name}", content, 0o400, cluster.user, cluster.user)
         elif name.endswith(".key"):
-            yield FileSpec(f"{place}/{name}", content, 0o640, group=cluster.user)
+            yield FileSpec(f"{directory}/{name}", content, 0o640, group=cluster.user)
         else:
-            yield FileSpec(f"{place}/{name}", content, 0o644)
+            yield FileSpec(f"{directory}/{name}", content, 0o644)
 
 
 def _dirs(cluster: ClusterSpec, current: str) -> tuple[DirSpec, ...]:
     """List the directories that we manage; some may be shared. `paths.bin` is only created if it is missing."""
     paths = cluster.paths
     user = cluster.user
-    found = [
+    directories = [
         DirSpec(Layout.RELEASES, 0o755, shared=True),
         DirSpec(paths.config, CONFIG_MODE, group=user, shared=True),
         DirSpec(paths.pki, CONFIG_MODE, group=user, shared=True),
@@ -188,8 +201,8 @@ def _dirs(cluster: ClusterSpec, current: str) -> tuple[DirSpec, ...]:
         DirSpec(paths.data, 0o700, user, user),
     ]
     if paths.wal:
-        found.append(DirSpec(paths.wal, 0o700, user, user))
-    return tuple(found)
+        directories.append(DirSpec(paths.wal, 0o700, user, user))
+    return tuple(directories)
 
 
 def log_dirs(cluster: ClusterSpec, flags: Mapping[str, str]) -> tuple[DirSpec, ...]:
@@ -199,9 +212,9 @@ def log_dirs(cluster: ClusterSpec, flags: Mapping[str, str]) -> tuple[DirSpec, .
 
 
 def _links(cluster: ClusterSpec, current: str) -> tuple[LinkSpec, ...]:
-    place = Layout.release(cluster.version)
+    directory = Layout.release(cluster.version)
     binaries = [
-        LinkSpec(f"{cluster.paths.bin}/{name}", f"{place}/{name}") for name in programs(cluster.version)
+        LinkSpec(f"{cluster.paths.bin}/{name}", f"{directory}/{name}") for name in programs(cluster.version)
     ]
     return (LinkSpec(cluster.paths.certificates, current), *binaries)
 

@@ -14,34 +14,41 @@ from ..inventory.words import OWN_ADDRESS, is_loopback
 
 
 def loopback(node: NodeSpec) -> str:
-    """Return the loopback of the node's own family. The other may not exist, and etcd would not start."""
-    return node.bind if is_loopback(node.bind) else "::1" if ":" in node.bind else "127.0.0.1"
+    """Return the loopback of the node's address family. With the other family, which may be missing, etcd could fail."""
+    if is_loopback(node.bind):
+        return node.bind
+    return "::1" if ":" in node.bind else "127.0.0.1"
 
 
 def client_urls(cluster: ClusterSpec, node: NodeSpec) -> tuple[str, ...]:
-    """By default the node's address and the loopback. The first URL is the one that our scripts ask."""
+    """Return the URLs for clients, by default the node's address and the loopback. Our scripts ask the first."""
     entries = cluster.listen.client or (
         OWN_ADDRESS,
         f"[{loopback(node)}]" if ":" in node.bind else loopback(node),
     )
-    plain = {"on": [False], "off": [True]}.get(cluster.tls.clients, [False, True])
-    found = (each for scheme in plain for each in _urls(entries, node, cluster.ports.client, plain=scheme))
-    return tuple(dict.fromkeys(found))
+    urls: list[str] = []
+    if cluster.tls.clients != "off":
+        urls += _urls(entries, node, cluster.ports.client, plain=False)
+    if cluster.tls.clients != "on":
+        urls += _urls(entries, node, cluster.ports.client, plain=True)
+    return tuple(dict.fromkeys(urls))
 
 
 def peer_urls(cluster: ClusterSpec, node: NodeSpec) -> tuple[str, ...]:
-    """By default the node's address."""
+    """Return the URLs for other members, by default the node's address."""
     entries = cluster.listen.peer or (OWN_ADDRESS,)
     return tuple(_urls(entries, node, cluster.ports.peer, plain=cluster.tls.plain_peers))
 
 
 def metrics_urls(cluster: ClusterSpec, node: NodeSpec) -> tuple[str, ...]:
-    """None by default. A bare `ports.metrics` is https, because http is open to everyone who can reach it.
+    """Return the URLs for metrics, by default none.
 
+    A bare `ports.metrics` is https, because http is open to everyone who can reach it.
     On https, etcd checks that a client's address is among its certificate's, if that names any.
     """
     port = cluster.ports.metrics
-    entries = cluster.listen.metrics or ((OWN_ADDRESS,) if port else ())
+    default = (OWN_ADDRESS,) if port else ()
+    entries = cluster.listen.metrics or default
     return tuple(_urls(entries, node, port or 0, plain=cluster.tls.plain_clients))
 
 
@@ -49,4 +56,5 @@ def _urls(entries: Iterable[str], node: NodeSpec, port: int, *, plain: bool) -> 
     for entry in entries:
         parts = urlsplit(entry if "://" in entry else f"//{entry}")
         host = node.bind if parts.hostname == OWN_ADDRESS else parts.hostname or ""
-        yield url(host, parts.port or port, plain=parts.scheme == "http" if parts.scheme else plain)
+        is_http = parts.scheme == "http" if parts.scheme else plain
+        yield url(host, parts.port or port, plain=is_http)

@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 ASSERTS = 252
 """The last systemd version seen to check `Assert…` when it restarts a service automatically; 257 does not."""
 FOUNDING = "--initial-cluster-state=existing $ETCDCTL_REMOTE_FIRST_START"
-"""Goes into a founding member's unit. Until the host has its marker, the variable repeats the flag with `new`, which wins.
+"""A founding member's arguments. Until the host has its marker, the variable repeats the flag with `new`, which wins.
 
 An empty or unset variable adds no argument, so the member also starts if a drop-in clears its environment.
 """
@@ -40,31 +40,34 @@ def templates() -> Path:
 def unit(cluster: ClusterSpec, flags: Mapping[str, str], digest: str, platform: Platform) -> str:
     """Render `etcd.service` for the member that these flags name."""
     paths = cluster.paths
-    extra = cluster.service
-    own = ("ReadWritePaths", "UnsetEnvironment", "Environment")
-    words = {name: systemd(f"--{name}={value}") for name, value in sorted(flags.items())}
-    if founding := flags["initial-cluster-state"] == "new":
-        words["initial-cluster-state"] = FOUNDING
-    forgets = platform.systemd > ASSERTS
-    guards = ("ExecStartPost", "ExecStartPre") if founding or forgets else ("ExecStartPost",)
-    options = {key: _uncleared(lines) if key in guards else lines for key, lines in extra.items()}
+    service_options = cluster.service
+    merged_with_ours = ("ReadWritePaths", "UnsetEnvironment", "Environment")
+    arguments = {name: systemd(f"--{name}={value}") for name, value in sorted(flags.items())}
+    founding = flags["initial-cluster-state"] == "new"
+    if founding:
+        arguments["initial-cluster-state"] = FOUNDING
+    skips_asserts = platform.systemd > ASSERTS
+    guards = ("ExecStartPost", "ExecStartPre") if founding or skips_asserts else ("ExecStartPost",)
+    options = {key: _uncleared(lines) if key in guards else lines for key, lines in service_options.items()}
     return _render(
         "etcd.service.j2",
         name=flags["name"],
         cluster=cluster.name,
-        mounts=_distinct(paths.data, paths.wal, *logs.directories(flags), *extra.get("ReadWritePaths", ())),
+        mounts=_distinct(
+            paths.data, paths.wal, *logs.directories(flags), *service_options.get("ReadWritePaths", ())
+        ),
         marker=paths.marker,
         log=paths.log,
         user=cluster.user,
         digest=digest,
-        environment=(*environment(cluster.version, platform.arch), *extra.get("Environment", ())),
-        unset=(*service.UNSET, *extra.get("UnsetEnvironment", ())),
+        environment=(*environment(cluster.version, platform.arch), *service_options.get("Environment", ())),
+        unset=(*service.UNSET, *service_options.get("UnsetEnvironment", ())),
         bin=paths.bin,
-        arguments=tuple(words.values()),
+        arguments=tuple(arguments.values()),
         founding=founding,
         first_start=Layout.FIRST_START,
-        forgets=forgets,
-        service=tuple(sorted((key, lines) for key, lines in options.items() if key not in own)),
+        forgets=skips_asserts,
+        service=tuple(sorted((key, lines) for key, lines in options.items() if key not in merged_with_ours)),
     )
 
 
@@ -77,7 +80,7 @@ def _uncleared(lines: tuple[str, ...]) -> tuple[str, ...]:
 def environment(version: Version, arch: str) -> tuple[str, ...]:
     """List the variables this release needs on this architecture.
 
-    3.4 refuses arm64 without this one; elsewhere it would warn of a variable it does not know.
+    3.4 refuses arm64 without ETCD_UNSUPPORTED_ARCH; elsewhere it would warn of a variable it does not know.
     """
     return ("ETCD_UNSUPPORTED_ARCH=arm64",) if (version.line, arch) == ("3.4", "arm64") else ()
 
@@ -137,8 +140,8 @@ def systemd(argument: str) -> str:
 def _refuse_control(value: object) -> None:
     """Refuse a value that could start a new line. Such a value is a bug in the caller."""
     if isinstance(value, tuple):
-        for each in value:
-            _refuse_control(each)
+        for item in value:
+            _refuse_control(item)
     elif isinstance(value, str) and CONTROL.search(value):
         raise ValueError(
             f"{value[:200]!r} has a control character and cannot be written into a file on a node"

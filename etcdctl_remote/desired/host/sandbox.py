@@ -35,7 +35,7 @@ class Restriction:
 
     @property
     def reads(self) -> bool:
-        """Whether it makes the path read-only."""
+        """Whether the option makes the path read-only."""
         return self.kind == "read-only" or (self.kind == "bound" and self.option == "BindReadOnlyPaths")
 
     def __str__(self) -> str:
@@ -49,16 +49,16 @@ def restriction(path: str, options: Mapping[str, Sequence[str]], *, writes: bool
 
     `writes`: etcd must also write to the path; the unit then has a `ReadWritePaths` line for it.
     """
-    around = sorted(
-        (one for one in _restrictions(options) if _within(path, one.path)), key=lambda one: len(one.path)
-    )
-    if shut := next((one for one in around if one.kind == "inaccessible"), None):
-        return shut
-    made = [one for one in around if one.kind in ("empty", "bound")]
-    if made and made[-1].kind == "empty":
-        return made[-1]
+    enclosing = [rule for rule in _restrictions(options) if _within(path, rule.path)]
+    enclosing.sort(key=lambda rule: len(rule.path))
+    for rule in enclosing:
+        if rule.kind == "inaccessible":
+            return rule
+    mounts = [rule for rule in enclosing if rule.kind in ("empty", "bound")]
+    if mounts and mounts[-1].kind == "empty":
+        return mounts[-1]
     # Of two lines for the same path the stricter one counts, and ours is for this very path.
-    return next((one for one in around if writes and one.path == path and one.reads), None)
+    return next((rule for rule in enclosing if writes and rule.path == path and rule.reads), None)
 
 
 def _within(path: str, outer: str) -> bool:
@@ -75,15 +75,18 @@ def _restrictions(options: Mapping[str, Sequence[str]]) -> Iterator[Restriction]
         )
     for option, kind in LISTS.items():
         for word in _words(options.get(option, ())):
-            source, _, place = word.partition(":")
-            # A bind mount from another source hides the directory that we manage.
-            other = kind == "bound" and place.partition(":")[0] not in ("", source)
-            path = place.partition(":")[0] if other else source
-            yield Restriction(posixpath.normpath(path), "empty" if other else kind, option)
+            source, _, rest = word.partition(":")
+            destination, _, _ = rest.partition(":")
+            if kind == "bound" and destination not in ("", source):
+                # A bind mount from another source hides the directory that we manage.
+                yield Restriction(posixpath.normpath(destination), "empty", option)
+            else:
+                yield Restriction(posixpath.normpath(source), kind, option)
 
 
 def _last(options: Mapping[str, Sequence[str]], key: str) -> str:
-    return (options.get(key) or ("",))[-1].strip().lower()
+    lines = options.get(key)
+    return lines[-1].strip().lower() if lines else ""
 
 
 def _words(lines: Sequence[str]) -> Iterator[str]:

@@ -24,7 +24,7 @@ SHORTEST = timedelta(minutes=5)
 LOSS_DAYS = 30
 """For how long the last backup from before a loss of data is kept, on the hosts and in every backup location."""
 LOSS_FLOOR = 20
-"""The fewest keys of which more than half count as a loss. Below that, leased keys that come and go could be the half."""
+"""From this number of keys on, losing over half counts as a loss of data. With fewer, leases could explain it."""
 
 _RUNNING = (
     "IOSchedulingClass IOSchedulingPriority LimitNOFILE Nice OOMScoreAdjust Restart RestartSec TimeoutStartSec "
@@ -69,7 +69,7 @@ def directory(cluster: ClusterSpec) -> DirSpec:
 def files(cluster: ClusterSpec, schedule: Schedule, node: str) -> tuple[FileSpec, FileSpec, FileSpec]:
     """Return a node's script, service and timer. The script holds the node's name: one reported by etcd could be forged."""
     paths = cluster.paths
-    text = render.backup(
+    script = render.backup(
         "sh",
         cluster=cluster.name,
         folder=folder(cluster),
@@ -94,9 +94,12 @@ def files(cluster: ClusterSpec, schedule: Schedule, node: str) -> tuple[FileSpec
         sandbox=_sandbox(cluster),
     )
     timer = render.backup("timer", cluster=cluster.name, calendar=calendar(schedule.every))
-    found = zip(installed(cluster), (text, unit, timer), strict=True)
-    one, two, three = (FileSpec(path, content.encode()) for path, content in found)
-    return one, two, three
+    script_path, unit_path, timer_path = installed(cluster)
+    return (
+        FileSpec(script_path, script.encode()),
+        FileSpec(unit_path, unit.encode()),
+        FileSpec(timer_path, timer.encode()),
+    )
 
 
 def _sandbox(cluster: ClusterSpec) -> tuple[tuple[str, tuple[str, ...]], ...]:
@@ -112,14 +115,17 @@ def read(text: str) -> Schedule | None:
     """
     nodes = _NODES.search(text)
     settings = _SETTINGS.search(text)
-    if nodes is None or settings is None or not all(matching(MEMBER, name) for name in nodes[1].split()):
+    if nodes is None or settings is None:
+        return None
+    names = tuple(nodes[1].split())
+    if not all(matching(MEMBER, name) for name in names):
         return None
     every, keep, days, max_size = map(int, settings.groups())
     try:
         calendar(timedelta(seconds=every))
     except UsageError:
         return None
-    return Schedule(tuple(nodes[1].split()), timedelta(seconds=every), keep, days, max_size)
+    return Schedule(names, timedelta(seconds=every), keep, days, max_size)
 
 
 def calendar(every: timedelta) -> str:

@@ -89,18 +89,20 @@ def resolve(given: Mapping[str, Value]) -> dict[str, tuple[str, ...]]:
 
 def _sized(key: str, line: str) -> str:
     """Write a size such as `8GiB` in bytes: systemd knows only units of one capital letter."""
-    unknown = key.startswith(("Memory", "Limit")) and re.search("[KMGTkmgt](i?[Bb]|i)$", line)
-    return str(read_size(line) or line) if unknown else line
+    has_long_unit = key.startswith(("Memory", "Limit")) and re.search("[KMGTkmgt](i?[Bb]|i)$", line)
+    return str(read_size(line) or line) if has_long_unit else line
 
 
 def hidden(path: str, given: Mapping[str, object], *, writes: bool = False) -> str:
     """Say why etcd could not see a directory, or could not write to it; empty if it can."""
-    found = sandbox.restriction(path, resolve(given), writes=writes)
-    if found is None:
+    restriction = sandbox.restriction(path, resolve(given), writes=writes)
+    if restriction is None:
         return ""
     cleaned = ", because systemd-tmpfiles deletes unused files there"
-    fix = cleaned if found.option == "PrivateTmp" else f", or change {found.option} under `service`"
-    return f"{found}; choose another directory{fix}"
+    fix = (
+        cleaned if restriction.option == "PrivateTmp" else f", or change {restriction.option} under `service`"
+    )
+    return f"{restriction}; choose another directory{fix}"
 
 
 def check(given: Mapping[str, Value]) -> list[Complaint]:
@@ -124,7 +126,8 @@ def _check(key: str, value: Value) -> Iterator[Complaint]:
     for line in _lines(value):
         if any(ord(char) < 32 or ord(char) == 127 for char in line):
             yield Complaint(key, f"`{key}` has a control character; expected one line, or a list for several")
-        if (len(line) - len(line.rstrip("\\"))) % 2:
+        trailing_backslashes = len(line) - len(line.rstrip("\\"))
+        if trailing_backslashes % 2:
             text = f"`{key}` ends in a backslash, so systemd would append the next line; remove or double it"
             yield Complaint(key, text)
         if key == "Environment" and re.search(r"""(^|[\s"'])ETCD(CTL_REMOTE)?_""", line):

@@ -15,11 +15,11 @@ class Platform:
 
     arch: str = "amd64"
     systemd: int = 0
-    """Its version; 0 if unknown."""
+    """systemd's version; 0 if unknown."""
     dropins: str = ""
-    """A hash over the operator's own drop-ins: a change restarts."""
+    """A hash over the operator's own drop-ins. If it changes, the member needs a restart."""
     build: str = ""
-    """The version of the distribution's package that the programs come from: a rebuild restarts."""
+    """The version of the distribution's package that the programs come from. If it changes, the member needs a restart."""
 
 
 @dataclass(frozen=True)
@@ -59,7 +59,7 @@ class DirSpec:
     kept: bool = False
     """Whether an existing directory keeps its owner and mode: its creator may want others to read it."""
     shared: bool = False
-    """Whether it keeps its owner and mode if it holds files that are not ours."""
+    """Whether the directory keeps its owner and mode if it holds files that are not ours."""
 
 
 @dataclass(frozen=True)

@@ -38,7 +38,7 @@ _DAY = 86400
 _LEADERS = "etcd_server_leader_changes_seen_total{JOB}"
 _FLAPPING = f"increase({_LEADERS}[15m]) > 4 and ({_LEADERS} > 5 or increase({_LEADERS}[1h]) > 15)"
 """A rolling restart counts twice: the transfer, and the first leader that a new process sees. But it also resets the
-counter, so one process must have seen all the changes. Leaders that crash in turn show by outlasting any task."""
+counter, so one process must have seen all the changes. The one-hour window catches leaders that crash in turn."""
 _GROWING = " and ".join(
     f"predict_linear(etcd_mvcc_db_total_size_in_bytes{{JOB}}[{window}], 4 * 3600) > etcd_server_quota_backend_bytes{{JOB}}"
     for window in ("4h", "20m")
@@ -46,59 +46,179 @@ _GROWING = " and ".join(
 """In the long window alone, the one jump of a restore or a new member looks like growth for hours."""
 
 ALERTS = (
-    Alert("MemberDown", "warning", "up{JOB} == 0", "15m", "NODE does not answer", "status"),
-    Alert("NoQuorum", "critical", f"sum({_VOTERS}) <= count({_VOTERS}) / 2 or absent(up{{JOB}})", "1m",
-          "no majority of the voters answers Prometheus", "status"),
-    Alert("NoLeader", "critical", "etcd_server_has_leader{JOB} == 0", "1m",
-          "NODE has no leader, and accepts no writes", "status"),
-    Alert("LeaderChanges", "warning", f"max({_FLAPPING})", "5m",
-          "the leader keeps changing", "logs --level warn --since 30m"),
-    Alert("Alarm", "critical", "max by (alarm_type) (etcd_debugging_server_alarms{JOB}) > 0", "30s",
-          "the alarm {{ $labels.alarm_type }} stops all writes", "alarms.resolve"),
-    Alert("DatabaseFull", "critical", f"{QUOTA_USED} > 0.95", "30s",
-          "the database of NODE is at its quota, where writes stop", "status"),
-    Alert("DatabaseNearlyFull", "warning", f"0.8 < {QUOTA_USED} <= 0.95", "10m",
-          "the database of NODE takes over 80 % of its quota", "status"),
-    Alert("DatabaseGrowing", "warning", f"{_GROWING} and {QUOTA_USED} > 0.5", "30m",
-          "the database of NODE will reach its quota within four hours", "compact"),
-    Alert("DatabaseFragmented", "warning",
-          "etcd_mvcc_db_total_size_in_use_in_bytes{JOB} / etcd_mvcc_db_total_size_in_bytes{JOB} < 0.5 "
-          f"and {QUOTA_USED} > 0.5", "6h", "most of the large database of NODE is free pages", "defrag"),
-    Alert("DiskSlow", "warning", f"0.02 < {FSYNC} <= 0.1", "15m",
-          "NODE needs over 20 ms to sync its log; etcd asks for 10", "logs --node NODE --level warn --since 30m"),
-    Alert("DiskVerySlow", "critical", f"{FSYNC} > 0.1", "10m",
-          "NODE needs over 100 ms to sync its log, which can cause elections",
-          "logs --node NODE --level warn --since 30m"),
-    Alert("PeersSlow", "warning", f"{ROUND_TRIP} > ELECTION / 5", "15m",
-          "a round trip from NODE takes over a fifth of the election timeout", "status --watch"),
-    Alert("ProposalsFailing", "warning", "rate(etcd_server_proposals_failed_total{JOB}[5m]) > 0.1", "15m",
-          "writes through NODE keep failing", "logs --node NODE --level warn --since 30m"),
-    Alert("Learner", "warning", "etcd_server_is_learner{JOB} == 1", "1h",
-          "NODE is still a learner, and does not vote", "promote --name NODE"),
-    Alert("MixedVersions", "warning", "count(count by (server_version) (etcd_server_version{JOB})) > 1", "1h",
-          "the members run different versions", "versions"),
-    Alert("CertificateExpiring", "warning",
-          f"min(etcdctl_remote_certificate_not_after_timestamp_seconds{{CLUSTER}}) - time() < 30 * {_DAY}", "0m",
-          "a certificate expires within 30 days", "certs"),
-    Alert("CertificateWrong", "critical",
-          "min(etcdctl_remote_certificate_ok{CLUSTER}) == 0 or min(etcdctl_remote_ca_ok{CLUSTER}) == 0", "1h",
-          "a certificate is expired, missing or does not fit", "certs"),
-    Alert("CaExpiring", "warning",
-          f"min(etcdctl_remote_ca_not_after_timestamp_seconds{{CLUSTER}}) - time() < 400 * {_DAY}", "0m",
-          "a CA expires within 400 days", "rotate-certs --ca"),
-    Alert("CertificatesUnchecked", "warning",
-          "time() - etcdctl_remote_certs_last_run_timestamp_seconds{CLUSTER} > 7200 "
-          "or etcdctl_remote_certs_unreachable_hosts{CLUSTER} > 0", "1h",
-          "the cron job that checks the certificates has stopped, or misses a host", "certs"),
-    Alert("BackupOld", "critical",
-          "time() - etcdctl_remote_backup_newest_drilled_timestamp_seconds{CLUSTER} "
-          "> on (cluster) group_left max by (cluster) (etcdctl_remote_backup_max_age_seconds{CLUSTER})", "1h",
-          "{{ $labels.store }} has no recent backup that passed a test restore", "backup"),
-    Alert("BackupsUnchecked", "warning",
-          "time() - etcdctl_remote_backup_last_look_timestamp_seconds{CLUSTER} > 7200 "
-          "or etcdctl_remote_backup_store_up{CLUSTER} == 0", "1h",
-          "the cron job that checks the backups has stopped, or cannot read them", "backup.list"),
-)  # fmt: skip
+    Alert(
+        name="MemberDown",
+        severity="warning",
+        expression="up{JOB} == 0",
+        lasting="15m",
+        summary="NODE does not answer",
+        command="status",
+    ),
+    Alert(
+        name="NoQuorum",
+        severity="critical",
+        expression=f"sum({_VOTERS}) <= count({_VOTERS}) / 2 or absent(up{{JOB}})",
+        lasting="1m",
+        summary="no majority of the voters answers Prometheus",
+        command="status",
+    ),
+    Alert(
+        name="NoLeader",
+        severity="critical",
+        expression="etcd_server_has_leader{JOB} == 0",
+        lasting="1m",
+        summary="NODE has no leader, and accepts no writes",
+        command="status",
+    ),
+    Alert(
+        name="LeaderChanges",
+        severity="warning",
+        expression=f"max({_FLAPPING})",
+        lasting="5m",
+        summary="the leader keeps changing",
+        command="logs --level warn --since 30m",
+    ),
+    Alert(
+        name="Alarm",
+        severity="critical",
+        expression="max by (alarm_type) (etcd_debugging_server_alarms{JOB}) > 0",
+        lasting="30s",
+        summary="the alarm {{ $labels.alarm_type }} stops all writes",
+        command="alarms.resolve",
+    ),
+    Alert(
+        name="DatabaseFull",
+        severity="critical",
+        expression=f"{QUOTA_USED} > 0.95",
+        lasting="30s",
+        summary="the database of NODE is at its quota, where writes stop",
+        command="status",
+    ),
+    Alert(
+        name="DatabaseNearlyFull",
+        severity="warning",
+        expression=f"0.8 < {QUOTA_USED} <= 0.95",
+        lasting="10m",
+        summary="the database of NODE takes over 80 % of its quota",
+        command="status",
+    ),
+    Alert(
+        name="DatabaseGrowing",
+        severity="warning",
+        expression=f"{_GROWING} and {QUOTA_USED} > 0.5",
+        lasting="30m",
+        summary="the database of NODE will reach its quota within four hours",
+        command="compact",
+    ),
+    Alert(
+        name="DatabaseFragmented",
+        severity="warning",
+        expression="etcd_mvcc_db_total_size_in_use_in_bytes{JOB} / etcd_mvcc_db_total_size_in_bytes{JOB} < 0.5 "
+        f"and {QUOTA_USED} > 0.5",
+        lasting="6h",
+        summary="most of the large database of NODE is free pages",
+        command="defrag",
+    ),
+    Alert(
+        name="DiskSlow",
+        severity="warning",
+        expression=f"0.02 < {FSYNC} <= 0.1",
+        lasting="15m",
+        summary="NODE needs over 20 ms to sync its log; etcd asks for 10",
+        command="logs --node NODE --level warn --since 30m",
+    ),
+    Alert(
+        name="DiskVerySlow",
+        severity="critical",
+        expression=f"{FSYNC} > 0.1",
+        lasting="10m",
+        summary="NODE needs over 100 ms to sync its log, which can cause elections",
+        command="logs --node NODE --level warn --since 30m",
+    ),
+    Alert(
+        name="PeersSlow",
+        severity="warning",
+        expression=f"{ROUND_TRIP} > ELECTION / 5",
+        lasting="15m",
+        summary="a round trip from NODE takes over a fifth of the election timeout",
+        command="status --watch",
+    ),
+    Alert(
+        name="ProposalsFailing",
+        severity="warning",
+        expression="rate(etcd_server_proposals_failed_total{JOB}[5m]) > 0.1",
+        lasting="15m",
+        summary="writes through NODE keep failing",
+        command="logs --node NODE --level warn --since 30m",
+    ),
+    Alert(
+        name="Learner",
+        severity="warning",
+        expression="etcd_server_is_learner{JOB} == 1",
+        lasting="1h",
+        summary="NODE is still a learner, and does not vote",
+        command="promote --name NODE",
+    ),
+    Alert(
+        name="MixedVersions",
+        severity="warning",
+        expression="count(count by (server_version) (etcd_server_version{JOB})) > 1",
+        lasting="1h",
+        summary="the members run different versions",
+        command="versions",
+    ),
+    Alert(
+        name="CertificateExpiring",
+        severity="warning",
+        expression=f"min(etcdctl_remote_certificate_not_after_timestamp_seconds{{CLUSTER}}) - time() < 30 * {_DAY}",
+        lasting="0m",
+        summary="a certificate expires within 30 days",
+        command="certs",
+    ),
+    Alert(
+        name="CertificateWrong",
+        severity="critical",
+        expression="min(etcdctl_remote_certificate_ok{CLUSTER}) == 0 or min(etcdctl_remote_ca_ok{CLUSTER}) == 0",
+        lasting="1h",
+        summary="a certificate is expired, missing or does not fit",
+        command="certs",
+    ),
+    Alert(
+        name="CaExpiring",
+        severity="warning",
+        expression=f"min(etcdctl_remote_ca_not_after_timestamp_seconds{{CLUSTER}}) - time() < 400 * {_DAY}",
+        lasting="0m",
+        summary="a CA expires within 400 days",
+        command="rotate-certs --ca",
+    ),
+    Alert(
+        name="CertificatesUnchecked",
+        severity="warning",
+        expression="time() - etcdctl_remote_certs_last_run_timestamp_seconds{CLUSTER} > 7200 "
+        "or etcdctl_remote_certs_unreachable_hosts{CLUSTER} > 0",
+        lasting="1h",
+        summary="the cron job that checks the certificates has stopped, or misses a host",
+        command="certs",
+    ),
+    Alert(
+        name="BackupOld",
+        severity="critical",
+        expression="time() - etcdctl_remote_backup_newest_drilled_timestamp_seconds{CLUSTER} "
+        "> on (cluster) group_left max by (cluster) (etcdctl_remote_backup_max_age_seconds{CLUSTER})",
+        lasting="1h",
+        summary="{{ $labels.store }} has no recent backup that passed a test restore",
+        command="backup",
+    ),
+    Alert(
+        name="BackupsUnchecked",
+        severity="warning",
+        expression="time() - etcdctl_remote_backup_last_look_timestamp_seconds{CLUSTER} > 7200 "
+        "or etcdctl_remote_backup_store_up{CLUSTER} == 0",
+        lasting="1h",
+        summary="the cron job that checks the backups has stopped, or cannot read them",
+        command="backup.list",
+    ),
+)
 
 
 def job(cluster: ClusterSpec) -> str:
@@ -108,19 +228,17 @@ def job(cluster: ClusterSpec) -> str:
 
 def for_cluster(expression: str, cluster: ClusterSpec) -> str:
     """Fill in an expression."""
-    timed = expression.replace("ELECTION", f"{cluster.election_timeout:g}")
-    return timed.replace("{CLUSTER}", f'{{cluster="{cluster.name}"}}').replace(
-        "{JOB}", f'{{job="{job(cluster)}"}}'
-    )
+    expression = expression.replace("ELECTION", f"{cluster.election_timeout:g}")
+    expression = expression.replace("{CLUSTER}", f'{{cluster="{cluster.name}"}}')
+    return expression.replace("{JOB}", f'{{job="{job(cluster)}"}}')
 
 
 def rules(cluster: ClusterSpec) -> dict[str, object]:
     """Return the content of a rule file."""
 
     def rule(alert: Alert) -> dict[str, object]:
-        summary, command = (
-            text.replace("NODE", "{{ $labels.node }}") for text in (alert.summary, alert.command)
-        )
+        summary = alert.summary.replace("NODE", "{{ $labels.node }}")
+        command = alert.command.replace("NODE", "{{ $labels.node }}")
         return {
             "alert": f"Etcd{alert.name}",
             "expr": for_cluster(alert.expression, cluster),

@@ -51,17 +51,17 @@ PANELS = (
 def dashboard(cluster: ClusterSpec) -> dict[str, object]:
     """Return the dashboard, for import or provisioning. Its data source is chosen at the top."""
 
-    def panel(number: int, one: Panel) -> dict[str, object]:
+    def panel_json(number: int, panel: Panel) -> dict[str, object]:
         row, column = divmod(number, COLUMNS)
         return {
             "id": number + 1,
             "type": "timeseries",
-            "title": one.title,
+            "title": panel.title,
             "gridPos": {"x": column * WIDTH, "y": row * HEIGHT, "w": WIDTH, "h": HEIGHT},
             "datasource": {"type": "prometheus", "uid": "${source}"},
-            "fieldConfig": {"defaults": {"unit": one.unit, "min": 0}, "overrides": []},
+            "fieldConfig": {"defaults": {"unit": panel.unit, "min": 0}, "overrides": []},
             "targets": [
-                {"refId": "A", "expr": for_cluster(one.expression, cluster), "legendFormat": "{{node}}"}
+                {"refId": "A", "expr": for_cluster(panel.expression, cluster), "legendFormat": "{{node}}"}
             ],
         }
 
@@ -73,5 +73,5 @@ def dashboard(cluster: ClusterSpec) -> dict[str, object]:
         "refresh": "30s",
         "time": {"from": "now-3h", "to": "now"},
         "templating": {"list": [{"name": "source", "type": "datasource", "query": "prometheus"}]},
-        "panels": [panel(number, one) for number, one in enumerate(PANELS)],
+        "panels": [panel_json(number, panel) for number, panel in enumerate(PANELS)],
     }

@@ -25,14 +25,13 @@ def header(cluster: ClusterSpec) -> str:
 def files(
     cluster: ClusterSpec, endpoints: Mapping[str, str], tls: TlsFiles, folder: str = ""
 ) -> dict[str, str]:
-    """Return their texts by name. `endpoints` are the members' client URLs; `folder` ends with a slash, if given."""
+    """Return each file's text by name. `endpoints` are the members' client URLs; `folder` ends with a slash, if given."""
     urls = {node: metrics_url(cluster, url) for node, url in endpoints.items()}
     targets = [{"targets": [url.partition("://")[2]], "labels": {"node": node}} for node, url in urls.items()]
     job = client_config.prometheus(cluster, list(endpoints.values()), tls, f"{folder}{TARGETS}")
+    rule_files = client_config.as_yaml({"rule_files": [f"{folder}{RULES}"]})
     return {
-        CONFIG: "\n".join(
-            (header(cluster), client_config.as_yaml({"rule_files": [f"{folder}{RULES}"]}), job)
-        ),
+        CONFIG: "\n".join((header(cluster), rule_files, job)),
         TARGETS: json.dumps(targets, indent=1),
         RULES: client_config.as_yaml(rules(cluster)),
         DASHBOARD: json.dumps(dashboard(cluster), indent=1),
