@@ -11,6 +11,7 @@ import functools
 import hashlib
 import io
 import threading
+from concurrent.futures import Future
 from dataclasses import dataclass, replace
 from pathlib import Path
 
@@ -46,44 +47,47 @@ def acquire(release: ReleaseSpec, version: Version, arch: str, cache: Path, say:
     `say` receives progress lines.
     """
     if release.archive:
-        return _local(release, version, arch)
+        return _verify_local(release, version, arch)
     url = names.archive_url(release, version, arch)
-    path = _place(release, version, arch, cache)
-    expected = names.pinned(release, version, arch) or _published_sum(release, version, path, say)
+    path = _prepare_cache_path(release, version, arch, cache)
+    expected = names.pinned(release, version, arch) or _get_published_sum(release, version, path, say)
     if path.exists():
-        found = _hashed(path)
-        if found.sha256 == expected:
-            return found
+        archive = _hash_archive(path)
+        if archive.sha256 == expected:
+            return archive
         say(f"{path} has the wrong checksum; downloading it again")
     return _download(Download(url, release.login, say), path, expected)
 
 
 def for_hosts(release: ReleaseSpec, version: Version, arch: str, cache: Path, say: Say) -> Archive:
-    """Like `acquire`. But if hosts download the archive, get only its checksum until one of them cannot."""
+    """Get the archive for an installation. If hosts download it themselves, get only its checksum until one cannot."""
     if not release.fetched_by_hosts:
         return acquire(release, version, arch, cache, say)
     if release.archive:
-        path = (found := _local(release, version, arch)).path
-        expected = found.sha256
+        archive = _verify_local(release, version, arch)
+        path = archive.path
+        expected = archive.sha256
     else:
-        path = _place(release, version, arch, cache)
-        expected = names.pinned(release, version, arch) or _published_sum(release, version, path, say)
+        path = _prepare_cache_path(release, version, arch, cache)
+        expected = names.pinned(release, version, arch) or _get_published_sum(release, version, path, say)
     pinned = replace(release, sha256={path.name: expected})
-    once = threading.Lock()
-    attempt = functools.cache(lambda: started(acquire, pinned, version, arch, cache, say))
+    lock = threading.Lock()
+
+    @functools.cache
+    def start_download() -> Future[Archive]:
+        return started(lambda: acquire(pinned, version, arch, cache, say))
 
     def fallback() -> Archive:
-        """All hosts share one download, and its failure."""
-        with once:
-            download = attempt()
+        """Get the archive onto this computer. All hosts share this one download, and its failure."""
+        with lock:
+            download = start_download()
         try:
             return download.result()
         except UsageError as error:  # the plan has begun
             raise Failed(error.what, error.hint) from error
 
-    return Archive(
-        path, expected, None, Origin(names.archive_url(release, version, arch), release.login, fallback)
-    )
+    origin = Origin(names.archive_url(release, version, arch), release.login, fallback)
+    return Archive(path, expected, size=None, origin=origin)
 
 
 def planned(release: ReleaseSpec, version: Version, arch: str) -> Archive:
@@ -98,13 +102,15 @@ def cached(release: ReleaseSpec, version: Version, arch: str, cache: Path) -> Ar
     """Return the verified archive if it is on this computer already. Uses no network."""
     if release.archive:
         try:
-            return _local(release, version, arch)
+            return _verify_local(release, version, arch)
         except Problem:
             return None
-    path = _place(release, version, arch, cache)
+    path = _prepare_cache_path(release, version, arch, cache)
     expected = names.pinned(release, version, arch) or _cached_sum(path)
-    found = _hashed(path) if expected and path.exists() else None
-    return found if found and found.sha256 == expected else None
+    if not expected or not path.exists():
+        return None
+    archive = _hash_archive(path)
+    return archive if archive.sha256 == expected else None
 
 
 def look(release: ReleaseSpec, version: Version, arch: str, cache: Path, say: Say) -> str:
@@ -113,10 +119,10 @@ def look(release: ReleaseSpec, version: Version, arch: str, cache: Path, say: Sa
     Only the checksums are downloaded; the request for the archive is closed at once.
     """
     if release.archive:
-        return f"{_local(release, version, arch).path} exists and has the right checksum"
-    path = _place(release, version, arch, cache)
-    expected = names.pinned(release, version, arch) or _published_sum(release, version, path, say)
-    if path.exists() and _hashed(path).sha256 == expected:
+        return f"{_verify_local(release, version, arch).path} exists and has the right checksum"
+    path = _prepare_cache_path(release, version, arch, cache)
+    expected = names.pinned(release, version, arch) or _get_published_sum(release, version, path, say)
+    if path.exists() and _hash_archive(path).sha256 == expected:
         return f"{path} exists and has the right checksum"
     url = names.archive_url(release, version, arch)
     if release.fetched_by_hosts:  # this computer may not reach their mirror
@@ -125,7 +131,7 @@ def look(release: ReleaseSpec, version: Version, arch: str, cache: Path, say: Sa
     return f"{url} can be downloaded"
 
 
-def _place(release: ReleaseSpec, version: Version, arch: str, cache: Path) -> Path:
+def _prepare_cache_path(release: ReleaseSpec, version: Version, arch: str, cache: Path) -> Path:
     """Return an archive's path in the cache, and create its folder. Each mirror has its own."""
     origin = hashlib.sha256(release.url.encode()).hexdigest()[:8]
     path = cache / origin / f"v{version}" / names.archive_name(version, arch)
@@ -139,7 +145,7 @@ def _place(release: ReleaseSpec, version: Version, arch: str, cache: Path) -> Pa
     return path
 
 
-def _local(release: ReleaseSpec, version: Version, arch: str) -> Archive:
+def _verify_local(release: ReleaseSpec, version: Version, arch: str) -> Archive:
     path = Path(names.local_archive(release.archive or "", version, arch))
     if not path.is_file():
         hint = "put the archive there, or fix `release.archive` ({version} and {arch} are filled in)"
@@ -154,15 +160,15 @@ def _local(release: ReleaseSpec, version: Version, arch: str) -> Archive:
             f"put the release's {names.SUMS} beside the archive, or set `release.sha256: {{{path.name}: …}}`"
         )
         raise UsageError(f"{path}: no checksum to verify it with", hint)
-    found = _hashed(path)
-    if found.sha256 != expected:
+    archive = _hash_archive(path)
+    if archive.sha256 != expected:
         hint = "the file is damaged or incomplete, or the checksum belongs to another file: download it again"
-        raise Failed(f"{path}: wrong checksum\n{_compare(expected, origin, found)}", hint)
-    return found
+        raise Failed(f"{path}: wrong checksum\n{_describe_mismatch(expected, origin, archive)}", hint)
+    return archive
 
 
-def _compare(expected: str, origin: str, found: Archive) -> str:
-    return f"  expected {expected} ({origin})\n  seen     {found.sha256} ({found.size} bytes)"
+def _describe_mismatch(expected: str, origin: str, archive: Archive) -> str:
+    return f"  expected {expected} ({origin})\n  seen     {archive.sha256} ({archive.size} bytes)"
 
 
 def _cached_sum(path: Path) -> str | None:
@@ -174,34 +180,34 @@ def _cached_sum(path: Path) -> str | None:
     return names.parse_sums(text).get(path.name)
 
 
-def _published_sum(release: ReleaseSpec, version: Version, path: Path, say: Say) -> str:
+def _get_published_sum(release: ReleaseSpec, version: Version, path: Path, say: Say) -> str:
     """Get the checksum from the mirror each time: an attacker who changes a cached archive can change its sums too.
 
     Without a network, use the cached checksum and say so.
     """
-    kept = _cached_sum(path) if path.exists() else None
+    cached_sum = _cached_sum(path) if path.exists() else None
     url = names.sums_url(release, version)
     if not url.startswith("https://"):
         hint = f"use https, or set the checksum in the inventory: `release.sha256: {{{path.name}: …}}`"
         raise UsageError(f"{url}: a checksum over plain http can be forged", hint)
-    if kept is None:
-        return _fetched_sum(Download(url, release.login, say), path)
+    if cached_sum is None:
+        return _fetch_sum(Download(url, release.login, say), path)
     try:
-        return _fetched_sum(Download(url, release.login, say, QUICK, retry=False), path)
+        return _fetch_sum(Download(url, release.login, say, QUICK, retry=False), path)
     except Problem as problem:
         if problem.__cause__ is None:  # the mirror did answer
             raise
         say(f"{problem.message}; using the checksums from the last download")
-        return kept
+        return cached_sum
 
 
-def _fetched_sum(sums: Download, path: Path) -> str:
+def _fetch_sum(sums: Download, path: Path) -> str:
     """Fetch SHA256SUMS over https and keep it beside the archive."""
     content = io.BytesIO()
     sums.into(content, CHUNK)
-    if plain := [url for url in sums.visited if not url.startswith("https://")]:
+    if insecure := [url for url in sums.visited if not url.startswith("https://")]:
         raise Failed(
-            f"{sums.url}: redirects to {host_of(plain[0])} without https, where the checksum can be forged",
+            f"{sums.url}: redirects to {host_of(insecure[0])} without https, where the checksum can be forged",
             "use a mirror that stays on https",
         )
     text = content.getvalue().decode("utf-8", "replace")
@@ -222,25 +228,28 @@ def _fetched_sum(sums: Download, path: Path) -> str:
     )
 
 
-def _download(archive: Download, path: Path, sha256: str) -> Archive:
+def _download(download: Download, path: Path, sha256: str) -> Archive:
     """Download to a temporary file and rename it once the checksum is right, so parallel runs do not collide."""
-    archive.say(f"downloading {archive.url}")
+    download.say(f"downloading {download.url}")
     with disk.writing("the archive", path.parent, NO_ROOM), durable.atomic(path) as file:
-        archive.into(file)
+        download.into(file)
         file.seek(0)
-        found = Archive(path, hashlib.file_digest(file, "sha256").hexdigest(), file.tell())
-        if found.sha256 != sha256:
+        archive = Archive(path, hashlib.file_digest(file, "sha256").hexdigest(), file.tell())
+        if archive.sha256 != sha256:
             origin = "from the inventory or SHA256SUMS"
-            cut = (
+            cut_hint = (
                 ""
-                if archive.measured
+                if download.measured
                 else "the transfer may have been cut, so run the task again; otherwise "
             )
-            raise Failed(f"{archive.url}: wrong checksum\n{_compare(sha256, origin, found)}", cut + WRONG_SUM)
-    return found
+            raise Failed(
+                f"{download.url}: wrong checksum\n{_describe_mismatch(sha256, origin, archive)}",
+                cut_hint + WRONG_SUM,
+            )
+    return archive
 
 
-def _hashed(path: Path) -> Archive:
+def _hash_archive(path: Path) -> Archive:
     with path.open("rb") as file:
-        found = hashlib.file_digest(file, "sha256").hexdigest()
-        return Archive(path, found, file.tell())
+        checksum = hashlib.file_digest(file, "sha256").hexdigest()
+        return Archive(path, checksum, file.tell())

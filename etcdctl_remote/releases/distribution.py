@@ -38,15 +38,15 @@ class Offer:
     build: str = ""
     """The package's version, such as 3.4.23-4+b4; empty if there is none."""
     newer: bool = False
-    """Whether it is newer than the build that was asked about."""
+    """Whether the offered build is newer than the build that was asked about."""
     trouble: str = ""
-    """Why there is none, or why the package lists may be old."""
+    """Why no build is offered, or why the package lists may be old."""
 
     @property
     def version(self) -> str:
-        """etcd's own version in it: without epoch, Debian revision and `+dfsg`."""
-        found = re.match(r"(?:\d+:)?(\d+\.\d+\.\d+)", self.build)
-        return found[1] if found else ""
+        """etcd's own version in the build: without epoch, Debian revision and `+dfsg`."""
+        match = re.match(r"(?:\d+:)?(\d+\.\d+\.\d+)", self.build)
+        return match[1] if match else ""
 
     def __str__(self) -> str:
         if not self.build:
@@ -56,7 +56,7 @@ class Offer:
 
 
 def offer(host: Host, has: str = "", *, refresh: bool = False) -> Offer:
-    """Ask a host that `has` a build, or none. With `refresh` it first updates its package lists."""
+    """Ask which build a host offers. `has` is its present build, if any. `refresh` first updates its package lists."""
     words = (has, "refresh" if refresh else "")
     about = "ask the package manager for etcd"
     command = Command(scripts.load("install/offer"), words, about=about, writes=refresh, timeout=300)
@@ -65,15 +65,17 @@ def offer(host: Host, has: str = "", *, refresh: bool = False) -> Offer:
 
 def read_offer(output: str) -> Offer:
     """Read the output of `install/offer.sh`."""
-    said = {name: " ".join(lines) for name, lines in sections(output).items()}
-    if said.get("manager") != "apt":
-        found = untrusted.line(said.get("manager") or "no known package manager", 40)
+    fields = {name: " ".join(lines) for name, lines in sections(output).items()}
+    if fields.get("manager") != "apt":
+        manager = untrusted.line(fields.get("manager") or "no known package manager", 40)
         return Offer(
-            trouble=f"`from: distribution` supports only apt, and this host has {found}; use `release.archive`"
+            trouble=f"`from: distribution` supports only apt, and this host has {manager}; use `release.archive`"
         )
-    failed = said.get("failed") and f"`apt-get update` failed: {untrusted.line(said['failed'], 300)}"
-    if build := untrusted.matching(BUILD, said.get("build")):
-        return Offer(build, "newer" in said, failed or "")
+    failed = ""
+    if fields.get("failed"):
+        failed = f"`apt-get update` failed: {untrusted.line(fields['failed'], 300)}"
+    if build := untrusted.matching(BUILD, fields.get("build")):
+        return Offer(build, newer="newer" in fields, trouble=failed)
     return Offer(
         trouble=failed or "apt knows no package etcd-server; check its sources, and run `sudo apt-get update`"
     )
@@ -89,11 +91,15 @@ def packages(fleet: Fleet, version: Version, has: Mapping[str, str | None], *, r
         tuple(has),
         doing="look for etcd packages",
     )
-    fit = {name: each for name, each in offers.items() if each.version == str(version)}
-    if lacking := {name: str(each) for name, each in offers.items() if has[name] is None and name not in fit}:
+    matching = {name: host_offer for name, host_offer in offers.items() if host_offer.version == str(version)}
+    if lacking := {
+        name: str(host_offer)
+        for name, host_offer in offers.items()
+        if has[name] is None and name not in matching
+    }:
         raise UsageError(
             f"the distribution does not offer etcd {version} on every host; nothing was changed",
             "choose the version that the hosts offer, or remove `release.from` to download etcd's own release",
             lacking,
         )
-    return Packages({name: each.build for name, each in fit.items() if each.newer})
+    return Packages({name: host_offer.build for name, host_offer in matching.items() if host_offer.newer})

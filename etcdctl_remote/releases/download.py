@@ -75,13 +75,13 @@ class Download:
 
     def probe(self) -> None:
         """Request the file, and close the answer at once."""
-        self._retrying(lambda: self._open(0).close())
+        self._run_with_retries(lambda: self._open(0).close())
 
     def into(self, file: IO[bytes], most: float = float("inf")) -> None:
         """Write the content to an empty file. Stop reading after about `most` bytes."""
-        self._retrying(lambda: self._append(file, most))
+        self._run_with_retries(lambda: self._append(file, most))
 
-    def _retrying(self, attempt: Callable[[], None]) -> None:
+    def _run_with_retries(self, attempt: Callable[[], None]) -> None:
         failures = 0
         while True:
             before = self._furthest
@@ -90,16 +90,17 @@ class Download:
             except (OSError, http.client.HTTPException) as error:
                 if isinstance(error, OSError) and error.errno in (errno.ENOSPC, errno.EDQUOT):
                     raise
-                failures = 0 if self._furthest > before else failures
+                if self._furthest > before:
+                    failures = 0
                 problem = self._problem(error)
-                wanted = _retry_after(error)
+                requested_pause = _retry_after(error)
                 if (
-                    not (self.retry and self._temporary(error))
+                    not (self.retry and self._is_temporary(error))
                     or failures == len(PAUSES)
-                    or wanted > LONGEST_PAUSE
+                    or requested_pause > LONGEST_PAUSE
                 ):
                     raise problem from error
-            pause = max(PAUSES[failures], wanted)
+            pause = max(PAUSES[failures], requested_pause)
             self.say(f"{problem.message}; trying again in {pause} s")
             sleep(pause)
             failures += 1
@@ -110,7 +111,7 @@ class Download:
             if not answer.headers.get("Content-Range", "").startswith(f"bytes {file.tell()}-"):
                 file.seek(0)
                 file.truncate()
-            total = answer.length and file.tell() + answer.length
+            total = file.tell() + answer.length if answer.length else answer.length
             reported_at = monotonic()
             self.measured = total is not None or bool(answer.chunked)
             while file.tell() < most and (piece := answer.read1(CHUNK)):
@@ -119,7 +120,8 @@ class Download:
                 if monotonic() - reported_at > PROGRESS_GAP:
                     reported_at = monotonic()
                     name = self.url.rpartition("/")[2]
-                    self.say(f"{name}: {size(file.tell())}{f' of {size(total)}' if total else ''}")
+                    of_total = f" of {size(total)}" if total else ""
+                    self.say(f"{name}: {size(file.tell())}{of_total}")
             if total and file.tell() < min(total, most):
                 raise http.client.IncompleteRead(b"", total - file.tell())
 
@@ -134,7 +136,7 @@ class Download:
                 return self._open(0)
             raise
 
-    def _temporary(self, error: Exception) -> bool:
+    def _is_temporary(self, error: Exception) -> bool:
         """Whether to retry. A host that was never reached is reported at once: this computer may be offline."""
         if code := _status(error):
             return code in (408, 429) or code >= 500
@@ -143,30 +145,32 @@ class Download:
 
     def _problem(self, error: Exception) -> Problem:
         """Describe a failure. A missing file or login is a usage error; anything else may be temporary."""
-        last = self.visited[-1] if self.visited else self.url
+        last_url = self.visited[-1] if self.visited else self.url
         cause = _cause(error)
         code = _status(error)
-        other = host_of(last) if host_of(last) != host_of(self.url) else ""
+        other_host = host_of(last_url) if host_of(last_url) != host_of(self.url) else ""
         if isinstance(error, http.client.InvalidURL) or "unknown url type" in str(cause):
             # `url` was checked, so the proxy is at fault; the error's text would quote its address
             return UsageError(f"{self.url}: the address in $https_proxy or $http_proxy is not valid", PROXY)
-        seen = f"{self.url}{other and f' redirects to {other}'}{mirror.proxy_note(last)}: {_seen(error)}"
-        published = f"check that this version is published there (see `version` and `release.url`), {BY_HAND}"
-        if isinstance(cause, ssl.SSLCertVerificationError):
-            return Failed(seen, TRUST)
-        if code in UNKNOWN or (code in ABSENT and isinstance(error, HTTPError)):
-            login = f"check the password in `release.url`, or {LOGIN_HINT}" if self.login else LOGIN_HINT
-            return unchanged(UsageError(seen, login if code in UNKNOWN else published))
-        if self._temporary(error):
-            return Failed(seen, f"run the task again later, {BY_HAND}")
-        if other:
-            return Failed(seen, f"allow {other} in your firewall or proxy, and run the task again, {BY_HAND}")
-        return Failed(
-            seen,
-            f"run the task again; if it still fails, {published}"
-            if code
-            else f"run the task again, {BY_HAND}",
+        redirect = f" redirects to {other_host}" if other_host else ""
+        message = f"{self.url}{redirect}{mirror.proxy_note(last_url)}: {_describe_error(error)}"
+        version_hint = (
+            f"check that this version is published there (see `version` and `release.url`), {BY_HAND}"
         )
+        if isinstance(cause, ssl.SSLCertVerificationError):
+            return Failed(message, TRUST)
+        if code in UNKNOWN or (code in ABSENT and isinstance(error, HTTPError)):
+            login_hint = f"check the password in `release.url`, or {LOGIN_HINT}" if self.login else LOGIN_HINT
+            return unchanged(UsageError(message, login_hint if code in UNKNOWN else version_hint))
+        if self._is_temporary(error):
+            return Failed(message, f"run the task again later, {BY_HAND}")
+        if other_host:
+            return Failed(
+                message, f"allow {other_host} in your firewall or proxy, and run the task again, {BY_HAND}"
+            )
+        if code:
+            return Failed(message, f"run the task again; if it still fails, {version_hint}")
+        return Failed(message, f"run the task again, {BY_HAND}")
 
 
 def host_of(url: str) -> str:
@@ -174,12 +178,14 @@ def host_of(url: str) -> str:
     return line(urlsplit(url).netloc.rpartition("@")[2], 260)
 
 
-def _seen(error: Exception) -> str:
+def _describe_error(error: Exception) -> str:
     if isinstance(error, HTTPError):
-        pause = f", and asks to wait {wanted} s" if (wanted := _retry_after(error)) else ""
+        requested_pause = _retry_after(error)
+        pause = f", and asks to wait {requested_pause} s" if requested_pause else ""
         return f"the server answered {error.code} {line(error.reason, 80)}{pause}"
     if isinstance(error, http.client.IncompleteRead):
-        return f"the transfer ended {f'{error.expected} bytes ' if error.expected else ''}early"
+        missing = f"{error.expected} bytes " if error.expected else ""
+        return f"the transfer ended {missing}early"
     return line(_cause(error)) or type(error).__name__
 
 
@@ -191,7 +197,8 @@ def _status(error: Exception) -> int:
     """Return the HTTP code of the server, or of a proxy that refused the tunnel; 0 if there is none."""
     if isinstance(error, HTTPError):
         return error.code
-    return int(found[1]) if (found := _TUNNEL.search(str(error))) else 0
+    match = _TUNNEL.search(str(error))
+    return int(match[1]) if match else 0
 
 
 def _retry_after(error: Exception) -> int:

@@ -22,7 +22,9 @@ def ask(
     url: str, login: Login | None, timeout: float, *, start: int = 0, visit: Visit = lambda url: None
 ) -> http.client.HTTPResponse:
     """Open an http or https URL, from byte `start` if the server can. Raise HTTPError if the answer is not a file."""
-    headers = {"User-Agent": "etcdctl-remote"} | ({"Range": f"bytes={start}-"} if start else {})
+    headers = {"User-Agent": "etcdctl-remote"}
+    if start:
+        headers["Range"] = f"bytes={start}-"
     request = urllib.request.Request(url, headers=headers)  # noqa: S310 (see `words.release_url`)
     opener = urllib.request.build_opener(_BasicAuth(url, login, visit))
     answer: http.client.HTTPResponse = opener.open(request, timeout=timeout)
@@ -35,7 +37,9 @@ def proxy_note(url: str) -> str:
     proxy = urllib.request.getproxies().get(parts.scheme)
     if not proxy or urllib.request.proxy_bypass(parts.netloc):
         return ""
-    place = proxy.rpartition("@")[2].rpartition("//")[2].strip("/")
+    _, _, without_login = proxy.rpartition("@")
+    _, _, without_scheme = without_login.rpartition("//")
+    place = without_scheme.strip("/")
     return f" (through the proxy {place} from ${parts.scheme}_proxy)"
 
 
@@ -71,7 +75,7 @@ class _BasicAuth(urllib.request.BaseHandler):
         return self.parent.open(request, timeout=request.timeout)
 
     def http_error_404(self, request: urllib.request.Request, answer: IO[bytes], *_: Any) -> Any:
-        """Do the same for a mirror that hides its files from anonymous clients."""
+        """Try again with the login from `~/.netrc`: a mirror may hide its files from anonymous clients."""
         with suppress(UsageError):  # the file may really be missing, so report that instead
             return self.http_error_401(request, answer)
 
@@ -81,7 +85,7 @@ class _BasicAuth(urllib.request.BaseHandler):
 def netrc_login(host: str) -> Login | None:
     """Return the `~/.netrc` login for exactly this host. Parser messages are dropped: they may hold a password."""
     try:
-        found = netrc.netrc().hosts.get(host)
+        entry = netrc.netrc().hosts.get(host)
     except FileNotFoundError:
         return None
     except (netrc.NetrcParseError, OSError, ValueError) as error:
@@ -90,7 +94,10 @@ def netrc_login(host: str) -> Login | None:
             f"{host} asks for a login, and ~/.netrc{line} cannot be read",
             "fix the file; it must belong to you and have mode 0600",
         ) from None
-    return Login(found[0], Secret((found[2] or "").encode())) if found else None
+    if not entry:
+        return None
+    user, _, password = entry
+    return Login(user, Secret((password or "").encode()))
 
 
 def _add_login(request: urllib.request.Request, login: Login) -> None:

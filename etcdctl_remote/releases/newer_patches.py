@@ -19,7 +19,7 @@ from ..local.background import start_thread
 from .download import ABSENT, CHUNK, Download
 
 SECONDS = 3.0
-"""For all requests together."""
+"""The time limit for all requests together."""
 AHEAD = 3
 """Missing patches in a row that end the search: etcd may withdraw one, and a mirror may skip some."""
 
@@ -41,25 +41,23 @@ def ask(release: ReleaseSpec, in_use: Collection[Version], seconds: float = SECO
         return Published(
             release.url, error=f"{release.url} is not asked, because the inventory has `release.archive`"
         )
-    known = [
-        max(each for each in (versions.newest(line), *in_use) if each.line == line) for line in versions.SAFE
-    ]
-    firsts = [replace(each, patch=each.patch + 1) for each in known]
-    firsts.append(replace(known[-1], minor=known[-1].minor + 1, patch=0))
-    end = time.monotonic() + seconds
-    found: dict[str, Version] = {}
-    errors = dict.fromkeys(firsts, f"{release.url}: no complete answer in {seconds:g} s")
+    known = [_newest_known(line, in_use) for line in versions.SAFE]
+    first_candidates = [replace(newest, patch=newest.patch + 1) for newest in known]
+    first_candidates.append(replace(known[-1], minor=known[-1].minor + 1, patch=0))
+    deadline = time.monotonic() + seconds
+    newest_by_line: dict[str, Version] = {}
+    errors = dict.fromkeys(first_candidates, f"{release.url}: no complete answer in {seconds:g} s")
 
     def search(first: Version) -> None:
         version = first
         misses = 0
         try:
             while misses < AHEAD:
-                if (left := end - time.monotonic()) <= 0:
+                if (left := deadline - time.monotonic()) <= 0:
                     return
                 misses += 1
                 if _exists(release, version, left + 1):
-                    found[version.line] = version
+                    newest_by_line[version.line] = version
                     misses = 0
                 version = replace(version, patch=version.patch + 1)
             errors[first] = ""
@@ -67,10 +65,17 @@ def ask(release: ReleaseSpec, in_use: Collection[Version], seconds: float = SECO
             errors[first] = problem.message
 
     # No timeout covers a name lookup or a trickling answer, so the threads may be left behind.
-    threads = [start_thread("releases", search, first) for first in firsts]
+    threads = [start_thread("releases", search, first) for first in first_candidates]
     for thread in threads:
-        thread.join(end - time.monotonic())
-    return Published(release.url, tuple(sorted(found.values())), next(filter(None, errors.values()), ""))
+        thread.join(deadline - time.monotonic())
+    newer = tuple(sorted(newest_by_line.values()))
+    first_error = next(filter(None, errors.values()), "")
+    return Published(release.url, newer, first_error)
+
+
+def _newest_known(line: str, in_use: Collection[Version]) -> Version:
+    """Return the newest patch of a minor version that is in the table or in use."""
+    return max(version for version in (versions.newest(line), *in_use) if version.line == line)
 
 
 def _exists(release: ReleaseSpec, version: Version, timeout: float) -> bool:
