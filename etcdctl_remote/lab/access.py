@@ -24,8 +24,8 @@ GIVEN = "/root/.password"
 def make_key(folder: Path) -> None:
     """Make a fresh ed25519 key pair; the folder is the owner's alone."""
     folder.mkdir(parents=True, exist_ok=True)
-    found = folder.lstat()
-    if not stat.S_ISDIR(found.st_mode) or found.st_uid != os.geteuid():
+    status = folder.lstat()
+    if not stat.S_ISDIR(status.st_mode) or status.st_uid != os.geteuid():
         raise Refused(
             f"cannot store the lab's keys in {folder}: it is not a folder that you own",
             "remove it, or run the task in another folder",
@@ -43,11 +43,11 @@ def give_password(lab: Lab) -> str:
     """Give `admin` on all nodes a fresh password, and keep it beside the key; until then the account has none."""
     password = secrets.token_urlsafe(18)
 
-    def tell(node: LabNode) -> None:
+    def set_password(node: LabNode) -> None:
         write(node, GIVEN, f"admin:{password}\n".encode(), 0o600)
         execute(node, 'chpasswd <"$1"; failed=$?; rm -f "$1"; exit $failed', GIVEN)
 
-    each(lab.hosts, tell)
+    each(lab.hosts, set_password)
     disk.put(lab.password, f"{password}\n".encode())
     return password
 
@@ -57,7 +57,9 @@ def write_known_hosts(lab: Lab, keys: Mapping[LabNode, str]) -> None:
     lines = []
     for node, text in keys.items():
         names = ",".join(filter(None, [node.address, node.address6]))
-        lines += [f"{names} {' '.join(line.split()[:2])}" for line in sorted(text.splitlines())]
+        for line in sorted(text.splitlines()):
+            without_comment = " ".join(line.split()[:2])
+            lines.append(f"{names} {without_comment}")
     lab.known_hosts.write_text("\n".join(lines) + "\n", encoding="ascii")
 
 

@@ -57,16 +57,16 @@ def start(say: Say = quiet) -> None:
         )
     daemon = need("dockerd", "docker.io", "iptables", say=say)
     need("iptables", "iptables", say=say)
-    _iptables_work()
+    _check_iptables()
     say(f"starting the container engine (log: {LOG})")
     if Path("/run/systemd/system").is_dir():
         sh(["systemctl", "start", "docker"])
-        _await(None)
+        _await_engine(None)
     else:
-        _await(_spawn(daemon))
+        _await_engine(_spawn(daemon))
 
 
-def _iptables_work() -> None:
+def _check_iptables() -> None:
     """Check that the kernel takes NAT rules: without them the engine dies at its first network."""
     try:
         sh(["iptables", "-t", "nat", "-L", "-n"])
@@ -79,14 +79,14 @@ def _iptables_work() -> None:
 
 def _spawn(daemon: str) -> subprocess.Popen[bytes]:
     """Run dockerd in a session of its own: it outlives us, and no Ctrl-C reaches it."""
-    own = os.O_WRONLY | os.O_CREAT | os.O_APPEND | os.O_NOFOLLOW
-    with os.fdopen(os.open(LOG, own, 0o600), "ab") as log:
+    open_flags = os.O_WRONLY | os.O_CREAT | os.O_APPEND | os.O_NOFOLLOW
+    with os.fdopen(os.open(LOG, open_flags, 0o600), "ab") as log:
         return subprocess.Popen(  # noqa: S603 - a fixed program
             [daemon], stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True
         )
 
 
-def _await(process: subprocess.Popen[bytes] | None) -> None:
+def _await_engine(process: subprocess.Popen[bytes] | None) -> None:
     deadline = time.monotonic() + START_SECONDS
     while answering() is None:
         if process is not None and process.poll() is not None:

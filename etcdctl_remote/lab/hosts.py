@@ -45,27 +45,33 @@ def start_all(name: str, shape: Shape, folder: Path, images: Mapping[str, str]) 
     labels[f"{LABEL}.disks"] = ",".join(shape.disks)
     if shape.owner:
         labels[f"{LABEL}.owner"] = shape.owner
-    network, subnet4, subnet6 = _network(client, name, labels)
-    names = [f"n{index}" for index in range(1, shape.nodes + 1)] + (["jump"] if shape.jump else [])
+    network, subnet4, subnet6 = _create_network(client, name, labels)
+    names = [f"n{index}" for index in range(1, shape.nodes + 1)]
+    if shape.jump:
+        names.append("jump")
     token = hashlib.sha256(str(folder).encode()).hexdigest()[:6]
-    public = (folder / "id_ed25519.pub").read_text(encoding="ascii")
+    public_key = (folder / "id_ed25519.pub").read_text(encoding="ascii")
 
     def start(index: int) -> None:
         address = str(subnet4[11 + index])
         address6 = str(subnet6[0x11 + index]) if subnet6 else ""
-        own = {f"{LABEL}.node": names[index], f"{LABEL}.address": address, f"{LABEL}.address6": address6}
+        node_labels = {
+            f"{LABEL}.node": names[index],
+            f"{LABEL}.address": address,
+            f"{LABEL}.address6": address6,
+        }
         system = shape.systems[index % len(shape.systems)]
         node = client.api.create_container(
             images[system],
             command=["sh", "-c", _INIT_IN_OWN_CGROUP] if shape.own_cgroups else None,
             name=f"{name}-{token}-{names[index]}",  # other folders may have a lab of this name
             hostname=names[index],
-            labels=labels | own,
+            labels=labels | node_labels,
             stop_signal="SIGRTMIN+3",
             host_config=_host_config(client, shape, system),
             networking_config=_endpoint(client, network, address, address6),
         )
-        client.api.put_archive(node["Id"], "/", _authorized(public))
+        client.api.put_archive(node["Id"], "/", _authorized_keys_archive(public_key))
         client.api.start(node["Id"])
 
     each(range(len(names)), start)
@@ -78,17 +84,18 @@ def _endpoint(client: DockerClient, network: str, address: str, address6: str) -
 
 
 def _host_config(client: DockerClient, shape: Shape, system: str) -> dict[str, Any]:
-    """The proven recipe for a container that is a host, without --privileged."""
+    """Return the settings with which a container works as a host, without --privileged."""
     tmpfs = {"/run": "", "/run/lock": "", "/tmp": "exec"}  # noqa: S108 - inside the node
     tmpfs |= {path: f"exec,mode=755,size={size}m" for path, size in shape.disks.items()}
     files = open_files()
+    cgroups: dict[str, Any] = {"cgroupns": "private"} if shape.own_cgroups else _cgroups(client, system)
     config: dict[str, Any] = client.api.create_host_config(
         cap_add=CAPABILITIES,
         security_opt=["seccomp=unconfined", "apparmor=unconfined"],
         restart_policy={"Name": "unless-stopped"},  # a reboot ends the container
         tmpfs=tmpfs,
         ulimits=[Ulimit(name="nofile", soft=files, hard=files)],
-        **({"cgroupns": "private"} if shape.own_cgroups else _cgroups(client, system)),
+        **cgroups,
     )
     return config
 
@@ -96,7 +103,7 @@ def _host_config(client: DockerClient, shape: Shape, system: str) -> dict[str, A
 def _cgroups(client: DockerClient, os_name: str) -> dict[str, Any]:
     """How the node sees cgroups, by the engine's generation and what its systemd accepts.
 
-    The machine's tree, in which each container is a branch. On v1, systemd 257 (Debian 13)
+    A node gets the machine's tree, in which each container is a branch. On v1, systemd 257 (Debian 13)
     refuses that, but takes the v2 hierarchy that a hybrid machine has beside it.
     """
     tree = Path("/sys/fs/cgroup")
@@ -107,32 +114,35 @@ def _cgroups(client: DockerClient, os_name: str) -> dict[str, Any]:
     return {"cgroupns": "host", "binds": [f"{tree}:/sys/fs/cgroup:rw"]}
 
 
-def _network(
+def _create_network(
     client: DockerClient, name: str, labels: Mapping[str, str]
 ) -> tuple[str, ipaddress.IPv4Network, ipaddress.IPv6Network | None]:
     """Make a bridge with fixed subnets, so that addresses survive reboots; dual-stack if it may be."""
     seed = hashlib.sha256(name.encode()).digest()
     network = f"etcdctl-remote-{name}-{secrets.token_hex(3)}"
-    last: Exception | None = None
+    last_error: Exception | None = None
     for attempt in range(40):
         subnet4 = ipaddress.IPv4Network(f"10.{201 + (seed[0] + attempt) % 40}.{seed[1]}.0/24")
         subnet6 = ipaddress.IPv6Network(f"fd{seed[2]:02x}:{seed[3:5].hex()}:{seed[5:7].hex()}:{attempt}::/64")
-        for both in (True, False) if Path("/proc/net/if_inet6").exists() else (False,):
-            pools = [IPAMPool(subnet=str(subnet4))] + ([IPAMPool(subnet=str(subnet6))] if both else [])
+        ipv6_choices = (True, False) if Path("/proc/net/if_inet6").exists() else (False,)
+        for with_ipv6 in ipv6_choices:
+            pools = [IPAMPool(subnet=str(subnet4))]
+            if with_ipv6:
+                pools.append(IPAMPool(subnet=str(subnet6)))
             try:
                 client.networks.create(
                     network,
                     driver="bridge",
-                    enable_ipv6=both,
+                    enable_ipv6=with_ipv6,
                     ipam=IPAMConfig(pool_configs=pools),
                     labels=dict(labels),
                     check_duplicate=True,
                 )
             except APIError as error:
-                last = error
+                last_error = error
                 continue
-            return network, subnet4, subnet6 if both else None
-    raise Failed(f"the container engine cannot create a network for lab {name}: {last}") from last
+            return network, subnet4, subnet6 if with_ipv6 else None
+    raise Failed(f"the container engine cannot create a network for lab {name}: {last_error}") from last_error
 
 
 def remove_network(network: Network) -> bool:
@@ -153,7 +163,7 @@ def remove_network(network: Network) -> bool:
     return False
 
 
-def _authorized(public: str) -> bytes:
+def _authorized_keys_archive(public: str) -> bytes:
     """Pack the public key for the three users, as the engine takes files."""
     packed = io.BytesIO()
     homes = {"root": 0, "home/ops": image.OPS_UID, "home/admin": image.ADMIN_UID}
@@ -171,19 +181,19 @@ def _authorized(public: str) -> bytes:
 def await_boot(node: LabNode) -> str:
     """Wait until systemd has come up and sshd listens; gives the public host keys."""
     deadline = time.monotonic() + BOOT_SECONDS
-    seen = ""
+    last_error = ""
     while time.monotonic() < deadline:
         try:
             return execute(node, script("ready"))
         except Failed as error:
-            seen = error.message
-            _still_on(node)
+            last_error = error.message
+            _require_running(node)
             time.sleep(0.2)
-    waited = f"{node.name} did not come up within {BOOT_SECONDS:.0f} s: {seen}"
-    raise TimedOut(waited, f"see `docker logs {node.container}`")
+    message = f"{node.name} did not come up within {BOOT_SECONDS:.0f} s: {last_error}"
+    raise TimedOut(message, f"see `docker logs {node.container}`")
 
 
-def _still_on(node: LabNode) -> None:
+def _require_running(node: LabNode) -> None:
     """Fail at once if the node's systemd has ended."""
     handle = node.handle()
     if handle.status == "exited":
@@ -194,55 +204,59 @@ def _still_on(node: LabNode) -> None:
 
 def execute(node: LabNode, script: str, *args: str) -> str:
     """Run a shell script as root on a node, without SSH: for set-up only. Raise Failed if it fails."""
-    words = ("sh", "-c", script, "sh", *args)
-    out, err, status = _entered(node, words) or _asked(node, words)
+    argv = ("sh", "-c", script, "sh", *args)
+    out, err, status = _run_by_nsenter(node, argv) or _run_by_engine(node, argv)
     if status:
-        seen = (err or out).strip() or "no message"
-        raise Failed(f"{node.name}: {script.splitlines()[0][:60]}: exit {status}: {seen}")
+        message = (err or out).strip() or "no message"
+        raise Failed(f"{node.name}: {script.splitlines()[0][:60]}: exit {status}: {message}")
     return out
 
 
-def _entered(node: LabNode, words: Sequence[str]) -> tuple[str, str, int] | None:
+def _run_by_nsenter(node: LabNode, argv: Sequence[str]) -> tuple[str, str, int] | None:
     """Run a command in the node's namespaces, ten times faster than through the engine; None if not possible.
 
     This works as root on the engine's own machine, where the node's process has the container's id in its cgroup.
     """
-    enter = shutil.which("nsenter")
-    if enter is None or os.geteuid() != 0:
+    nsenter = shutil.which("nsenter")
+    if nsenter is None or os.geteuid() != 0:
         return None
     container = node.handle()
     state = container.attrs["State"]
     groups = Path(f"/proc/{state['Pid']}/cgroup")
     if state["Status"] != "running" or not groups.is_file() or str(container.id) not in groups.read_text():
         return None
-    space = ("--mount", "--uts", "--ipc", "--net", "--pid", "--root", "--wd")
-    done = subprocess.run(  # noqa: S603 - the lab's own scripts
-        [enter, "--target", str(state["Pid"]), *space, "--", *words],
+    namespaces = ("--mount", "--uts", "--ipc", "--net", "--pid", "--root", "--wd")
+    process = subprocess.run(  # noqa: S603 - the lab's own scripts
+        [nsenter, "--target", str(state["Pid"]), *namespaces, "--", *argv],
         stdin=subprocess.DEVNULL,
         capture_output=True,
         check=False,
         env={"PATH": "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME": "/root"},
     )
-    return done.stdout.decode(errors="replace"), done.stderr.decode(errors="replace"), done.returncode
+    return (
+        process.stdout.decode(errors="replace"),
+        process.stderr.decode(errors="replace"),
+        process.returncode,
+    )
 
 
-def _asked(node: LabNode, words: Sequence[str]) -> tuple[str, str, int]:
-    """Have the engine run it."""
+def _run_by_engine(node: LabNode, argv: Sequence[str]) -> tuple[str, str, int]:
+    """Run a command on a node through the container engine."""
     api = connect().api
     try:
-        ran = api.exec_create(node.container, list(words))["Id"]
-        out, err = _streams(_output(api, ran))
-        return out, err, _exit(api, ran)
+        exec_id = api.exec_create(node.container, list(argv))["Id"]
+        out, err = _split_streams(_start_and_read(api, exec_id))
+        return out, err, _await_exit_code(api, exec_id)
     except APIError as error:
         raise Failed(f"{node.name}: {error.explanation or error}") from error
 
 
-def _output(api: APIClient, ran: str) -> bytes:
-    """Start what was prepared, and read all it writes as the body of a plain answer.
+def _start_and_read(api: APIClient, exec_id: str) -> bytes:
+    """Start a command that the engine has prepared, and read all its output as the body of a plain HTTP answer.
 
     The SDK's own way takes over the socket, and loses what has been read ahead with the headers.
     """
-    url = f"{api.base_url}/v{api.api_version}/exec/{ran}/start"
+    url = f"{api.base_url}/v{api.api_version}/exec/{exec_id}/start"
     answer = api.post(url, json={"Detach": False, "Tty": False}, timeout=None)
     if not answer.ok:
         raise Failed(
@@ -251,25 +265,27 @@ def _output(api: APIClient, ran: str) -> bytes:
     return answer.content
 
 
-def _exit(api: APIClient, ran: str) -> int:
+def _await_exit_code(api: APIClient, exec_id: str) -> int:
     """Give the exit code; the engine may close the streams a moment before it knows."""
     for _ in range(250):
-        status: int | None = api.exec_inspect(ran)["ExitCode"]
+        status: int | None = api.exec_inspect(exec_id)["ExitCode"]
         if status is not None:
             return status
         time.sleep(0.02)
     raise Failed("the container engine did not report the command's exit code")
 
 
-def _streams(packed: bytes) -> tuple[str, str]:
+def _split_streams(packed: bytes) -> tuple[str, str]:
     """Separate standard output and error. Each frame has a stream number, a length and the data."""
-    found = {1: bytearray(), 2: bytearray()}
-    at = 0
-    while at + 8 <= len(packed):
-        stream, size = struct.unpack_from(">BxxxL", packed, at)
-        found[stream] += packed[at + 8 : at + 8 + size]
-        at += 8 + size
-    return found[1].decode(errors="replace"), found[2].decode(errors="replace")
+    stdout = bytearray()
+    stderr = bytearray()
+    by_number = {1: stdout, 2: stderr}
+    offset = 0
+    while offset + 8 <= len(packed):
+        stream, size = struct.unpack_from(">BxxxL", packed, offset)
+        by_number[stream] += packed[offset + 8 : offset + 8 + size]
+        offset += 8 + size
+    return stdout.decode(errors="replace"), stderr.decode(errors="replace")
 
 
 def write(node: LabNode, path: str, content: bytes, mode: int = 0o644) -> None:

@@ -88,7 +88,7 @@ def _make(os_name: str, tag: str, say: Say) -> None:
             say(
                 f"mmdebstrap cannot build the image ({error.message}); trying debian:{suite_of(os_name)} from a registry"
             )
-            _build(os_name, tag, Path(work), error)
+            _build_from_registry(os_name, tag, Path(work), error)
 
 
 def make_root(
@@ -107,7 +107,10 @@ def make_root(
     )
     inside = ['cp "$0" "$1/customise.sh"', 'chroot "$1" sh /customise.sh', 'rm "$1/customise.sh"']
     hook = " && ".join(inside).replace("$0", str(customise))
-    sh([mmdebstrap, *options, f"--customize-hook={hook}", suite, str(target), *([mirror] if mirror else [])])
+    argv = [mmdebstrap, *options, f"--customize-hook={hook}", suite, str(target)]
+    if mirror:
+        argv.append(mirror)
+    sh(argv)
 
 
 def _bootstrap(os_name: str, tag: str, work: Path, say: Say) -> None:
@@ -125,7 +128,7 @@ def _bootstrap(os_name: str, tag: str, work: Path, say: Say) -> None:
     connect().images.get(tag)
 
 
-def _build(os_name: str, tag: str, work: Path, first: Failed) -> None:
+def _build_from_registry(os_name: str, tag: str, work: Path, bootstrap_error: Failed) -> None:
     """Build the image on top of a registry's image, for when mmdebstrap fails."""
     lines = [
         f"FROM debian:{suite_of(os_name)}-slim",
@@ -139,5 +142,5 @@ def _build(os_name: str, tag: str, work: Path, first: Failed) -> None:
     try:
         connect().images.build(path=str(work), tag=tag, rm=True)
     except (APIError, BuildError) as error:
-        tried = {"mmdebstrap": first.message, "registry": str(error)}
+        tried = {"mmdebstrap": bootstrap_error.message, "registry": str(error)}
         raise Failed("cannot build a node image", "fix one of the two errors above", tried) from error

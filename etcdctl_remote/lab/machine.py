@@ -36,7 +36,7 @@ def sh(
 ) -> str:
     """Run a program to its end and give its standard output; Failed with the end of its stderr."""
     try:
-        done = subprocess.run(  # noqa: S603 - argv, never a shell
+        process = subprocess.run(  # noqa: S603 - argv, never a shell
             list(argv),
             cwd=cwd,
             env={**os.environ, **(env or {})},
@@ -50,30 +50,33 @@ def sh(
         raise Failed(f"{argv[0]} is not installed on this machine") from error
     except subprocess.TimeoutExpired as error:
         raise Failed(f"{' '.join(argv[:3])} did not finish within {timeout:.0f} s") from error
-    if done.returncode:
-        tail = "\n".join(done.stderr.strip().splitlines()[-8:]) or "no message"
-        raise Failed(f"{' '.join(argv[:3])}: exit {done.returncode}: {tail}")
-    return done.stdout
+    if process.returncode:
+        tail = "\n".join(process.stderr.strip().splitlines()[-8:]) or "no message"
+        raise Failed(f"{' '.join(argv[:3])}: exit {process.returncode}: {tail}")
+    return process.stdout
 
 
 def need(program: str, *packages: str, say: Say = quiet) -> str:
     """Give the path of a program, installing the Debian packages that carry it if it is missing."""
-    places = os.pathsep.join([os.environ.get("PATH", ""), "/usr/sbin", "/sbin", "/usr/local/go/bin"])
-    found = shutil.which(program, path=places)
-    if found:
-        return found
+    search_path = os.pathsep.join([os.environ.get("PATH", ""), "/usr/sbin", "/sbin", "/usr/local/go/bin"])
+    path = shutil.which(program, path=search_path)
+    if path:
+        return path
     by_hand = f"install it by hand: apt-get install {' '.join(packages)}"
     if not shutil.which("apt-get") or os.geteuid() != 0:
         raise Failed(f"{program} is not installed on this machine", by_hand)
     say(f"installing {' '.join(packages)} with apt")
-    quietly = {"DEBIAN_FRONTEND": "noninteractive"}
-    sh(["apt-get", "update", "-q"], env=quietly)
-    patiently = "-oDPkg::Lock::Timeout=300"  # a new machine may still be installing its updates
-    sh(["apt-get", "install", patiently, "-q", "-y", "--no-install-recommends", *packages], env=quietly)
-    found = shutil.which(program, path=places)
-    if not found:
+    no_prompts = {"DEBIAN_FRONTEND": "noninteractive"}
+    sh(["apt-get", "update", "-q"], env=no_prompts)
+    wait_for_lock = "-oDPkg::Lock::Timeout=300"  # a new machine may still be installing its updates
+    sh(
+        ["apt-get", "install", wait_for_lock, "-q", "-y", "--no-install-recommends", *packages],
+        env=no_prompts,
+    )
+    path = shutil.which(program, path=search_path)
+    if not path:
         raise Failed(f"{program} is still missing after installing {' '.join(packages)}", by_hand)
-    return found
+    return path
 
 
 def arch() -> str:
@@ -94,7 +97,8 @@ def may_raise_limits() -> bool:
     """Whether this machine has CAP_SYS_RESOURCE: without it no node can exceed its hard limits."""
     for line in Path("/proc/self/status").read_text(encoding="ascii").splitlines():
         if line.startswith("CapBnd:"):
-            return bool(int(line.split()[1], 16) >> CAP_SYS_RESOURCE & 1)
+            capabilities = int(line.split()[1], 16)
+            return bool(capabilities & (1 << CAP_SYS_RESOURCE))
     return True
 
 

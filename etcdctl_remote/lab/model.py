@@ -28,7 +28,7 @@ class Shape:
     disks: Mapping[str, int] = field(default_factory=dict)
     """Small separate disks (tmpfs) that tests can fill up: mount point to MiB."""
     owner: str = ""
-    """`pid:start` of the test run it belongs to; empty for a lab that stays until `down`."""
+    """`pid:start` of the test run that owns the lab; empty for a lab that stays until `down`."""
     own_cgroups: bool = False
     """Whether a node sees only its own cgroup. A kubelet would change the machine's others."""
 
@@ -48,7 +48,7 @@ class LabNode:
     role: Literal["node", "jump"] = "node"
 
     def handle(self) -> Container:
-        """The engine's own object for it."""
+        """Return the engine's object for the node's container."""
         return connect().containers.get(self.container)
 
 

@@ -44,15 +44,15 @@ def up(
     _check(name, shape)
     images = {system: image.ensure(system, say) for system in shape.systems}
     if present := find(name, state):
-        return _again(present, shape, version, say)
+        return _reuse(present, shape, version, say)
     make_room(say)
     say(f"starting {counted(shape.nodes, f'{shape.os} node')} for lab {name}")
     folder = (state / name).absolute()
     access.make_key(folder)
     try:
         start_all(name, shape, folder, images)
-        lab = _found(name, state)
-        _settle(lab, version)
+        lab = _require_lab(name, state)
+        _finish_setup(lab, version)
     except BaseException:
         with contextlib.suppress(Exception):
             down(name, state=state)
@@ -110,7 +110,7 @@ def down(name: str, say: Say = quiet, *, state: Path = DEFAULT_STATE) -> bool:
 
 
 def _remove(container: Container) -> None:
-    """Remove a container; another run may have swept it away, or be doing so."""
+    """Remove a container; another run may have removed it, or be doing so."""
     try:
         container.remove(force=True, v=True)
     except APIError as error:
@@ -130,13 +130,14 @@ def _check(name: str, shape: Shape) -> None:
         image.suite_of(system)
 
 
-def _again(lab: Lab, shape: Shape, version: str, say: Say) -> Lab:
+def _reuse(lab: Lab, shape: Shape, version: str, say: Say) -> Lab:
     """Reuse an existing lab, and start its nodes if they were stopped."""
-    there = (len(lab.nodes), lab.os, lab.jump is not None, sorted(lab.disks))
-    if there != (shape.nodes, shape.os, shape.jump, sorted(shape.disks)):
-        seen = f"{len(lab.nodes)} {lab.os} nodes{' and a jump host' if lab.jump else ''}"
+    existing_shape = (len(lab.nodes), lab.os, lab.jump is not None, sorted(lab.disks))
+    if existing_shape != (shape.nodes, shape.os, shape.jump, sorted(shape.disks)):
+        description = f"{len(lab.nodes)} {lab.os} nodes{' and a jump host' if lab.jump else ''}"
         raise Refused(
-            f"lab {lab.name} already exists, with {seen}", f"to delete it, run `lab.down --name {lab.name}`"
+            f"lab {lab.name} already exists, with {description}",
+            f"to delete it, run `lab.down --name {lab.name}`",
         )
     if not lab.key.is_file():
         raise Refused(
@@ -161,7 +162,7 @@ def _summary(lab: Lab) -> str:
     return f"{nodes}; the sudo password of admin is in {lab.password}" if lab.password.is_file() else nodes
 
 
-def _settle(lab: Lab, version: str) -> None:
+def _finish_setup(lab: Lab, version: str) -> None:
     """Wait for all nodes, keep their real host keys, write the inventory."""
     keys = dict(zip(lab.hosts, each(lab.hosts, await_boot), strict=True))
     access.give_password(lab)
@@ -173,7 +174,7 @@ def _settle(lab: Lab, version: str) -> None:
 # -- finding -------------------------------------------------------------------------------
 
 
-def _found(name: str, state: Path) -> Lab:
+def _require_lab(name: str, state: Path) -> Lab:
     lab = find(name, state)
     if lab is None:
         raise Failed(f"the container engine no longer has lab {name}")

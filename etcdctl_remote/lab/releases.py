@@ -51,7 +51,7 @@ def _machine_of(name: str) -> str:
 
 
 def pattern(dest: Path | None = None) -> str:
-    """What the inventory's `release.archive` says to find these."""
+    """Return the `release.archive` with which an inventory finds the lab's releases."""
     return f"{dest or cache()}/v{{version}}/etcd-v{{version}}-linux-{{arch}}.tar.gz"
 
 
@@ -65,22 +65,22 @@ def ensure(version: str, dest: Path | None = None, say: Say = quiet, machine: st
     Version.parse(version)
     folder = (dest or cache()) / f"v{version}"
     folder.mkdir(parents=True, exist_ok=True)
-    with _alone(folder):
+    with _lock_folder(folder):
         archive = folder / archive_name(version, machine)
-        if not _sound(archive):
+        if not _is_intact(archive):
             _obtain(version, archive, say)
     return archive
 
 
 @contextmanager
-def _alone(folder: Path) -> Iterator[None]:
+def _lock_folder(folder: Path) -> Iterator[None]:
     """Keep two runs from making the same release at once."""
     with (folder / ".lock").open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         yield
 
 
-def _sound(archive: Path) -> bool:
+def _is_intact(archive: Path) -> bool:
     """Whether the archive is there with the sum that SHA256SUMS says."""
     sums = archive.with_name("SHA256SUMS")
     if not archive.is_file() or not sums.is_file():
@@ -96,9 +96,9 @@ def _sha256(path: Path) -> str:
 def _obtain(version: str, archive: Path, say: Say) -> None:
     """Try each source in turn. If all fail, report the reason of each."""
     sources: dict[str, Callable[[str, str, Path, Say], None]] = {
-        "official": _official,
-        "debian": _debian,
-        "go modules": _go,
+        "official": _download_official,
+        "debian": _repack_debian,
+        "go modules": _build_with_go,
     }
     reasons: dict[str, str] = {}
     for name, source in sources.items():
@@ -123,23 +123,22 @@ def _publish(work: Path, archive: Path) -> None:
     published = archive.with_name("SHA256SUMS")
     known = published.read_text(encoding="ascii").splitlines(keepends=True) if published.exists() else []
     sums = work / "SHA256SUMS"
-    sums.write_text(
-        "".join([*(other for other in known if not other.endswith(f"  {archive.name}\n")), line]), "ascii"
-    )
+    others = [other for other in known if not other.endswith(f"  {archive.name}\n")]
+    sums.write_text("".join([*others, line]), "ascii")
     sums.replace(published)
 
 
 # -- the official address ------------------------------------------------------------------
 
 
-def _official(version: str, name: str, work: Path, say: Say) -> None:
+def _download_official(version: str, name: str, work: Path, say: Say) -> None:
     """Download the official archive. Test the connection first, to fail fast if there is no route."""
     official = ReleaseSpec()
-    _answers(urllib.parse.urlsplit(official.url).hostname or "")
+    _require_reachable(urllib.parse.urlsplit(official.url).hostname or "")
     acquire(official, Version.parse(version), _machine_of(name), work, say).path.replace(work / name)
 
 
-def _answers(host: str) -> None:
+def _require_reachable(host: str) -> None:
     try:
         socket.create_connection((host, 443), OFFICIAL_SECONDS).close()
     except OSError as error:
@@ -149,7 +148,7 @@ def _answers(host: str) -> None:
 # -- Go modules ----------------------------------------------------------------------------
 
 
-def _go(version: str, name: str, work: Path, say: Say) -> None:
+def _build_with_go(version: str, name: str, work: Path, say: Say) -> None:
     """Build the three programs from their modules.
 
     `go install path@version` refuses modules with replace directives, so a tiny module of our
@@ -187,7 +186,7 @@ def need_go() -> str:
 # -- Debian --------------------------------------------------------------------------------
 
 
-def _debian(version: str, name: str, work: Path, say: Say) -> None:
+def _repack_debian(version: str, name: str, work: Path, say: Say) -> None:
     """Repack Debian's packages. apt runs with its own folders, so the machine's apt is not changed."""
     suite = DEBIAN_SUITES.get(version)
     if suite is None:
@@ -210,7 +209,7 @@ def _debian(version: str, name: str, work: Path, say: Say) -> None:
     for program in PROGRAMS:
         with suppress(FileNotFoundError):
             shutil.copy(work / "root/usr/bin" / program, tree / program)
-    _is(version, tree)
+    _require_version(version, tree)
     _pack(name, tree, work, f"Repacked from Debian {suite}.")
 
 
@@ -230,12 +229,12 @@ def _private_apt(mirror: str, suite: str, home: Path) -> list[str]:
     return ["apt-get", *(f"-o{key}={value}" for key, value in options.items())]
 
 
-def _is(version: str, tree: Path) -> None:
+def _require_version(version: str, tree: Path) -> None:
     """Refuse a suite that has moved on to another release."""
-    said = subprocess.run([str(tree / "etcd"), "--version"], capture_output=True, text=True, check=False)  # noqa: S603
-    first = said.stdout.splitlines()[:1]
-    if first != [f"etcd Version: {version}"]:
-        raise Failed(f"the package contains {first or said.stderr.strip()}, not {version}")
+    process = subprocess.run([str(tree / "etcd"), "--version"], capture_output=True, text=True, check=False)  # noqa: S603
+    first_line = process.stdout.splitlines()[:1]
+    if first_line != [f"etcd Version: {version}"]:
+        raise Failed(f"the package contains {first_line or process.stderr.strip()}, not {version}")
 
 
 def _pack(name: str, tree: Path, work: Path, origin: str) -> None:
