@@ -39,6 +39,17 @@ def wrapped(line: str, width: int, indent: int) -> list[str]:
     return [each.rstrip(" ") for each in lines]
 
 
+def broken_path(path: str, width: int) -> list[str]:
+    """Break a path into lines, after a slash unless that leaves a line nearly empty. Later lines are indented."""
+    lines = []
+    while len(path) > width:
+        slash = path.rfind("/", width // 4, width)
+        end = width if slash == -1 else slash + 1
+        lines.append(path[:end])
+        path = f"  {path[end:]}"
+    return [*lines, path]
+
+
 def fitted(text: str, width: int | None) -> str:
     """Widen the gaps in long lines so that the terminal wraps them between words.
 

@@ -1,7 +1,7 @@
 """Aligned tables. On a terminal, no row is wider than the screen.
 
 The last column wraps within itself. If that is not enough, optional columns are left out, and then the widest
-columns move below their rows.
+columns move below their rows. A column of paths stays in place: a long path continues on the next lines.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from functools import cached_property
 from statistics import median_low
 
 from .clean import one_line
-from .lines import wrapped
+from .lines import broken_path, wrapped
 from .style import Paint
 
 GAP = "  "
@@ -39,11 +39,15 @@ class Table:
     """Lines above and below the table."""
     optional: tuple[str, ...] = ()
     """The headings of the columns that a narrow terminal leaves out, in that order."""
+    paths: str | None = None
+    """The heading of a column of paths, which have no spaces at which they could wrap."""
 
     def text(self, paint: Paint, width: int | None = None) -> str:
         """Render; a column in which every cell is empty is left out."""
         lines = [paint(one_line(line.text), line.style) for line in self.before]
         if columns := list(self._columns()):
+            if width and self.paths:
+                columns = self._with_broken_paths(columns, width)
             lines += _lines(*self._arranged(columns, width), paint, width)
         lines += [paint(_indented(line.text), line.style) for line in self.after]
         return "\n".join(lines)
@@ -53,6 +57,23 @@ class Table:
             cells = tuple(_cell(row[number]) for row in self.rows)
             if any(cell.text for cell in cells):
                 yield _Column(heading, (Cell(one_line(heading.removeprefix(">")), "bold"), *cells))
+
+    def _with_broken_paths(self, columns: list[_Column], width: int) -> list[_Column]:
+        """Make room for the paths, and give further rows to each path that still does not fit."""
+        for heading in self.optional:
+            if not _fit(columns, columns[-1].width, width):
+                columns = [column for column in columns if column.heading != heading]
+        paths = next((column for column in columns if column.heading == self.paths), None)
+        if paths is None:
+            return columns
+        room = width - sum(column.width + len(GAP) for column in columns if column is not paths)
+        cells: dict[_Column, list[Cell]] = {column: [] for column in columns}
+        for row, path in enumerate(paths.cells):
+            for number, part in enumerate(broken_path(path.text, max(room, NARROWEST))):
+                for column in columns:
+                    beside = column.cells[row] if number == 0 else Cell("")
+                    cells[column].append(Cell(part, path.style) if column is paths else beside)
+        return [_Column(column.heading, tuple(cells[column])) for column in columns]
 
     def _arranged(self, columns: list[_Column], width: int | None) -> tuple[list[_Column], list[_Column]]:
         """Return the columns that stand side by side, and those that go below each row."""

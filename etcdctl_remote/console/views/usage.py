@@ -33,17 +33,15 @@ class UsageView:
     def text(self, paint: Paint, width: int | None = None) -> str:
         usage = self.usage
         advice = "\n".join(f"→ {line}" for line in _advice(usage, self.wording)) if self.live else ""
+        parts = Table(("PART", ">SIZE", ""), tuple(_parts(usage)), (Cell(self._head, "bold"),))
         tables = (
-            Table(("PART", ">SIZE", ""), tuple(_parts(usage)), (Cell(self._head, "bold"),)),
-            Table(("PREFIX", ">KEYS", ">LIVE", ">HISTORY", ""), tuple(_branch(usage.tree, usage.tree, 0))),
+            parts,
+            _prefixes(usage.tree),
             _keys("LARGEST KEYS", usage.largest),
             _keys("MOST REWRITTEN", usage.rewritten),
         )
-        return "\n\n".join(
-            filter(
-                None, (*(table.text(paint, width) for table in tables if table.rows), _canary(usage), advice)
-            )
-        )
+        sections = [table.text(paint, width) for table in tables if table.rows]
+        return "\n\n".join(filter(None, (*sections, _canary(usage), advice)))
 
     @property
     def _head(self) -> str:
@@ -85,6 +83,11 @@ def _advice(usage: Usage, wording: Wording) -> Iterator[str]:
         yield f"write-ahead log: {advise_shrinking(wording)}"
 
 
+def _prefixes(tree: Share) -> Table:
+    headings = ("PREFIX", ">KEYS", ">LIVE", ">HISTORY", "")
+    return Table(headings, tuple(_branch(tree, tree, 0)), optional=("",), paths="PREFIX")
+
+
 def _branch(share: Share, root: Share, level: int, above: bytes = b"") -> Iterator[tuple[Cell | str, ...]]:
     """A prefix, those below it, and one row for what they leave."""
     name = untrusted.key(share.name.removeprefix(above), NAME) or "all"
@@ -113,9 +116,8 @@ def _keys(heading: str, keys: Iterable[Share]) -> Table:
         (size(key.live), size(key.history), f"{key.writes:,}", str(key.last), untrusted.key(key.name))
         for key in keys
     )
-    return Table(
-        (">LIVE", ">HISTORY", ">REVISIONS", ">LAST", heading), tuple(rows), optional=(">LAST", ">HISTORY")
-    )
+    headings = (">LIVE", ">HISTORY", ">REVISIONS", ">LAST", heading)
+    return Table(headings, tuple(rows), optional=(">LAST", ">HISTORY"), paths=heading)
 
 
 def document(usage: Usage) -> dict[str, object]:

@@ -226,7 +226,7 @@ def _data(sample):
     name = f"/service/{sample.cluster}/members/{sample.bad}"
     key = Share(name.encode(), 123_456, SIZE, SIZE, 1_234_567, REVISION)
     found = Usage(2 * SIZE, SIZE, SIZE, 0, REVISION, tree(b"", [key], 2), (key,), (key,))
-    yield "usage", usage.UsageView(sample.cluster, found, live=False), [name]
+    yield "usage", usage.UsageView(sample.cluster, found, live=False), name.split("/")
     seen = dict.fromkeys(sample.good, f"hash abcdef01 at revision {REVISION}")
     compared = Comparison(
         sample.cluster, 3, None, (tuple(sample.good),), REVISION, seen, {sample.bad: sample.error}

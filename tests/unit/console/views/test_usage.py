@@ -1,0 +1,35 @@
+"""The tables of `usage` keep their columns, however long the keys are."""
+
+from __future__ import annotations
+
+import pytest
+
+from etcdctl_remote.console.terminal.style import plain
+from etcdctl_remote.console.views.usage import UsageView
+from etcdctl_remote.operations.diagnose.usage import Share, Usage
+from etcdctl_remote.values import untrusted
+
+DEFINITION = b"/registry/apiextensions.k8s.io/customresourcedefinitions/prometheuses.monitoring.coreos.com"
+
+
+def shown(name, width):
+    keys = tuple(Share(key, keys=1, live=1 << 20, history=1 << 30, writes=12_345) for key in (name, b"/a"))
+    tree = Share(b"", keys=2, live=2 << 20, history=2 << 30, writes=24_690, below=keys)
+    usage = Usage(3 << 30, tree.live, tree.history, free=0, revision=1, tree=tree, largest=keys, rewritten=())
+    return UsageView("db", usage, live=False).text(plain, width)
+
+
+@pytest.mark.parametrize("width", [60, 80, 100])
+@pytest.mark.parametrize("name", [DEFINITION, b"k" * 200, b"/\xff" * 40], ids=["path", "word", "binary"])
+def test_a_long_key_continues_within_its_column(name, width):
+    text = shown(name, width)
+    assert max(map(len, text.splitlines())) <= width
+    _, prefixes, largest = text.split("\n\n")
+    assert prefixes.split()[:4] == ["PREFIX", "KEYS", "LIVE", "HISTORY"]
+    headings, *rows = largest.splitlines()
+    start = headings.index("LARGEST KEYS")
+    assert "".join(row[start:].strip() for row in rows) == f"{untrusted.key(name)}/a"
+
+
+def test_a_pipe_gets_a_long_key_on_one_line():
+    assert DEFINITION.decode() in shown(DEFINITION, None)
