@@ -26,6 +26,8 @@ def rewritten(words: Sequence[str]) -> list[str]:
     # `certs backup` stays two tasks, one after the other, as it always was.
     if rest and f"{task}.{rest[0]}" in tasks_up_to(task).task_names and rest[0] not in all_tasks():
         task = f"{task}.{rest.pop(0)}"
+    if task == "may":
+        rest = _with_act_flag(rest)
     if flag := BARE.get(task):
         takes_value = [False, *(word in (*_EARLY, flag) for word in rest)]
         rest = [
@@ -33,6 +35,19 @@ def rewritten(words: Sequence[str]) -> list[str]:
             for word, taken in zip(rest, takes_value, strict=False)
         ]
     return list(words) if early and _has_second_task(task, rest) else [task, *early, *rest]
+
+
+def _with_act_flag(words: list[str]) -> list[str]:
+    """Read `may restart --node n1` as `may --act restart --node n1`.
+
+    After `--node`, the question is complete, and a further word begins the next task.
+    """
+    for place, (before, word) in enumerate(pairwise(("", *words))):
+        if word.partition("=")[0] in ("--act", "--node"):
+            break
+        if not word.startswith("-") and before not in _EARLY:
+            return [*words[:place], "--act", *words[place:]]
+    return words
 
 
 def _has_second_task(task: str, rest: Sequence[str]) -> bool:

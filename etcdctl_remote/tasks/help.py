@@ -40,7 +40,7 @@ GROUPS = {
 
 
 VALUES = {
-    "FILE": "inventory file metrics csr crl identity key known_hosts",
+    "FILE": "inventory file metrics csr crl identity key known_hosts backup",
     "NAME": "node name cluster confirm user with topic",
     "TIME": "within fail_within older_than since",
     "CERT,KEY": "import import_peer",
@@ -53,6 +53,9 @@ VALUES = {
     "BACKUP": "from",
 }
 """What a flag's value is called in the help, unless that is the flag's own name."""
+
+OWN_VALUES = {("salvage", "from"): "PATH", ("restore", "key"): "KEY"}
+"""The exceptions to `VALUES`, by task and flag."""
 
 FIRST_STEPS = """
 To create your first cluster:
@@ -83,30 +86,30 @@ def print_task(program: str, name: str) -> None:
 
     task = all_tasks()[name]
     width = min(100, shutil.get_terminal_size().columns)
-    flags = {_spelled(each): each.help or "" for each in task.get_arguments()}
+    flags = {_spelled(name, flag): flag.help or "" for flag in task.get_arguments()}
     column = max(map(len, flags)) + 2
     print(f"Usage: {program} {name} [FLAGS]\n\n{inspect.getdoc(task)}\n\nFlags:")
     for flag, text in sorted(flags.items(), key=lambda pair: pair[0].rpartition("--")[2]):
         print(_filled(f"  {flag:<{column}}", text, width))
 
 
-def _spelled(flag: Argument) -> str:
+def _spelled(task: str, flag: Argument) -> str:
     """Write a flag as the help lists it: `-i, --inventory FILE`."""
     long, *short = (name.strip("_").replace("_", "-") for name in flag.names)
     prefix = "".join(f"-{letter}, " for letter in short)
     if flag.kind is not bool:
-        return f"{prefix}--{long} {_value_name(flag, long)}"
+        return f"{prefix}--{long} {_value_name(task, flag, long)}"
     return f"{prefix}--no-{long}" if flag.default is True else f"{prefix}--{long}"
 
 
-def _value_name(flag: Argument, long: str) -> str:
+def _value_name(task: str, flag: Argument, long: str) -> str:
     text = flag.help or ""
     if pair := re.search(r"\bas NAME=(?:\[USER@\])?(?P<value>[A-Z]+)", text):
         return f"NAME={pair['value']}"
     if flag.kind is int:
         return "N"
-    if flag.kind is list and long == "key":  # a key in etcd, not a key file
-        return "KEY"
+    if (task, long) in OWN_VALUES:
+        return OWN_VALUES[task, long]
     if long == "to" and (noun := re.search(r"\b(version|node)\b", text)):
         return noun.group().upper()
     for value_name, flags in VALUES.items():

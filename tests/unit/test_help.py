@@ -9,7 +9,7 @@ import pytest
 from etcdctl_remote.console.terminal.style import plain
 from etcdctl_remote.console.views.manual import rendered
 from etcdctl_remote.tasks import namespace
-from etcdctl_remote.tasks.help import GROUPS, look_up, sections, topics
+from etcdctl_remote.tasks.help import GROUPS, look_up, print_task, sections, topics
 from tests.unit.program import CHECKOUT, LOADED, run
 
 
@@ -98,3 +98,17 @@ def test_a_wide_table_becomes_a_list_with_its_headings():
     table = "| key | use |\n|---|---|\n| `a\\|b` | see [auth](clients.md#auth) |"
     assert rendered(table, "x", plain, 80).splitlines()[2] == "`a|b`  see auth (`help clients auth`)"
     assert rendered(table, "x", plain, 30) == "key: `a|b`\n  - use: see auth\n    (`help clients auth`)"
+
+
+@pytest.mark.parametrize(
+    ("task", "flag"),
+    [
+        ("salvage", "--from PATH"),
+        ("restore", "--from BACKUP"),
+        ("restore", "--key KEY"),
+        ("init", "--key FILE"),
+    ],
+)
+def test_a_value_is_named_for_what_its_task_takes(task, flag, capsys):
+    print_task("etcdctl-remote", task)
+    assert f"  {flag} " in capsys.readouterr().out
