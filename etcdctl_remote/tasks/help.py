@@ -157,13 +157,13 @@ class _Section(NamedTuple):
 def look_up(words: list[str]) -> tuple[str, str] | None:
     """Return a page's name and its text, or else the section with the shortest heading that has the words.
 
-    If the first word names a page, only that page is searched. The glossary is the last resort.
+    If the first word names a page, that page is searched first. Earlier versions printed links to sections that have
+    since moved or gone, so the other pages come next, and then the whole page. The glossary is the last resort.
     """
     pages = {name: path.read_text("utf-8") for name, path in topics().items()}
     if (wanted := _anchor(" ".join(words))) in pages:
         return wanted, pages[wanted]
     if words[0] in pages:
-        pages = {words[0]: pages[words[0]]}
         wanted = _anchor(" ".join(words[1:]))
     matches = [
         _Section(name, anchor, text)
@@ -171,6 +171,9 @@ def look_up(words: list[str]) -> tuple[str, str] | None:
         for anchor, text in sections(page)
         if wanted and f"-{wanted}-" in f"-{anchor}-"
     ]
+    matches = [section for section in matches if section.page == words[0]] or matches
+    if not matches and words[0] in pages:
+        return words[0], pages[words[0]]
     if not matches:
         glossary = pages.get("glossary", "")
         is_defined = f"\n| {' '.join(words)} |" in glossary
