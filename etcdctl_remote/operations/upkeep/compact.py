@@ -34,12 +34,12 @@ from . import revision_times
 KUBERNETES = "compact_rev_key"
 """The key through which kube-apiservers coordinate their compactions."""
 REGISTRY = "/registry/"
-"""The prefix of all Kubernetes objects. It is in use from the start; the key above appears minutes later."""
+"""The prefix of all Kubernetes objects. It is in use from the start; `compact_rev_key` appears minutes later."""
 
 
 @dataclass(frozen=True)
 class CompactRequest:
-    """How far: a revision, or an age."""
+    """How far to compact: to a revision, or to an age."""
 
     revision: int = 0
     older_than: timedelta | None = None
@@ -48,21 +48,20 @@ class CompactRequest:
 def compact(session: Session, consent: Consent, wanted: CompactRequest) -> Plan:
     """Compact to a revision, or to what was current at an age; return what was planned."""
     state = observe_members(session)
-    current, revision, by = _revision(session, state, wanted)
-    todo = Plan(f"compact {session.cluster.name} to revision {revision}{by}")
+    current, revision, source = _choose_revision(session, state, wanted)
+    plan = Plan(f"compact {session.cluster.name} to revision {revision}{source}")
     if compacted(session, state, revision):
-        return todo.with_notes([Fact(f"the history before revision {revision} is already compacted")])
-    todo = replace(todo, stages=(stage(state, revision),)).with_dangers(apiserver(session, state))
-    todo = todo.with_notes([lost(revision, current), *_absent(state)])
-    if carry_out(session, consent, todo, state) and not compacted(
-        session, observe_members(session), revision
-    ):
+        return plan.with_notes([Fact(f"the history before revision {revision} is already compacted")])
+    plan = replace(plan, stages=(stage(state, revision),)).with_dangers(apiserver(session, state))
+    plan = plan.with_notes([lost(revision, current), *_unchecked_notes(state)])
+    carried_out = carry_out(session, consent, plan, state)
+    if carried_out and not compacted(session, observe_members(session), revision):
         raise Failed(f"the history before revision {revision} still exists", "run the task again")
-    return todo
+    return plan
 
 
-def _revision(session: Session, state: ClusterState, wanted: CompactRequest) -> tuple[int, int, str]:
-    """Return the current revision, the target, and the source of the target. Record the first for later runs."""
+def _choose_revision(session: Session, state: ClusterState, wanted: CompactRequest) -> tuple[int, int, str]:
+    """Record the current revision for later runs. Return that revision, the target, and the source of the target."""
     current, cluster_id = reached(state)
     if wanted.older_than is not None:
         refuse_wrong_clock(state, "this clock decides which history is old enough; nothing was discarded")
@@ -82,10 +81,10 @@ def _revision(session: Session, state: ClusterState, wanted: CompactRequest) -> 
 
 def reached(state: ClusterState) -> tuple[int, int]:
     """Return the cluster's revision and id. The revision is the median, because one member could report anything."""
-    found = [host.endpoint for host in state.serving.values() if host.endpoint]
-    if not found:
+    endpoints = [host.endpoint for host in state.serving.values() if host.endpoint]
+    if not endpoints:
         raise Refused("no member reports its revision; nothing was discarded", "see `status`")
-    return median_high(endpoint.revision for endpoint in found), found[0].cluster_id
+    return median_high(endpoint.revision for endpoint in endpoints), endpoints[0].cluster_id
 
 
 def stage(state: ClusterState, revision: int) -> Stage:
@@ -100,18 +99,21 @@ def stage(state: ClusterState, revision: int) -> Stage:
 
 def lost(revision: int, current: int) -> str:
     """Describe what a compaction discards."""
-    went = "" if revision == current else f" The later history, up to revision {current}, is kept."
+    later_history = "" if revision == current else f" The later history, up to revision {current}, is kept."
     return (
         f"clients that watch or read from before revision {revision} must list their keys again (Kubernetes does that "
-        f"by itself).{went} Current keys and values are kept. Only a backup can bring the discarded history back"
+        f"by itself).{later_history} Current keys and values are kept. Only a backup can bring the discarded history back"
     )
 
 
-def _absent(state: ClusterState) -> Iterator[str]:
+def _unchecked_notes(state: ClusterState) -> Iterator[str]:
     """Name the members whose compaction cannot be verified. They catch up when they are back."""
-    away = [*state.unreachable, *(name for name, host in state.hosts.items() if not host.health.serves_reads)]
-    if away:
-        yield f"{', '.join(sorted(away))}: not checked (no response, or a learner), but will compact automatically"
+    unchecked = [
+        *state.unreachable,
+        *(name for name, host in state.hosts.items() if not host.health.serves_reads),
+    ]
+    if unchecked:
+        yield f"{', '.join(sorted(unchecked))}: not checked (no response, or a learner), but will compact automatically"
 
 
 # -- what members tell ---------------------------------------------------------------------------
@@ -121,8 +123,8 @@ def apiserver(session: Session, state: ClusterState) -> tuple[Coded, ...]:
     """Warn that a kube-apiserver compacts this cluster, or will; empty if there are no Kubernetes keys."""
     for key in (KUBERNETES, REGISTRY):
         if _voter(session, state, key).count(key, prefix=key == REGISTRY):
-            said = f"a kube-apiserver uses this cluster ({key} exists) and compacts it, by default every five minutes"
-            return (Coded("apiserver", said),)
+            warning = f"a kube-apiserver uses this cluster ({key} exists) and compacts it, by default every five minutes"
+            return (Coded("apiserver", warning),)
     return ()
 
 

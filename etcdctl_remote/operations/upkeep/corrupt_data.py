@@ -38,16 +38,16 @@ def refuse_different(session: Session, consent: Consent, state: ClusterState) ->
         if CORRUPT in raised(state).get(id, ()):
             raise Refused(
                 f"{name} raised the alarm {CORRUPT} and does not respond, so its data cannot be checked",
-                _again(f"run {replacing(name)} to copy the data from the other members"),
+                _then_rerun(f"run {replacing(name)} to copy the data from the other members"),
             )
-    found = compare_hashes(session, state) if consent.dry_run else compare_serving(session, state)
-    if found.differs:
-        _refuse(session, consent, state, found)
-    if not found.serving.isdisjoint(found.skipped):
+    comparison = compare_hashes(session, state) if consent.dry_run else compare_serving(session, state)
+    if comparison.differs:
+        _refuse(session, consent, state, comparison)
+    if not comparison.serving.isdisjoint(comparison.skipped):
         raise Refused(
-            "not all members could be compared; no alarm was disarmed", "see `compare`", found.skipped
+            "not all members could be compared; no alarm was disarmed", "see `compare`", comparison.skipped
         )
-    session.ui.tell(found.summary)
+    session.ui.tell(comparison.summary)
     if not silent:
         return ""
     return (
@@ -56,31 +56,33 @@ def refuse_different(session: Session, consent: Consent, state: ClusterState) ->
     )
 
 
-def _refuse(session: Session, consent: Consent, state: ClusterState, found: Comparison) -> None:
+def _refuse(session: Session, consent: Consent, state: ClusterState, comparison: Comparison) -> None:
     """Raise an alarm for the first member that differs, if needed, and refuse."""
-    if not found.majority:
-        raise refusal(found)
-    todo = plan_named_alarm(session, state, found.odd[0])
-    first = ""
-    if todo and not carry_out(session, consent, todo, state):
-        first = "without --dry-run, this task first reports the member with the wrong data to etcd; then "
+    if not comparison.majority:
+        raise refusal(comparison)
+    plan = plan_named_alarm(session, state, comparison.odd[0])
+    dry_run_note = ""
+    if plan and not carry_out(session, consent, plan, state):
+        dry_run_note = (
+            "without --dry-run, this task first reports the member with the wrong data to etcd; then "
+        )
     raise Refused(
         "the members hold different data; no alarm was disarmed",
-        first + _again(advise_replacement(found, found.odd[:1])),
-        found.seen,
+        dry_run_note + _then_rerun(advise_replacement(comparison, comparison.odd[:1])),
+        comparison.seen,
     )
 
 
 def plan_named_alarm(session: Session, state: ClusterState, name: str) -> Plan:
     """Plan an alarm for a member if the only alarm names none. Another member gets the request."""
     id = state.hosts[name].member_id or NO_ID
-    stands = raised(state)
+    alarms = raised(state)
     via, _ = membership.voter_to_ask(state, but=[name])
     step = RaiseCorruptAlarm(via, name, id, partial(connect, session, via))
-    needed = NO_ID in stands and CORRUPT not in stands.get(id, ())
+    needed = NO_ID in alarms and CORRUPT not in alarms.get(id, ())
     stages = (Stage("Report the member with the wrong data to etcd", (step,)),) if needed else ()
     return Plan(f"resolve {CORRUPT} of {session.cluster.name}", stages)
 
 
-def _again(fix: str) -> str:
+def _then_rerun(fix: str) -> str:
     return f"{fix}; then run `alarms.resolve` again"

@@ -42,10 +42,10 @@ class Thresholds:
     """MiB of the file."""
 
     def __str__(self) -> str:
-        """Format them for the note on a skipped member."""
+        """Format the thresholds for the note on a skipped member."""
         return f"at least {self.size} MiB and {self.free} % free"
 
-    def it(self, host: HostState) -> bool:
+    def reached_by(self, host: HostState) -> bool:
         """Whether this member's database reaches both thresholds."""
         if host.endpoint is None:
             return False
@@ -60,41 +60,50 @@ def defrag(
     """Defragment the members that are worth it, among all or those named; return what was planned."""
     state = observe_members(session)
     asked = nodes or [node.name for node in session.cluster.nodes]
-    at = defrag_steps.observe_databases(session, state, asked, DefragLimits.of(session, budget))
-    todo = membership.with_risks(plan(session.cluster, at, worth, asked))
-    if due := defrag_steps.steps(todo):
+    databases = defrag_steps.observe_databases(session, state, asked, DefragLimits.of(session, budget))
+    defrag_plan = membership.with_risks(plan(session.cluster, databases, worth, asked))
+    if due := defrag_steps.steps(defrag_plan):
         defrag_steps.refuse_risky_release(state)
-        defrag_steps.refuse_no_room(at, todo)
+        defrag_steps.refuse_no_room(databases, defrag_plan)
         defrag_steps.refuse_beyond_probe(due, state)
-        defrag_steps.refuse_long(due, at.known)
+        defrag_steps.refuse_long(due, databases.limits)
 
     def run(session: Session) -> None:
-        if tidy := Plan(todo.title, tuple(defrag_steps.remove_leftover_copies(at))):
+        if tidy := Plan(defrag_plan.title, tuple(defrag_steps.remove_leftover_copies(databases))):
             session.execute(tidy)
-        names = [each.host for each in due]
-        defrag_steps.one_by_one(session, lambda: observe_members(session), names, at.known, risks(todo))
+        names = [step.host for step in due]
+        defrag_steps.one_by_one(
+            session, lambda: observe_members(session), names, databases.limits, risks(defrag_plan)
+        )
 
-    if todo:
-        carry_out(session, consent, todo, state, run)
-    return todo
+    if defrag_plan:
+        carry_out(session, consent, defrag_plan, state, run)
+    return defrag_plan
 
 
-def plan(cluster: ClusterSpec, at: DefragState, worth: Thresholds, asked: Collection[str]) -> Plan:
+def plan(
+    cluster: ClusterSpec, databases: DefragState, thresholds: Thresholds, asked: Collection[str]
+) -> Plan:
     """Plan a turn for each member that is worth it, and explain why the others are skipped."""
-    due = _due(cluster, at, worth)
-    by = dict.fromkeys(defrag_time.estimate(name, 0, at.known.seen).by for name in due)
-    silent = {name: why for name in asked if (why := _why_unavailable(at.now, name))}
+    due = _due(cluster, databases, thresholds)
+    bases = dict.fromkeys(defrag_time.estimate(name, 0, databases.limits.seen).by for name in due)
+    unavailable = {name: why for name in asked if (why := _why_unavailable(databases.state, name))}
     return Plan(
         f"defragment {', '.join(due) or 'no member'} of {cluster.name}",
-        (*defrag_steps.remove_leftover_copies(at), *defrag_steps.turns(at.now, due, at.known)),
         (
-            *(f"the downtime of each member is estimated from {each}" for each in by),
-            *defrag_steps.api_server_notes(at.now, due),
-            *_left_alone(at, [name for name in asked if name not in (*due, *silent)], worth),
-            *(f"{name} is skipped: {why}" for name, why in silent.items()),
+            *defrag_steps.remove_leftover_copies(databases),
+            *defrag_steps.turns(databases.state, due, databases.limits),
         ),
-        left_out=tuple(silent),
-        incomplete=bool(silent),
+        (
+            *(f"the downtime of each member is estimated from {basis}" for basis in bases),
+            *defrag_steps.api_server_notes(databases.state, due),
+            *_not_worth_notes(
+                databases, [name for name in asked if name not in (*due, *unavailable)], thresholds
+            ),
+            *(f"{name} is skipped: {why}" for name, why in unavailable.items()),
+        ),
+        left_out=tuple(unavailable),
+        incomplete=bool(unavailable),
     )
 
 
@@ -106,20 +115,20 @@ def _why_unavailable(state: ClusterState, name: str) -> str:
     return conditions.why_unhealthy(state, name)
 
 
-def _due(cluster: ClusterSpec, at: DefragState, worth: Thresholds) -> list[str]:
+def _due(cluster: ClusterSpec, databases: DefragState, thresholds: Thresholds) -> list[str]:
     """Name the members to defragment: much of the file is free, or only free pages make it nearly full."""
-    hosts = {name: at.now.hosts[name] for name in sorted(at.beside)}
+    hosts = {name: databases.state.hosts[name] for name in sorted(databases.copies)}
     return [
         name
         for name, host in hosts.items()
-        if host.health.serves_reads and (worth.it(host) or wasted(cluster.node(name), host))
+        if host.health.serves_reads and (thresholds.reached_by(host) or wasted(cluster.node(name), host))
     ]
 
 
-def _left_alone(at: DefragState, nodes: Iterable[str], worth: Thresholds) -> Iterator[str]:
+def _not_worth_notes(databases: DefragState, nodes: Iterable[str], thresholds: Thresholds) -> Iterator[str]:
     for name in nodes:
-        if found := at.now.hosts[name].endpoint:
-            free = 100 * (found.db_size - found.db_in_use) // max(found.db_size, 1)
+        if endpoint := databases.state.hosts[name].endpoint:
+            free = 100 * (endpoint.db_size - endpoint.db_in_use) // max(endpoint.db_size, 1)
             yield Fact(
-                f"{name}: {size(found.db_size)}, {free} % of it free: not worth defragmenting (needs {worth})"
+                f"{name}: {size(endpoint.db_size)}, {free} % of it free: not worth defragmenting (needs {thresholds})"
             )

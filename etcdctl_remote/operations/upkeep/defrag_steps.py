@@ -39,7 +39,7 @@ CAUGHT_UP = 120.0
 
 @dataclass(frozen=True)
 class DefragLimits:
-    """The measurements for an estimate, and the limit for it."""
+    """The measurements from which a member's downtime is estimated, and the longest downtime that is allowed."""
 
     seen: tuple[Measurement, ...]
     budget: float | None = None
@@ -55,13 +55,13 @@ class DefragLimits:
 class DefragState:
     """The input of a plan: the cluster, the free space and leftover copies of each member, and earlier runs."""
 
-    now: ClusterState
-    beside: Mapping[str, DatabaseCopies]
-    known: DefragLimits
+    state: ClusterState
+    copies: Mapping[str, DatabaseCopies]
+    limits: DefragLimits
 
 
 def observe_databases(
-    session: Session, state: ClusterState, nodes: Collection[str], known: DefragLimits
+    session: Session, state: ClusterState, nodes: Collection[str], limits: DefragLimits
 ) -> DefragState:
     """Check the free space and leftover copies on those of these nodes that are healthy.
 
@@ -78,75 +78,83 @@ def observe_databases(
             f"run {rescue_commands(cluster, state, min(removed))}",
             removed,
         )
-    asked = tuple(name for name in state.installed if state.hosts[name].health.ok and name in nodes)
-    found = session.fleet.each(
-        lambda host: look(host, state.installed[host.name].data), asked, doing="checking free space"
+    healthy = tuple(name for name in state.installed if state.hosts[name].health.ok and name in nodes)
+    copies = session.fleet.each(
+        lambda host: look(host, state.installed[host.name].data), healthy, doing="checking free space"
     )
     if not allows(cluster, "deploy"):  # a copy may be that of the owner's own job, at work
-        found = {name: replace(each, left=0) for name, each in found.items()}
-    return DefragState(state, found, known)
+        copies = {name: replace(on_host, left=0) for name, on_host in copies.items()}
+    return DefragState(state, copies, limits)
 
 
-def remove_leftover_copies(at: DefragState) -> Iterator[Stage]:
+def remove_leftover_copies(databases: DefragState) -> Iterator[Stage]:
     """Remove leftover copies of the database. etcd 3.7 never does."""
     steps = tuple(
-        RemoveCopies(name, config.data, each.left)
-        for name, each in sorted(at.beside.items())
-        if each.left and (config := at.now.hosts[name].installed)
+        RemoveCopies(name, config.data, copies.left)
+        for name, copies in sorted(databases.copies.items())
+        if copies.left and (config := databases.state.hosts[name].installed)
     )
     if steps:
         yield Stage("Remove leftover copies of the database", steps)
 
 
-def turns(state: ClusterState, nodes: Collection[str], known: DefragLimits) -> Iterator[Stage]:
+def turns(state: ClusterState, nodes: Collection[str], limits: DefragLimits) -> Iterator[Stage]:
     """Plan a turn for each of these nodes, with the current leader last."""
     for name in order(nodes, state):
-        yield from turn(name, state, known)
+        yield from turn(name, state, limits)
 
 
-def turn(name: str, state: ClusterState, known: DefragLimits) -> Iterator[Stage]:
+def turn(name: str, state: ClusterState, limits: DefragLimits) -> Iterator[Stage]:
     """Transfer leadership, defragment, and wait until the member has caught up and has its links."""
     if name == state.leader:
         yield from led_by_another(name, state, "is defragmented")
     follows = [membership.not_leading(name, state.hosts[name].member_id)] if len(state.voters) > 1 else []
-    there = conditions.caught_up([name])
+    caught_up = conditions.caught_up([name])
     yield Stage(
         f"Defragment {name}",
-        (step(state.hosts[name], known),),
-        gate=planned(Intent(Act.DEFRAGMENT, name), state=state, also=conditions.every(there, *follows)),
-        until=conditions.every(there, conditions.linked(name)),
+        (step(state.hosts[name], limits),),
+        gate=planned(Intent(Act.DEFRAGMENT, name), state=state, also=conditions.every(caught_up, *follows)),
+        until=conditions.every(caught_up, conditions.linked(name)),
         deadline=CAUGHT_UP,
         dials=(name,),
     )
 
 
-def step(host: HostState, known: DefragLimits) -> Defragment:
+def step(host: HostState, limits: DefragLimits) -> Defragment:
     """Build the step for one member, with its estimated downtime."""
     if host.endpoint is None or host.installed is None:
         raise Failed(f"{host.node} does not report the size of its database", "see `status`")
     size = host.endpoint.db_size
     used = host.endpoint.db_in_use
-    stalls = defrag_time.estimate(host.node, used, known.seen).seconds
+    stalls = defrag_time.estimate(host.node, used, limits.seen).seconds
     version = host.endpoint.version
     sync = not version or advisories.has(advisory_table.UNSYNCED, Version.leading(version))
-    return Defragment(host.node, host.installed.client, host.installed.data, size, used, stalls, sync)
+    return Defragment(
+        host=host.node,
+        client=host.installed.client,
+        data=host.installed.data,
+        size=size,
+        used=used,
+        stall=stalls,
+        sync=sync,
+    )
 
 
-def steps(todo: Plan) -> list[Defragment]:
+def steps(plan: Plan) -> list[Defragment]:
     """List the defragmentation steps of a plan."""
-    return [each for each in todo.steps if isinstance(each, Defragment)]
+    return [each for each in plan.steps if isinstance(each, Defragment)]
 
 
-def refuse_no_room(at: DefragState, todo: Plan) -> None:
+def refuse_no_room(databases: DefragState, plan: Plan) -> None:
     """Refuse before the first step if any member lacks the free space for a copy."""
-    wrong: dict[str, Exception] = {}
-    for each in steps(todo):
+    problems: dict[str, Exception] = {}
+    for defragment in steps(plan):
         try:
-            each.refuse_full(at.beside[each.host])
+            defragment.refuse_full(databases.copies[defragment.host])
         except Problem as problem:
-            wrong[each.host] = problem
-    if wrong:
-        raise gather(wrong, "checking free space for a copy of the database")
+            problems[defragment.host] = problem
+    if problems:
+        raise gather(problems, "checking free space for a copy of the database")
 
 
 def refuse_risky_release(state: ClusterState) -> None:
@@ -162,27 +170,27 @@ def refuse_risky_release(state: ClusterState) -> None:
         )
 
 
-def refuse_long(steps: Sequence[Defragment], known: DefragLimits) -> None:
+def refuse_long(steps: Sequence[Defragment], limits: DefragLimits) -> None:
     """Refuse if a member would be unavailable for longer than the budget."""
-    budget = known.budget
-    if long := [each for each in steps if budget is not None and each.stall > budget]:
-        longest = math.ceil(max(each.stall for each in long))
-        by = dict.fromkeys(defrag_time.estimate(each.host, each.used, known.seen).by for each in long)
+    budget = limits.budget
+    if too_long := [step for step in steps if budget is not None and step.stall > budget]:
+        longest = math.ceil(max(step.stall for step in too_long))
+        bases = dict.fromkeys(defrag_time.estimate(step.host, step.used, limits.seen).by for step in too_long)
         raise Refused(
             f"a member would be unavailable for longer than the allowed {budget:g} s, so it was not defragmented",
-            f"this is estimated from {'; '.join(by)}. At a quiet time, run `defrag --budget {longest}`. Start with one "
+            f"this is estimated from {'; '.join(bases)}. At a quiet time, run `defrag --budget {longest}`. Start with one "
             "follower (`--node`): later estimates use the time that it takes",
-            {each.host: f"{size(each.used)} to copy: up to {seconds(each.stall)}" for each in long},
+            {step.host: f"{size(step.used)} to copy: up to {seconds(step.stall)}" for step in too_long},
         )
 
 
 def refuse_beyond_probe(steps: Sequence[Defragment], state: ClusterState) -> None:
     """Refuse if kubelet could kill a member in the middle: its liveness probe waits for the database too."""
-    for each in steps:
-        pod = state.installed[each.host].runner
-        if isinstance(pod, StaticPod) and pod.patience is not None and each.stall > pod.patience:
+    for step in steps:
+        pod = state.installed[step.host].runner
+        if isinstance(pod, StaticPod) and pod.patience is not None and step.stall > pod.patience:
             raise Refused(
-                f"{each.host} may need {seconds(each.stall)}, but kubelet kills an etcd that is silent for "
+                f"{step.host} may need {seconds(step.stall)}, but kubelet kills an etcd that is silent for "
                 f"{seconds(pod.patience)}; the member was not defragmented",
                 f"raise `livenessProbe.failureThreshold` in {pod.manifest}, on one host at a time: that restarts its member",
             )
@@ -202,42 +210,43 @@ def one_by_one(
     session: Session,
     observe: Callable[[], ClusterState],
     nodes: Collection[str],
-    known: DefragLimits,
-    taken: Collection[Risk],
+    limits: DefragLimits,
+    accepted_risks: Collection[Risk],
 ) -> None:
     """Run the turns, each planned from a new observation. Only the risks that the operator saw are taken."""
-    left = list(nodes)
-    while left:
+    remaining = list(nodes)
+    while remaining:
         state = observe()
-        if silent := [name for name in left if name not in state.serving]:
+        if silent := [name for name in remaining if name not in state.serving]:
             raise Refused(
-                f"{', '.join(silent)} stopped responding; not defragmented: {', '.join(left)}",
+                f"{', '.join(silent)} stopped responding; not defragmented: {', '.join(remaining)}",
                 "see `status`, then run the task again to continue",
             )
-        name = order(left, state)[0]
-        left.remove(name)
-        todo = Plan(f"defragment {name}", tuple(turn(name, state, known)))
-        refuse_beyond_probe(steps(todo), state)
-        refuse_long(steps(todo), known)
-        known = replace(known, seen=(*known.seen, _taken(session, within(todo, taken), state, name)))
+        name = order(remaining, state)[0]
+        remaining.remove(name)
+        plan = Plan(f"defragment {name}", tuple(turn(name, state, limits)))
+        refuse_beyond_probe(steps(plan), state)
+        refuse_long(steps(plan), limits)
+        measurement = _run_turn(session, within(plan, accepted_risks), state, name)
+        limits = replace(limits, seen=(*limits.seen, measurement))
 
 
-def _taken(session: Session, todo: Plan, state: ClusterState, name: str) -> Measurement:
+def _run_turn(session: Session, plan: Plan, state: ClusterState, name: str) -> Measurement:
     """Run one turn, report the space that it freed, and record its time for later runs."""
-    lasted: list[float] = []
+    step_seconds: list[float] = []
 
     def measure(event: Event) -> None:
         if isinstance(event, StepDone):
-            lasted.append(event.seconds)
+            step_seconds.append(event.seconds)
 
     ui = replace(session.ui, listen=broadcast(session.ui.listen, measure))
-    after = replace(session, ui=ui).execute(todo, state) or settled(session)
+    state_after = replace(session, ui=ui).execute(plan, state) or settled(session)
     before = state.hosts[name].endpoint
-    then = after.hosts[name].endpoint
-    if before is None or then is None:
+    after = state_after.hosts[name].endpoint
+    if before is None or after is None:
         raise Failed(f"{name} was defragmented, but does not report its new size", "see `status`")
-    session.announce(Defragmented(name, before.db_size, then.db_size, round(lasted[-1], 3)))
+    session.announce(Defragmented(name, before.db_size, after.db_size, round(step_seconds[-1], 3)))
     session.ui.tell(
-        f"{name}: {size(before.db_size)} → {size(then.db_size)}; unavailable for {seconds(lasted[-1])}"
+        f"{name}: {size(before.db_size)} → {size(after.db_size)}; unavailable for {seconds(step_seconds[-1])}"
     )
-    return Measurement(name, then.db_size, lasted[-1])
+    return Measurement(name, after.db_size, step_seconds[-1])

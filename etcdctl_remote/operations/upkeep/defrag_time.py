@@ -47,15 +47,16 @@ class Estimate:
     by: str
 
 
-def estimate(node: str, used: int, seen: Sequence[Measurement]) -> Estimate:
+def estimate(node: str, used: int, measurements: Sequence[Measurement]) -> Estimate:
     """Use this node's last measurement, or else the slowest of the others' last ones, or else `SLOWEST`."""
-    last = {took.node: took for took in seen if took.copied >= ENOUGH}
+    last = {measurement.node: measurement for measurement in measurements if measurement.copied >= ENOUGH}
     if not last:
-        by = f"{SLOWEST / 1e6:.0f} MB a second, the slowest speed seen with any etcd"
-        return Estimate(START + used / SLOWEST, by)
-    took = last.get(node) or min(last.values(), key=lambda one: one.speed)
-    by = f"the last run on {took.node} ({seconds(took.seconds)} for {size(took.copied)}), times {MARGIN:g}"
-    return Estimate(START + MARGIN * used / took.speed, by)
+        basis = f"{SLOWEST / 1e6:.0f} MB a second, the slowest speed seen with any etcd"
+        return Estimate(START + used / SLOWEST, basis)
+    measurement = last.get(node) or min(last.values(), key=lambda one: one.speed)
+    took = f"{seconds(measurement.seconds)} for {size(measurement.copied)}"
+    basis = f"the last run on {measurement.node} ({took}), times {MARGIN:g}"
+    return Estimate(START + MARGIN * used / measurement.speed, basis)
 
 
 def seen(past: Iterable[Entry]) -> tuple[Measurement, ...]:

@@ -62,11 +62,11 @@ def reboot(session: Session, consent: Consent, request: RebootRequest) -> Plan:
     names = [name for name in session.fleet.hosts if not request.nodes or name in request.nodes]
     boots = session.fleet.each(lambda host: read_boot(host, desired.cluster.paths.directories), names)
     state = session.observer.with_unusable(apply.observe(session, desired, links=True))
-    todo = plan(session, desired, state, request, boots)
+    reboot_plan = plan(session, desired, state, request, boots)
 
     def run(session: Session) -> None:
         try:
-            session.execute(todo, state)
+            session.execute(reboot_plan, state)
         except Problem as problem:
             afterwards = _keep_stopped(session) or _AFTERWARDS
             problem.hint = "; ".join(filter(None, (problem.hint, afterwards)))
@@ -75,10 +75,10 @@ def reboot(session: Session, consent: Consent, request: RebootRequest) -> Plan:
         except KeyboardInterrupt as interrupt:
             raise KeyboardInterrupt(_AFTERWARDS) from interrupt
 
-    if todo:
-        todo = todo.with_notes(tokens.restart_notes(session))
-        carry_out(session, consent, todo, state, run)
-    return todo
+    if reboot_plan:
+        reboot_plan = reboot_plan.with_notes(tokens.restart_notes(session))
+        carry_out(session, consent, reboot_plan, state, run)
+    return reboot_plan
 
 
 def _keep_stopped(session: Session) -> str:
@@ -98,26 +98,30 @@ def plan(
     request: RebootRequest,
     boots: Mapping[str, Boot],
 ) -> Plan:
-    """Plan the turn of each host. With `if_needed` and no command, one that asks for no reboot has none."""
+    """Plan the turn of each host. With `if_needed` and no command, skip the hosts that ask for no reboot."""
     wanted = [node.name for node in desired.cluster.nodes if not request.nodes or node.name in request.nodes]
-    lost = [name for name in wanted if name not in state.hosts]
-    every = request.command or not request.if_needed
-    due = order((name for name in wanted if name not in lost and (every or boots[name].needs_reboot)), state)
+    unreachable = [name for name in wanted if name not in state.hosts]
+    reboot_all = request.command or not request.if_needed
+    due = order(
+        (name for name in wanted if name not in unreachable and (reboot_all or boots[name].needs_reboot)),
+        state,
+    )
     _refuse_unknown_need(boots if request.if_needed else {})
     refuse_obstacles(state, due)
     refuse_non_members(desired, state)
     refuse_unfit(desired.cluster, state, due, stopped=True)
     refuse_too_few(desired.cluster, state)
     _refuse_hosts({name: boots[name] for name in due})
-    stages = [stage for name in due for stage in _turn(session, desired, state, request, name, due)]
-    spared = [name for name in wanted if name not in (*due, *lost)]
-    notes = (
-        *([Fact(f"the system asks for no reboot on {', '.join(spared)}")] if spared else []),
-        *_client_notes(desired, due),
-        *(f"{name} is left out: {state.unreachable[name]}" for name in lost),
-    )
+    stages: list[Stage] = []
+    for name in due:
+        stages += _turn(session, desired, state, request, name=name, due=due)
+    notes: list[str] = []
+    if spared := [name for name in wanted if name not in (*due, *unreachable)]:
+        notes.append(Fact(f"the system asks for no reboot on {', '.join(spared)}"))
+    notes += _client_notes(desired, due)
+    notes += [f"{name} is left out: {state.unreachable[name]}" for name in unreachable]
     title = f"reboot {', '.join(due) or 'no host'} of {desired.cluster.name}"
-    return Plan(title, tuple(stages), notes, left_out=tuple(lost), incomplete=bool(lost))
+    return Plan(title, tuple(stages), tuple(notes), left_out=tuple(unreachable), incomplete=bool(unreachable))
 
 
 def _turn(
@@ -128,51 +132,55 @@ def _turn(
     name: str,
     due: Sequence[str],
 ) -> Iterator[Stage]:
-    """A restart in two halves, with the command and the reboot between them."""
+    """Plan a restart in two halves, with the operator's command and the reboot between the stop and the start."""
     stayed = data_stayed(desired, state, [name])
-    _, restart = restart_stages(name, state, (), stayed, conditions.caught_up([name]), due)
+    _, restart = restart_stages(
+        name, state, prepare=(), stayed=stayed, back=conditions.caught_up([name]), repaired=due
+    )
     yield Stage(f"Stop {name}", (*restart.steps[:-1], StopForReboot(name)), gate=restart.gate)
     if request.command:
         yield Stage(f"Patch {name}", (RunCommand(name, PlainLines(request.command), session.ui.tell),))
     host = session.fleet.hosts[name]
     directories = desired.cluster.paths.directories
-    needed = cache(lambda: read_boot(host, directories).needs_reboot)
-    asks = needed if request.if_needed and request.command else None
-    step = Reboot(name, request.within, session.fleet.reconnect, session.guards.lock_again, asks)
+    needs_reboot = cache(lambda: read_boot(host, directories).needs_reboot)
+    only_if = needs_reboot if request.if_needed and request.command else None
+    step = Reboot(name, request.within, session.fleet.reconnect, session.guards.lock_again, only_if)
     also = conditions.every(stayed, _has_quorum) if len(state.voters) > 2 else stayed
     gate = planned(Intent(Act.RESTART, name), state=state, repaired=due, also=also)
     yield replace(restart, title=f"Reboot {name}", steps=(step, StartEtcd(name)), gate=gate)
 
 
 def _has_quorum(state: ClusterState) -> str | None:
-    """If another member has failed since the stop, this one is needed at once, and not after a reboot."""
+    """Hold the reboot back if the quorum is lost: the stopped member is then needed at once."""
     return None if state.has_quorum else "the other members have lost their quorum"
 
 
 def _refuse_unknown_need(boots: Mapping[str, Boot]) -> None:
     if silent := [name for name, boot in boots.items() if boot.cannot_tell]:
-        said = f"{', '.join(silent)} cannot tell whether a reboot is needed: `needs-restarting` is missing"
-        raise unchanged(Refused(said, "install the package dnf-utils there, or leave out `--if-needed`"))
+        message = f"{', '.join(silent)} cannot tell whether a reboot is needed: `needs-restarting` is missing"
+        raise unchanged(Refused(message, "install the package dnf-utils there, or leave out `--if-needed`"))
 
 
 def _refuse_hosts(boots: Mapping[str, Boot]) -> None:
     """Refuse a host that keeps its data in memory, and the one on which this program runs."""
-    here = own_boot()
-    found = {
+    own_boot_id = own_boot()
+    reasons = {
         name: "its data is on a tmpfs, and would be lost"
         for name, boot in boots.items()
         if boot.data_in_memory
     }
-    found |= {name: "this program runs there" for name, boot in boots.items() if boot.id == here}
-    if found:
-        raise unchanged(Refused("not every host can be rebooted", "name the others with `--node`", found))
+    reasons |= {name: "this program runs there" for name, boot in boots.items() if boot.id == own_boot_id}
+    if reasons:
+        raise unchanged(Refused("not every host can be rebooted", "name the others with `--node`", reasons))
 
 
 def own_boot() -> str:
     """Return this computer's boot id as `reboot/look.sh` writes it; empty if it is not Linux."""
     with suppress(OSError, IndexError):
-        started = Path("/proc/1/stat").read_text("utf-8", "replace").rpartition(") ")[2].split()[19]
-        return f"{Path('/proc/sys/kernel/random/boot_id').read_text('ascii').strip()} {started}"
+        fields_after_name = Path("/proc/1/stat").read_text("utf-8", "replace").rpartition(") ")[2].split()
+        init_start_time = fields_after_name[19]
+        boot_id = Path("/proc/sys/kernel/random/boot_id").read_text("ascii").strip()
+        return f"{boot_id} {init_start_time}"
     return ""
 
 

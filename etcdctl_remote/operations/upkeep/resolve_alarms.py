@@ -66,29 +66,35 @@ def resolve(session: Session, consent: Consent) -> Plan:
             _title(session.cluster, case),
             notes=(Fact("no alarm is active; to check that the members hold the same data, run `compare`"),),
         )
-    doubt = refuse_different(session, consent, state) if CORRUPT in case.kinds else ""
-    at = defrag_steps.observe_databases(session, _disarmed(state), case.full, DefragLimits.of(session))
-    owner = compact.apiserver(session, state) if case.full else ()
-    todo = plan(session.cluster, at, case, *coded("not-compared", filter(None, [doubt])), *owner)
-    refuse_short(session.cluster, state, todo)
-    todo = membership.with_risks(todo)
+    not_compared = refuse_different(session, consent, state) if CORRUPT in case.kinds else ""
+    databases = defrag_steps.observe_databases(session, _disarmed(state), case.full, DefragLimits.of(session))
+    apiserver_dangers = compact.apiserver(session, state) if case.full else ()
+    resolve_plan = plan(
+        session.cluster,
+        databases,
+        case,
+        *coded("not-compared", filter(None, [not_compared])),
+        *apiserver_dangers,
+    )
+    refuse_short(session.cluster, state, resolve_plan)
+    resolve_plan = membership.with_risks(resolve_plan)
     if case.full:
         defrag_steps.refuse_risky_release(state)
 
     def run(session: Session) -> None:
-        if first := Plan(todo.title, tuple(_first(at, case))):
-            session.execute(first)
+        if preparation := Plan(resolve_plan.title, tuple(_preparing_stages(databases, case))):
+            session.execute(preparation)
         # The first member shows whether shrinking is enough. If not, the others are spared the downtime.
         nodes = order(case.full, state)
-        for some in filter(None, (nodes[:1], nodes[1:])):
-            defrag_steps.one_by_one(session, observe, some, at.known, risks(todo))
-            refuse_full(session.cluster, observe(), some)
-        session.execute(Plan(todo.title, tuple(disarm_stage(observe(), case))))
-        if doubt:
-            session.ui.tell(doubt)
+        for group in filter(None, (nodes[:1], nodes[1:])):
+            defrag_steps.one_by_one(session, observe, group, databases.limits, risks(resolve_plan))
+            refuse_full(session.cluster, observe(), group)
+        session.execute(Plan(resolve_plan.title, tuple(disarm_stage(observe(), case))))
+        if not_compared:
+            session.ui.tell(not_compared)
 
-    carry_out(session, consent, todo, state, run, canary=False)
-    return todo
+    carry_out(session, consent, resolve_plan, state, run, canary=False)
+    return resolve_plan
 
 
 def judged(cluster: ClusterSpec, state: ClusterState) -> Case:
@@ -111,33 +117,33 @@ def _disarmed(state: ClusterState) -> ClusterState:
     return replace(state, hosts=hosts)
 
 
-def plan(cluster: ClusterSpec, at: DefragState, case: Case, *dangers: Coded) -> Plan:
+def plan(cluster: ClusterSpec, databases: DefragState, case: Case, *dangers: Coded) -> Plan:
     """Plan all steps, assuming that the compaction does not make the databases smaller."""
-    current, _ = compact.reached(at.now)
-    notes = (
-        *dangers,
-        *([compact.lost(current, current)] if case.full else []),
-        *defrag_steps.api_server_notes(at.now, case.full),
-    )
+    current, _ = compact.reached(databases.state)
+    notes: list[str] = list(dangers)
+    if case.full:
+        notes.append(compact.lost(current, current))
+    notes += defrag_steps.api_server_notes(databases.state, case.full)
     stages = (
-        *_first(at, case),
-        *defrag_steps.turns(at.now, case.full, at.known),
-        *disarm_stage(at.now, case),
+        *_preparing_stages(databases, case),
+        *defrag_steps.turns(databases.state, case.full, databases.limits),
+        *disarm_stage(databases.state, case),
     )
-    return Plan(_title(cluster, case), stages, notes, dangers=dangers)
+    return Plan(_title(cluster, case), stages, tuple(notes), dangers=dangers)
 
 
 def _title(cluster: ClusterSpec, case: Case) -> str:
     return f"resolve {' and '.join(sorted(case.kinds)) or 'the alarms'} of {cluster.name}"
 
 
-def _first(at: DefragState, case: Case) -> Iterator[Stage]:
+def _preparing_stages(databases: DefragState, case: Case) -> Iterator[Stage]:
     """Plan the steps before the defragmentation. etcd does not compact under a CORRUPT alarm."""
     if case.full and CORRUPT in case.kinds:
-        yield _disarming(at.now, agreed=True)
-    yield from defrag_steps.remove_leftover_copies(at)
+        yield _disarming(databases.state, agreed=True)
+    yield from defrag_steps.remove_leftover_copies(databases)
     if case.full:
-        yield compact.stage(at.now, compact.reached(at.now)[0])
+        current, _ = compact.reached(databases.state)
+        yield compact.stage(databases.state, current)
 
 
 def disarm_stage(state: ClusterState, case: Case) -> Iterator[Stage]:
@@ -161,18 +167,18 @@ def _no_alarm(state: ClusterState) -> str | None:
     return f"the alarm {' and '.join(left)} is still active" if left else None
 
 
-def refuse_short(cluster: ClusterSpec, state: ClusterState, todo: Plan) -> None:
+def refuse_short(cluster: ClusterSpec, state: ClusterState, plan: Plan) -> None:
     """Refuse if a voter is down, so that no other can be defragmented. Advise bringing it back or removing it."""
-    closed = any(isinstance(stage.gate, Permit) and stage.gate.lasting_refusals for stage in todo.stages)
+    gate_closed = any(isinstance(stage.gate, Permit) and stage.gate.lasting_refusals for stage in plan.stages)
     away = [voter.name for voter in quorum_view(state).voters if not voter.live]
-    if not closed or not away:
+    if not gate_closed or not away:
         return
     down = [name for name in away if name in state.hosts and state.hosts[name].data is Data.MEMBER]
     lost = [name for name in away if name not in down]
     fixes = [wording_of(cluster, state).say(Remedy.START)] if down else []
     if lost:
-        instead = {place.lost: place.command for place in vacancies(cluster, state)}
-        removing = ", ".join(instead.get(name) or f"`remove-node --name {name}`" for name in lost)
+        replacements = {place.lost: place.command for place in vacancies(cluster, state)}
+        removing = ", ".join(replacements.get(name) or f"`remove-node --name {name}`" for name in lost)
         fixes.append(f"bring back {' and '.join(lost)} (if permanently lost, run {removing})")
     raise Refused(
         f"{', '.join(away)} {'does' if len(away) == 1 else 'do'} not respond, so no other member can be taken out "

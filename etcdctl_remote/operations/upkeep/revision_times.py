@@ -37,31 +37,35 @@ class Mark:
 def known(
     cluster: ClusterSpec, cluster_id: int, past: Iterable[Entry] = (), current: int = SIGNED
 ) -> tuple[Mark, ...]:
-    """List the marks of a cluster id, oldest first. Those of the same name but another id are ignored.
+    """List the marks of a cluster id, oldest first. Marks of another id are ignored, even with this cluster's name.
 
     A higher revision cannot be older than a lower one: such a mark came from a slow clock. A mark above the `current`
     revision is from before a manual restore, so it is dropped with all earlier marks.
     """
     folders = [store_of(place, cluster.source) for place in cluster.backup.to if not is_address(place)]
-    noted = (*_backups(cluster, folders, cluster_id), *_noted(past, cluster_id))
-    dropped = max(
-        (mark.at for mark in noted if mark.revision > current), default=datetime.min.replace(tzinfo=UTC)
+    marks = (*_backup_marks(cluster, folders, cluster_id), *_noted(past, cluster_id))
+    dropped_until = max(
+        (mark.at for mark in marks if mark.revision > current), default=datetime.min.replace(tzinfo=UTC)
     )
-    found = sorted((mark for mark in noted if mark.at > dropped), key=lambda mark: (mark.revision, mark.at))
-    latest = accumulate((mark.at for mark in found), max)
-    return tuple(replace(mark, at=at) for mark, at in zip(found, latest, strict=True))
+    valid = sorted(
+        (mark for mark in marks if mark.at > dropped_until), key=lambda mark: (mark.revision, mark.at)
+    )
+    latest = accumulate((mark.at for mark in valid), max)
+    return tuple(replace(mark, at=at) for mark, at in zip(valid, latest, strict=True))
 
 
-def _backups(cluster: ClusterSpec, folders: Iterable[BackupStore], cluster_id: int) -> Iterator[Mark]:
-    by = read_provenance(cluster)
+def _backup_marks(cluster: ClusterSpec, folders: Iterable[BackupStore], cluster_id: int) -> Iterator[Mark]:
+    provenance = read_provenance(cluster)
     for folder in folders:
         with suppress(Problem):
-            listing = look(folder, cluster.name, by)
-            ours = [each for each in listing.manifests if each.name not in by.unproven(listing.doubts)]
-            for found in ours:
-                if found.content and found.cluster_id == cluster_id:
-                    taken = found.taken_at + timedelta(seconds=found.seconds)
-                    yield Mark(taken, found.content.revision, f"the backup {found.name}")
+            listing = look(folder, cluster.name, provenance)
+            trusted = [
+                each for each in listing.manifests if each.name not in provenance.unproven(listing.doubts)
+            ]
+            for manifest in trusted:
+                if manifest.content and manifest.cluster_id == cluster_id:
+                    taken = manifest.taken_at + timedelta(seconds=manifest.seconds)
+                    yield Mark(taken, manifest.content.revision, f"the backup {manifest.name}")
 
 
 def _noted(past: Iterable[Entry], cluster_id: int) -> Iterator[Mark]:
@@ -73,10 +77,10 @@ def _noted(past: Iterable[Entry], cluster_id: int) -> Iterator[Mark]:
 
 def before(marks: Iterable[Mark], age: timedelta, now: datetime) -> Mark:
     """Return the newest mark of at least this age. If there is none, Refused says when there will be one."""
-    found = list(marks)
-    if old := [mark for mark in found if mark.at <= now - age]:
+    candidates = list(marks)
+    if old := [mark for mark in candidates if mark.at <= now - age]:
         return max(old, key=lambda mark: mark.revision)
-    oldest = min(found, key=lambda mark: mark.at, default=None)
+    oldest = min(candidates, key=lambda mark: mark.at, default=None)
     ready = f"{(oldest.at if oldest else now) + age:%Y-%m-%d %H:%M} UTC"
     raise Refused(
         f"there is no record of which revision was current {duration(age)} ago, and etcd does not keep one; "
