@@ -29,34 +29,43 @@ PARTS = 4
 
 def check(session: Session) -> tuple[Finding, ...]:
     """Run every check on every node and client. An unreachable host is a finding, and the others are still checked."""
-    lost = tuple(
+    unreachable = tuple(
         Finding(name, "owner" if isinstance(problem, NotOurs) else "ssh", Grade.FAIL, _line(name, problem))
         for name, problem in session.unreachable.items()
     )
-    said = tuple(Finding(LAPTOP, "inventory", Grade.WARN, line) for line in session.cluster.warnings)
+    local_warnings = tuple(
+        Finding(LAPTOP, "inventory", Grade.WARN, line) for line in session.cluster.warnings
+    )
     if session.access.behind:
-        said += (Finding(LAPTOP, "store", Grade.WARN, "the certificate store is an old copy: see `status`"),)
+        local_warnings += (
+            Finding(LAPTOP, "store", Grade.WARN, "the certificate store is an old copy: see `status`"),
+        )
     if not session.fleet.hosts:
-        return (*said, *lost, *client_findings(session))
-    known = tuple(node for node in session.cluster.nodes if node.address)
-    seen = replace(session, cluster=replace(session.cluster, nodes=known))
-    fleet = beside(seen.fleet, f"a check by {operator()}")
+        return (*local_warnings, *unreachable, *client_findings(session))
+    addressed = tuple(node for node in session.cluster.nodes if node.address)
+    narrowed = replace(session, cluster=replace(session.cluster, nodes=addressed))
+    fleet = beside(narrowed.fleet, f"a check by {operator()}")
     part = partial(StageReporter(session, PARTS).stage, where="hosts", things=True)
     scope = checks.Scope(
         disk=True, units=tuple(fleet.hosts), cache=cache_dir(), part=lambda what, size: part(what, size=size)
     )
-    found = checks.run(seen.cluster, seen.certs.prepare(), fleet, scope)
-    on_disk = seen.observer.certificates()
-    causes = [
-        Finding(name, "member", Grade.FAIL, why) for name, why in wrong_certificates(seen, on_disk).items()
+    findings = checks.run(narrowed.cluster, narrowed.certs.prepare(), fleet, scope)
+    on_disk = narrowed.observer.certificates()
+    certificate_faults = [
+        Finding(name, "member", Grade.FAIL, why)
+        for name, why in wrong_certificates(narrowed, on_disk).items()
     ]
-    state = seen.observer.with_unusable(seen.observer.examined(settled(seen, within=SHORT_SETTLE)), on_disk)
+    state = narrowed.observer.with_unusable(
+        narrowed.observer.examined(settled(narrowed, within=SHORT_SETTLE)), on_disk
+    )
+    if certificate_faults or session.access.behind:
+        findings = tuple(finding for finding in findings if not finding.tls)
     return (
-        *said,
-        *lost,
-        *causes,
-        *(each for each in found if not ((causes or session.access.behind) and each.tls)),
-        *_members(seen.cluster, state),
+        *local_warnings,
+        *unreachable,
+        *certificate_faults,
+        *findings,
+        *_members(narrowed.cluster, state),
         *client_findings(session),
     )
 
@@ -66,9 +75,9 @@ def _members(cluster: ClusterSpec, state: ClusterState) -> Iterator[Finding]:
     for name in state.hosts:
         if copy := describe_clone(state, name) or describe_other_data(state, state.hosts[name]):
             yield Finding(name, "member", Grade.FAIL, f"this host {copy}")
-        elif found := find_cause(cluster, state, name):
-            result = Grade.WARN if found.by_deploy and not state.hosts[name].overrides else Grade.FAIL
-            yield Finding(name, "member", result, f"{name} {describe_cause(cluster, state, name)}")
+        elif cause := find_cause(cluster, state, name):
+            grade = Grade.WARN if cause.by_deploy and not state.hosts[name].overrides else Grade.FAIL
+            yield Finding(name, "member", grade, f"{name} {describe_cause(cluster, state, name)}")
 
 
 def _line(host: str, problem: Problem) -> str:

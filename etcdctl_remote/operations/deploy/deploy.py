@@ -41,35 +41,34 @@ def deploy(session: Session, consent: Consent) -> Plan:
     apply.refuse(enable_tls.first_state(desired, state), state)
 
     desired = apply.with_archives(session, desired, state, dry_run=consent.dry_run)
-    todo = _plan(session, desired, state, packages.result())
+    plan = _plan(session, desired, state, packages.result())
     if consent.dry_run:
-        return todo
-    if not todo:
-        session.certs.remember(
-            desired.generation, state
-        )  # the run that started the cluster may have been killed
-        return todo
+        return plan
+    if not plan:
+        # The run that started the cluster may have been killed before it recorded that.
+        session.certs.remember(desired.generation, state)
+        return plan
 
     def run(session: Session) -> None:
         signed = apply.signed(session, desired)  # the CA's key is decrypted only after a yes
         first = enable_tls.first_state(signed, state)
         as_shown = first is signed and not desired.generation.pending
-        steps = todo if as_shown else planner.plan(first, state)
+        steps = plan if as_shown else planner.plan(first, state)
         if desired.generation.pending:  # the plan had placeholders
             apply.check_leaves(session, first, state, steps)
         apply.execute_and_verify(session, first, state, steps)
         if first is not signed:
             enable_tls.second_restart(session, replace(signed, generation=session.certs.prepare()))
 
-    apply.check(session, enable_tls.first_state(desired, state), state, todo)
+    apply.check(session, enable_tls.first_state(desired, state), state, plan)
     if not consent.confirm:
         enable_tls.refuse_plain_clients(session, desired, state)
-    carry_out(session, consent, todo, state, run)
-    return todo
+    carry_out(session, consent, plan, state, run)
+    return plan
 
 
 def _former_cluster(session: Session, desired: DesiredState, state: ClusterState) -> str:
-    """Say how the data of an earlier cluster comes back. Only a store with old CAs can have had one destroyed."""
+    """Say how the data of an earlier cluster comes back. If the CAs are new, no cluster can have been destroyed."""
     destroyed = "" if desired.generation.new_authorities else destroyed_note(session, state)
     return destroyed or backups_note(desired.cluster)
 
@@ -77,9 +76,9 @@ def _former_cluster(session: Session, desired: DesiredState, state: ClusterState
 def _plan(session: Session, desired: DesiredState, state: ClusterState, packages: Iterable[str]) -> Plan:
     """Plan, with notes on distribution packages, unsigned certificates, backups of a former cluster, and http."""
     first = enable_tls.first_state(desired, state)
-    todo = enable_tls.with_second_restart(planner.plan(first, state), first, desired, state)
-    todo = with_unsigned(todo.with_notes(packages), desired)
-    todo = todo.with_notes(open_metrics(desired, state))
-    if todo and not state.formed and (former := _former_cluster(session, desired, state)):
-        return todo.with_notes([former])
-    return enable_tls.with_notes(todo, desired, state)
+    plan = enable_tls.with_second_restart(planner.plan(first, state), first, desired, state)
+    plan = with_unsigned(plan.with_notes(packages), desired)
+    plan = plan.with_notes(open_metrics(desired, state))
+    if plan and not state.formed and (former := _former_cluster(session, desired, state)):
+        return plan.with_notes([former])
+    return enable_tls.with_notes(plan, desired, state)

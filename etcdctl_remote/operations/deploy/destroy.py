@@ -38,40 +38,40 @@ STAYS = "it KEEPS ALL DATA and its private keys, and may still run. If its host 
 def destroy(session: Session, consent: Consent, *, delete_data: bool, outdated: bool = False) -> Plan:
     """Destroy the cluster after the operator has typed its name. Observe again before reporting success."""
     cluster = session.cluster
-    held = require_certificates(session)
+    generation = require_certificates(session)
 
-    def planned(state: ClusterState) -> Plan:
+    def plan_for(state: ClusterState) -> Plan:
         dates = dict.fromkeys(state.hosts, f"{datetime.now(UTC):%Y%m%dT%H%M%S}") | half_moved(session, state)
-        return plan(cluster, state, dates, token=held.token, delete_data=delete_data)
+        return plan(cluster, state, dates, token=generation.token, delete_data=delete_data)
 
     state = session.observe(installed(cluster))
-    refuse_other_store(cluster, held, state)
-    todo = planned(state)
-    unlisted = unlisted_members(cluster, state) if todo else {}
+    refuse_other_store(cluster, generation, state)
+    destroy_plan = plan_for(state)
+    unlisted = unlisted_members(cluster, state) if destroy_plan else {}
     if not outdated:
         refuse_unlisted(unlisted, "If their hosts are lost for good, add --outdated")
-    todo = with_unlisted(todo, unlisted, STAYS)
-    if not todo and held.credentials:
-        todo = replace(todo, notes=(_forgotten(cluster, held),))
-    elif not todo:
-        return todo
-    todo = replace(
-        todo,
+    destroy_plan = with_unlisted(destroy_plan, unlisted, STAYS)
+    if not destroy_plan and generation.credentials:
+        destroy_plan = replace(destroy_plan, notes=(_only_record_note(cluster, generation),))
+    elif not destroy_plan:
+        return destroy_plan
+    destroy_plan = replace(
+        destroy_plan,
         dangers=(
             Coded("destroys", f"this permanently stops {cluster.name} and removes it from all its hosts"),
         ),
     )
-    if not carry_out(session, consent, todo, state, canary=False):
-        return todo
-    if left := planned(session.observe(installed(cluster))):
-        raise Failed("not everything was removed", "run the task again to remove the rest", left.by_host)
-    session.certs.save(held.with_new_token())
-    return todo
+    if not carry_out(session, consent, destroy_plan, state, canary=False):
+        return destroy_plan
+    if remaining := plan_for(session.observe(installed(cluster))):
+        raise Failed("not everything was removed", "run the task again to remove the rest", remaining.by_host)
+    session.certs.save(generation.with_new_token())
+    return destroy_plan
 
 
-def _forgotten(cluster: ClusterSpec, held: Generation) -> str:
+def _only_record_note(cluster: ClusterSpec, generation: Generation) -> str:
     """Say what is left to do if the hosts are clean but the certificate store still records the cluster."""
-    formed = f" ({held.formed})" if held.formed else ""
+    formed = f" ({generation.formed})" if generation.formed else ""
     return (
         f"no host has anything of this cluster; its record{formed} is removed from certs/{cluster.name}, so the next "
         "deploy creates a new cluster"
@@ -86,23 +86,23 @@ def plan(
     `dates` has, by node, the date under which its data is moved aside.
     """
     refuse_unreachable(state)
-    mine = {name: host for name, host in sorted(state.hosts.items()) if may_change(cluster, host, token)}
+    our_hosts = {name: host for name, host in sorted(state.hosts.items()) if may_change(cluster, host, token)}
     foreign = {
         name: f"has an etcd that is not part of this {cluster.name} cluster ({host.unit.fragment or cluster.paths.data})"
         for name, host in state.hosts.items()
-        if name not in mine and (host.unit.running or host.data in (Data.MEMBER, Data.NO_LOG))
+        if name not in our_hosts and (host.unit.running or host.data in (Data.MEMBER, Data.NO_LOG))
     }
     refuse_foreign(foreign)
-    _refuse_moved(cluster, mine)
-    take = tuple(
+    _refuse_moved(cluster, our_hosts)
+    removals = tuple(
         step
-        for name, host in mine.items()
+        for name, host in our_hosts.items()
         for step in uninstall_steps(cluster, host, dates[name], delete_data, for_undo=not delete_data)
     )
-    up = [name for name, host in mine.items() if not host.unit.idle]
+    running = [name for name, host in our_hosts.items() if not host.unit.idle]
     stages = (
-        *stop_all_stages(cluster, up, state),
-        Stage("Remove what was installed", take, gate=conditions.none_runs(tuple(mine))),
+        *stop_all_stages(cluster, running, state),
+        Stage("Remove what was installed", removals, gate=conditions.none_runs(tuple(our_hosts))),
     )
     note = (
         "data directories are DELETED"
@@ -112,19 +112,21 @@ def plan(
     )
     notes = (
         note,
-        *(line for host in mine.values() for line in _staying(cluster, host)),
-        *kept_log_files(cluster, mine),
+        *(line for host in our_hosts.values() for line in _data_notes(cluster, host)),
+        *kept_log_files(cluster, our_hosts),
     )
     return Plan(
         f"destroy {cluster.name}",
         tuple(stage for stage in stages if stage.steps),
-        notes if up or take else (),
+        notes if running or removals else (),
     )
 
 
-def _refuse_moved(cluster: ClusterSpec, mine: Mapping[str, HostState]) -> None:
+def _refuse_moved(cluster: ClusterSpec, our_hosts: Mapping[str, HostState]) -> None:
     """Refuse paths that differ from the inventory: private keys and the member's marker would be left behind."""
-    if elsewhere := {name: what for name, host in mine.items() if (what := moved(cluster, host, links=True))}:
+    if elsewhere := {
+        name: what for name, host in our_hosts.items() if (what := moved(cluster, host, links=True))
+    }:
         raise Refused(
             f"destroy would miss some files of {cluster.name}; nothing was changed",
             "follow the advice for each host above. If only some hosts have the new paths yet, run `deploy` first",
@@ -132,7 +134,7 @@ def _refuse_moved(cluster: ClusterSpec, mine: Mapping[str, HostState]) -> None:
         )
 
 
-def _staying(cluster: ClusterSpec, host: HostState) -> list[str]:
+def _data_notes(cluster: ClusterSpec, host: HostState) -> list[str]:
     """Name the directories that stay because they may not be ours, and the data that cannot be kept."""
     notes = [
         f"{host.node}: {path} is kept: it holds {NOT_ETCD.get(data, data)}"

@@ -24,9 +24,9 @@ class Destroyed:
     date: str
     cluster_id: int
     aside: Mapping[str, tuple[str, Identity]]
-    """By node. A host has a later date if a second run finished the destroy there."""
+    """By node, the date and the owner of the data aside. The date is later where a second run finished the destroy."""
     in_place: tuple[str, ...] = ()
-    """Nodes that an interrupted destroy has not reached, or that an interrupted undo has."""
+    """Nodes with their data in place: an interrupted destroy has not moved it, or an undo has moved it back."""
 
     @property
     def nodes(self) -> set[str]:
@@ -34,9 +34,10 @@ class Destroyed:
 
 
 def moved_data(session: Session) -> Moved:
-    """Ask every host that answers."""
-    found = session.fleet.spread(session.fleet.hosts, lambda host: read_moved(session.cluster, host))
-    return answered(found, "look for data")[0]
+    """Ask every host that answers which data lies aside there."""
+    results = session.fleet.spread(session.fleet.hosts, lambda host: read_moved(session.cluster, host))
+    moved, _ = answered(results, "look for data")
+    return moved
 
 
 def half_moved(session: Session, state: ClusterState) -> dict[str, str]:
@@ -48,8 +49,8 @@ def half_moved(session: Session, state: ClusterState) -> dict[str, str]:
     return {
         host.node: date
         for host in split
-        for date, whose in sorted(moved.get(host.node, {}).items())
-        if whose == identity_of(session.cluster, host)
+        for date, identity in sorted(moved.get(host.node, {}).items())
+        if identity == identity_of(session.cluster, host)
     }
 
 
@@ -61,22 +62,25 @@ def destroys(cluster: ClusterSpec, state: ClusterState, moved: Moved) -> Iterato
     """
     markers = {name: host.marker for name, host in state.hosts.items() if host.marker}
     majority = quorum(len(cluster.nodes))
-    dated = {(date, whose.cluster_id) for found in moved.values() for date, whose in found.items()}
-    for date, id in sorted(dated, reverse=True):
+    dated = {(date, identity.cluster_id) for by_date in moved.values() for date, identity in by_date.items()}
+    for date, cluster_id in sorted(dated, reverse=True):
         marked = {
-            name: f"{each.member_id:x}" for name, each in markers.items() if each.cluster_id == int(id, 16)
+            name: f"{marker.member_id:x}"
+            for name, marker in markers.items()
+            if marker.cluster_id == int(cluster_id, 16)
         }
         in_place = tuple(name for name in marked if state.hosts[name].data is Data.MEMBER)
-        shared = sum(date in found for found in moved.values()) >= majority
-        aside = {
-            name: (own, whose)
-            for name, found in moved.items()
-            for own, whose in sorted(found.items())
-            if name not in in_place and own >= date and whose.cluster_id == id
-            if shared or marked.get(name) == whose.member_id
-        }
+        majority_has_date = sum(date in by_date for by_date in moved.values()) >= majority
+        aside = {}
+        for name, by_date in moved.items():
+            if name in in_place:
+                continue
+            for moved_on, identity in sorted(by_date.items()):
+                fits = moved_on >= date and identity.cluster_id == cluster_id
+                if fits and (majority_has_date or marked.get(name) == identity.member_id):
+                    aside[name] = (moved_on, identity)
         if len(in_place) + len(aside) >= majority:
-            yield Destroyed(date, int(id, 16), aside, in_place)
+            yield Destroyed(date, int(cluster_id, 16), aside, in_place)
 
 
 def destroyed_note(session: Session, state: ClusterState) -> str:

@@ -36,13 +36,13 @@ def first_state(desired: DesiredState, state: ClusterState) -> DesiredState:
     return desired
 
 
-def with_second_restart(todo: Plan, first: DesiredState, desired: DesiredState, state: ClusterState) -> Plan:
+def with_second_restart(plan: Plan, first: DesiredState, desired: DesiredState, state: ClusterState) -> Plan:
     """Add the restarts that move the peers to https, as if the `first` state were reached."""
     if first.cluster == desired.cluster:
-        return todo
+        return plan
     later = planner.plan(desired, as_deployed(first, state)).stages
     stages = (replace(stage, title=f"Peers to https: {stage.title}") for stage in later)
-    return todo.then(
+    return plan.then(
         Plan("", tuple(stages), ("TLS between members cannot be turned off again, and ends `adopt --undo`",))
     )
 
@@ -63,22 +63,22 @@ def ending_http(desired: DesiredState, state: ClusterState) -> list[str]:
     ]
 
 
-def with_notes(todo: Plan, desired: DesiredState, state: ClusterState) -> Plan:
+def with_notes(plan: Plan, desired: DesiredState, state: ClusterState) -> Plan:
     """Say what changes for clients. A step back from TLS needs the cluster's name: the inventory may be an old copy."""
     order = get_args(ClientTls)
     wanted = desired.cluster.tls.clients
-    runs = [tls.clients for host in state.hosts.values() if (tls := host.unit.tls)]
-    if any(order.index(mode) > order.index(wanted) for mode in runs):
-        what = (
+    running_modes = [tls.clients for host in state.hosts.values() if (tls := host.unit.tls)]
+    if any(order.index(mode) > order.index(wanted) for mode in running_modes):
+        effect = (
             "serve only http, so clients with https are locked out"
             if wanted == "off"
             else "serve http to all that reach it"
         )
-        danger = Coded("no-tls", f"`tls.clients: {wanted}` is a step back: the client port will {what}")
-        return todo.with_dangers([danger])
+        danger = Coded("no-tls", f"`tls.clients: {wanted}` is a step back: the client port will {effect}")
+        return plan.with_dangers([danger])
     if ending_http(desired, state):
-        return todo.with_notes(["the client port stops serving http: clients without TLS are locked out"])
-    return todo
+        return plan.with_notes(["the client port stops serving http: clients without TLS are locked out"])
+    return plan
 
 
 def refuse_plain_clients(session: Session, desired: DesiredState, state: ClusterState) -> None:
@@ -88,20 +88,20 @@ def refuse_plain_clients(session: Session, desired: DesiredState, state: Cluster
     if not names:
         return
 
-    def on(host: Host) -> Seen:
-        seen = state.hosts[host.name]
-        port = ports_of(seen, cluster.ports).client
-        stay = client_urls(cluster, cluster.node(host.name))
-        kept = {
+    def watch_host(host: Host) -> Seen:
+        observed = state.hosts[host.name]
+        port = ports_of(observed, cluster.ports).client
+        urls = client_urls(cluster, cluster.node(host.name))
+        still_http = {
             urlsplit(url.replace("localhost", "127.0.0.1")).hostname or ""
-            for url in stay
+            for url in urls
             if url.startswith("http:")
         }
-        return watch(host, port, seen.unit.pid, kept)
+        return watch(host, port, observed.unit.pid, still_http)
 
     session.ui.tell(f"watching for clients without TLS, for {SECONDS} s")
-    found = plain_clients(session.fleet.each(on, names, doing="watch for clients without TLS"))
-    if using := {name: f"http from {', '.join(clients)}" for name, clients in found.items()}:
+    by_node = plain_clients(session.fleet.each(watch_host, names, doing="watch for clients without TLS"))
+    if using := {name: f"http from {', '.join(clients)}" for name, clients in by_node.items()}:
         raise Refused(
             Coded("plain-clients", f"clients still use {cluster.name} without TLS; nothing was changed"),
             "while the cluster runs with `tls.clients: both`, give each client a certificate and https. Patroni follows "

@@ -17,7 +17,7 @@ def refuse_half_swapped(installation: Installation, state: ClusterState) -> None
     note = installation.unfinished(state)
     if note is None:
         return
-    said = f"{note} has not reached every host"
+    message = f"{note} has not reached every host"
     rerun = advise_rerun(installation.cluster, note)
     cluster_ids = mixed(installation.cluster, state)
     if cluster_ids and not state.has_quorum:
@@ -25,13 +25,13 @@ def refuse_half_swapped(installation: Installation, state: ClusterState) -> None
             f"{rerun}. If a majority of the hosts has served clients since then, keep their data instead: start etcd on "
             "those hosts by hand, then run `start` again"
         )
-        seen = {name: f"has a member of cluster {id:x}" for name, id in cluster_ids.items()}
-        raise unchanged(Refused(said, hint, seen))
+        by_host = {name: f"has a member of cluster {id:x}" for name, id in cluster_ids.items()}
+        raise unchanged(Refused(message, hint, by_host))
     empty = {name for name, old in installation.moved_aside(note, state).items() if old.started_empty}
     if empty and state.serving.keys() <= empty:
         hint = f"run `restore --undo --confirm {installation.cluster.name}` to put the old data back"
         raise unchanged(
-            Refused(said, hint, dict.fromkeys(sorted(empty), "etcd has started there without data"))
+            Refused(message, hint, dict.fromkeys(sorted(empty), "etcd has started there without data"))
         )
 
 

@@ -15,13 +15,13 @@ def backups_note(cluster: ClusterSpec) -> str:
         if is_address(place):
             continue
         try:
-            found = list_backups(store_of(place, cluster.source), cluster.name).manifests
+            manifests = list_backups(store_of(place, cluster.source), cluster.name).manifests
         except Problem:
             continue
-        if found:
-            name = "latest" if any(each.counts for each in found) else found[0].name
+        if manifests:
+            name = "latest" if any(each.counts for each in manifests) else manifests[0].name
             return (
-                f"{place} has backups of {cluster.name}, the newest from {found[0].taken_at:%Y-%m-%d %H:%M} UTC: "
+                f"{place} has backups of {cluster.name}, the newest from {manifests[0].taken_at:%Y-%m-%d %H:%M} UTC: "
                 f"`restore --from {name}` restores one (`backup.list` shows them), while `deploy` creates an empty "
                 "cluster"
             )

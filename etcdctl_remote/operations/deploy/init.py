@@ -30,11 +30,9 @@ def anchored(login: SshFlags, target: Path) -> SshFlags:
     """Make the paths absolute if the inventory lies elsewhere, because its paths start at its folder."""
 
     def path(text: str) -> str:
-        return (
-            str(Path(text).absolute())
-            if text and not text.startswith("~") and target.parent != Path()
-            else text
-        )
+        if not text or text.startswith("~") or target.parent == Path():
+            return text
+        return str(Path(text).absolute())
 
     return replace(login, key=path(login.key), known_hosts=path(login.known_hosts))
 

@@ -35,16 +35,16 @@ from ..session.session import Session
 def restart(session: Session, consent: Consent, nodes: Sequence[str]) -> Plan:
     """Restart all members, or those named; return the plan that was carried out."""
     on_disk = started(session.observer.certificates)
-    installation, now = installation_of(session).for_restart()
-    now = session.observer.with_unusable(now, on_disk.result())
-    todo = plan(installation, now, nodes).with_notes(installation.restart_notes())
+    installation, state = installation_of(session).for_restart()
+    state = session.observer.with_unusable(state, on_disk.result())
+    restart_plan = plan(installation, state, nodes).with_notes(installation.restart_notes())
 
     def run(session: Session) -> None:
-        _verify(todo, now, session.execute(todo, now) or settled(session))
+        _verify(restart_plan, state, session.execute(restart_plan, state) or settled(session))
 
-    if todo:
-        carry_out(session, consent, todo, now, run)
-    return todo
+    if restart_plan:
+        carry_out(session, consent, restart_plan, state, run)
+    return restart_plan
 
 
 def plan(installation: Installation, state: ClusterState, nodes: Sequence[str]) -> Plan:
@@ -56,19 +56,27 @@ def plan(installation: Installation, state: ClusterState, nodes: Sequence[str]) 
     installation.refuse_unrestartable(state, reached)
     refuse_unfit(cluster, state, reached)
     refuse_too_few(cluster, state)
-    todo = order(reached, state)
-    stages = list(installation.trial_stages(todo))
-    for name in todo:
+    due = order(reached, state)
+    stages = list(installation.trial_stages(due))
+    for name in due:
         stayed = data_stayed(None, state, [name])
         step = installation.restart_step(state, name)
-        stages += restart_stages(name, state, (), stayed, _restarted(state.hosts[name]), todo, step)
-    lost = [name for name in wanted if name not in state.hosts]
+        stages += restart_stages(
+            name,
+            state,
+            prepare=(),
+            stayed=stayed,
+            back=_restarted(state.hosts[name]),
+            repaired=due,
+            step=step,
+        )
+    unreachable = [name for name in wanted if name not in state.hosts]
     return Plan(
-        f"restart {', '.join(todo) or 'no member'} of {cluster.name}",
+        f"restart {', '.join(due) or 'no member'} of {cluster.name}",
         tuple(stage for stage in stages if stage.steps),
-        (*_notes(state), *(f"{name} is left out: {state.unreachable[name]}" for name in lost)),
-        left_out=tuple(lost),
-        incomplete=bool(lost),
+        (*_notes(state), *(f"{name} is left out: {state.unreachable[name]}" for name in unreachable)),
+        left_out=tuple(unreachable),
+        incomplete=bool(unreachable),
     )
 
 
@@ -88,12 +96,12 @@ def refuse_unfit(
     cluster: ClusterSpec, state: ClusterState, nodes: Collection[str], *, stopped: bool = False
 ) -> None:
     """Refuse members that would not come back, and those that do not run unless they may be `stopped`."""
-    wrong = {name: why for name in nodes if (why := _unfit(cluster, state.hosts[name], stopped))}
-    if wrong:
+    reasons = {name: why for name in nodes if (why := _why_unfit(cluster, state.hosts[name], stopped))}
+    if reasons:
         raise Refused(
             "not every member can be restarted; nothing was changed",
             "follow the advice for each host above",
-            wrong,
+            reasons,
         )
 
 
@@ -108,7 +116,7 @@ def refuse_too_few(cluster: ClusterSpec, state: ClusterState) -> None:
         )
 
 
-def _unfit(cluster: ClusterSpec, host: HostState, stopped: bool) -> str:
+def _why_unfit(cluster: ClusterSpec, host: HostState, stopped: bool) -> str:
     if (missing := describe_missing(cluster, host)) or host.data is not Data.MEMBER:
         return f"{missing or 'its data cannot be read'}, so it would not start again: see `status`"
     if host.missing:
@@ -116,8 +124,8 @@ def _unfit(cluster: ClusterSpec, host: HostState, stopped: bool) -> str:
     return "" if host.unit.running or stopped else "etcd is not running: run `start`"
 
 
-def _verify(todo: Plan, before: ClusterState, state: ClusterState) -> None:
+def _verify(plan: Plan, before: ClusterState, state: ClusterState) -> None:
     """Fail unless every member of the plan has a new process and is healthy."""
-    serve = conditions.every(*(_restarted(before.hosts[name]) for name in todo.hosts))
-    if reason := serve(state):
+    all_restarted = conditions.every(*(_restarted(before.hosts[name]) for name in plan.hosts))
+    if reason := all_restarted(state):
         raise Failed(f"the restarts ran, but {reason}", "check `health` and `logs`, then run the task again")

@@ -46,17 +46,17 @@ DEADLINE = 300.0
 def start(session: Session, consent: Consent) -> Plan:
     """Start every member that has its data and does not run. That also ends an unfinished restore."""
     installation = installation_of(session)
-    now, held = _seen(session, settle=True)
-    refuse_half_swapped(installation, now)
-    todo = ended_by(installation, now, plan_whole_start(installation, now, held))
-    if todo:
-        carry_out(session, consent, todo, now, canary=False)
-    return todo
+    state, generation = _observe(session, settle=True)
+    refuse_half_swapped(installation, state)
+    plan = ended_by(installation, state, plan_whole_start(installation, state, generation))
+    if plan:
+        carry_out(session, consent, plan, state, canary=False)
+    return plan
 
 
-def plan_whole_start(installation: Installation, state: ClusterState, held: Generation | None) -> Plan:
+def plan_whole_start(installation: Installation, state: ClusterState, generation: Generation | None) -> Plan:
     """Start the members, and whatever an interrupted outage has left stopped with them."""
-    members = plan_start(installation.cluster, state, held)
+    members = plan_start(installation.cluster, state, generation)
     stage = members.stages[0] if members else Stage("Wait for the members", ())
     return replace(members, stages=tuple(installation.start_stages(stage, after_outage=False)))
 
@@ -66,53 +66,55 @@ def stop(session: Session, consent: Consent) -> Plan:
 
     The operator may take minutes to confirm, so the check for data loss runs again afterwards.
     """
-    now, held = _seen(session)
-    todo = plan_stop(session.cluster, now, held)
+    state, generation = _observe(session)
+    plan = plan_stop(session.cluster, state, generation)
 
     def run(session: Session) -> None:
-        nonlocal todo
-        todo = plan_stop(session.cluster, *_seen(session))
-        session.execute(todo)
+        nonlocal plan
+        plan = plan_stop(session.cluster, *_observe(session))
+        session.execute(plan)
 
-    if todo:
-        carry_out(session, consent, todo, now, run, canary=False)
-    return todo
+    if plan:
+        carry_out(session, consent, plan, state, run, canary=False)
+    return plan
 
 
-def _seen(session: Session, *, settle: bool = False) -> tuple[ClusterState, Generation | None]:
+def _observe(session: Session, *, settle: bool = False) -> tuple[ClusterState, Generation | None]:
     """Observe, and load the certificates (None if there are none). Their token identifies this cluster's hosts."""
-    held = session.certs.held()
+    generation = session.certs.held()
     nodes = session.cluster.nodes
     layout = session.cluster.paths
     paths = {node.name: (layout.identity, layout.restore_note) for node in nodes}
     state = session.observer.examined(settled(session, paths)) if settle else session.observe(paths)
-    refuse_other_store(session.cluster, held, state)
-    return session.observer.with_unusable(state), held
+    refuse_other_store(session.cluster, generation, state)
+    return session.observer.with_unusable(state), generation
 
 
-def plan_start(cluster: ClusterSpec, state: ClusterState, held: Generation | None = None) -> Plan:
+def plan_start(cluster: ClusterSpec, state: ClusterState, generation: Generation | None = None) -> Plan:
     """Start every member that can start. A majority is enough, so an unreachable host must not block this.
 
     A member without its data is never started: it could bootstrap a new cluster, or rejoin without its log.
     """
     if not state.hosts:
         refuse_unreachable(state)
-    token = held.token if held else None
+    token = generation.token if generation else None
     unsafe = {
-        name: why for name, host in state.hosts.items() if (why := _unsafe(cluster, state, host, token))
+        name: why for name, host in state.hosts.items() if (why := _why_unsafe(cluster, state, host, token))
     }
-    able = sorted(state.hosts.keys() - unsafe.keys())
+    startable = sorted(state.hosts.keys() - unsafe.keys())
     left_out = {**unsafe, **state.unreachable}
     voting = {name for name in unsafe if _still_votes(cluster, state.hosts[name], token)}
-    _refuse_too_few(cluster, state, len(able) + len(voting), left_out)
+    _refuse_too_few(cluster, state, len(startable) + len(voting), left_out)
     _refuse_moved(cluster, state)
-    down = [name for name in able if not state.hosts[name].unit.running]
-    steps = start_steps(cluster, state, down, held)
+    down = [name for name in startable if not state.hosts[name].unit.running]
+    steps = start_steps(cluster, state, down, generation)
     missing = tuple(sorted(left_out.keys() - voting))
-    stage = Stage("Start all members", steps, until=conditions.all_serve(able), deadline=DEADLINE)
-    notes = [_left_out(name, why, state, runs=name in voting) for name, why in sorted(left_out.items())]
+    stage = Stage("Start all members", steps, until=conditions.all_serve(startable), deadline=DEADLINE)
+    notes = [_left_out_note(name, why, state, runs=name in voting) for name, why in sorted(left_out.items())]
     notes += [f"{name} {why}" for name in down if (why := describe_cause(cluster, state, name))]
-    unhealthy = [] if down else [why for name, why in unhealthy_notes(cluster, state).items() if name in able]
+    unhealthy = (
+        [] if down else [why for name, why in unhealthy_notes(cluster, state).items() if name in startable]
+    )
     incomplete = bool(unhealthy) or any(
         name in (*unsafe, *state.theirs) or _busy(left_out[name]) for name in missing
     )
@@ -130,7 +132,8 @@ def _refuse_too_few(cluster: ClusterSpec, state: ClusterState, count: int, left_
     size = state.size(len(cluster.nodes))
     hint = "follow the advice for each host above"
     if not count:
-        hint = "run `deploy`" if len(data_loss.never_deployed(state)) == len(state.hosts) else hint
+        if len(data_loss.never_deployed(state)) == len(state.hosts):
+            hint = "run `deploy`"
         raise Refused(f"no node of {cluster.name} has a member to start", hint, left_out)
     if state.has_quorum or count >= quorum(size):
         return
@@ -142,8 +145,8 @@ def _refuse_too_few(cluster: ClusterSpec, state: ClusterState, count: int, left_
             f"if the missing data is not on a disk that you can mount, {data_loss.advise_recovery(cluster, state)}. See "
             f'{page("docs/troubleshooting.md")}, "Most members lost their data"'
         )
-    said = f"only {count} of {size} members of {cluster.name} could run, which is not a quorum"
-    raise Refused(said, hint, left_out)
+    message = f"only {count} of {size} members of {cluster.name} could run, which is not a quorum"
+    raise Refused(message, hint, left_out)
 
 
 def _refuse_moved(cluster: ClusterSpec, state: ClusterState) -> None:
@@ -162,7 +165,7 @@ def _busy(why: str) -> bool:
     return code_of(why) == Refused.code
 
 
-def _left_out(name: str, why: str, state: ClusterState, *, runs: bool) -> str:
+def _left_out_note(name: str, why: str, state: ClusterState, *, runs: bool) -> str:
     """Say why a node is not started, and what to do."""
     if runs:
         return f"{name} is running, but {why}; it will not come back after a restart"
@@ -173,7 +176,7 @@ def _left_out(name: str, why: str, state: ClusterState, *, runs: bool) -> str:
     return f"{name} is not started: {why}"
 
 
-def _unsafe(cluster: ClusterSpec, state: ClusterState, host: HostState, token: str | None) -> str:
+def _why_unsafe(cluster: ClusterSpec, state: ClusterState, host: HostState, token: str | None) -> str:
     """Say why a member must not be started. Other obstacles do not count: an attempt is harmless, and explains them."""
     listed = any(member.name == host.node and member.started for member in state.members)
     if clone := describe_clone(state, host.node):
@@ -184,15 +187,15 @@ def _unsafe(cluster: ClusterSpec, state: ClusterState, host: HostState, token: s
         return str(host.overrides[0])
     if fix := hidden_data(host):
         return fix
-    if what := data_loss.describe_missing(cluster, host):
+    if missing := data_loss.describe_missing(cluster, host):
         if host.marker is None and listed:
             fix = wording_of(cluster, state).say(Remedy.REPLACE, host.node)
-            return f"{what}, but it is in the member list: run {fix}"
+            return f"{missing}, but it is in the member list: run {fix}"
         if host.marker is None and allows(cluster, "deploy"):
-            return f"etcd {'was never ready' if host.installed else 'is not installed'} there, and {what}: run `deploy`"
+            return f"etcd {'was never ready' if host.installed else 'is not installed'} there, and {missing}: run `deploy`"
         if state.size(len(cluster.nodes)) == 1:
-            return f"{what}. {data_loss.NEVER_START} {data_loss.advise_recovery(cluster, state)}"
-        return f"{what}: a member without its data must be replaced, never started ({data_loss.GUIDE})"
+            return f"{missing}. {data_loss.NEVER_START} {data_loss.advise_recovery(cluster, state)}"
+        return f"{missing}: a member without its data must be replaced, never started ({data_loss.GUIDE})"
     if host.data is not Data.MEMBER:
         return f"its data directory {data_loss.HOLDS[host.data]}: check the directory, then run `start` again"
     if damaged_database(host) and not host.health.serves_reads:
@@ -206,9 +209,9 @@ def _unsafe(cluster: ClusterSpec, state: ClusterState, host: HostState, token: s
     return describe_other_data(state, host)
 
 
-def plan_stop(cluster: ClusterSpec, state: ClusterState, held: Generation | None = None) -> Plan:
+def plan_stop(cluster: ClusterSpec, state: ClusterState, generation: Generation | None = None) -> Plan:
     """Stop all members. No order can keep the quorum, because all of them stop."""
-    token = held.token if held else None
+    token = generation.token if generation else None
     refuse_unreachable(state)
     up = {name: host for name, host in sorted(state.hosts.items()) if not host.unit.idle}
     foreign = {
@@ -233,18 +236,22 @@ def plan_stop(cluster: ClusterSpec, state: ClusterState, held: Generation | None
 
 def _refuse_without_data(cluster: ClusterSpec, state: ClusterState) -> None:
     """Refuse to stop a member whose data was removed while it ran: it would not start again."""
-    found = {
+    without_data = {
         name: data_loss.describe_missing(cluster, host)
         for name, host in state.hosts.items()
         if data_loss.runs_without_data(cluster, host)
     }
-    if not found:
+    if not without_data:
         return
     size = state.size(len(cluster.nodes))
-    left = sum(host.data is Data.MEMBER and name not in found for name, host in state.hosts.items())
-    lost = f", which leaves {left} of {size} members and no quorum" if left < quorum(size) else ""
+    with_data = sum(
+        host.data is Data.MEMBER and name not in without_data for name, host in state.hosts.items()
+    )
+    consequence = (
+        f", which leaves {with_data} of {size} members and no quorum" if with_data < quorum(size) else ""
+    )
     raise Refused(
-        f"{', '.join(sorted(found))} would not start again after a stop{lost}; nothing was changed",
-        f"run {data_loss.rescue_commands(cluster, state, min(found))}. {BY_HAND}",
-        {name: f"is running, but {what}" for name, what in found.items()},
+        f"{', '.join(sorted(without_data))} would not start again after a stop{consequence}; nothing was changed",
+        f"run {data_loss.rescue_commands(cluster, state, min(without_data))}. {BY_HAND}",
+        {name: f"is running, but {what}" for name, what in without_data.items()},
     )

@@ -40,48 +40,49 @@ from .destroyed import Destroyed, destroys, moved_data
 def undo_destroy(session: Session, consent: Consent, date: str = "") -> Plan:
     """Undo the last destroy, or that of `date`; return the plan that was carried out."""
     cluster = resolved(session.cluster)
-    held = require_certificates(session)
+    generation = require_certificates(session)
     state = session.observe()
     refuse_unreachable(state)
-    found = list(destroys(cluster, state, moved_data(session)))
-    chosen = _chosen(cluster, state, found, date)
+    candidates = list(destroys(cluster, state, moved_data(session)))
+    chosen = _choose_destroy(cluster, state, candidates, date)
     if not chosen.aside:
         return _with_lost(cluster, chosen, _deploy(session, consent, chosen.nodes))
-    former = session.certs.store().before_destroy(held, chosen.cluster_id)
-    notes = (*_store_notes(held, former), *_other_dates(found, chosen))
-    todo = _with_lost(cluster, chosen, plan(cluster, state, chosen).with_notes(notes))
-    todo = todo.then(_old_keys(session, found, chosen))
+    former = session.certs.store().before_destroy(generation, chosen.cluster_id)
+    notes = (*_store_notes(generation, former), *_other_dates(candidates, chosen))
+    undo_plan = _with_lost(cluster, chosen, plan(cluster, state, chosen).with_notes(notes))
+    undo_plan = undo_plan.then(_check_old_keys(session, candidates, chosen))
     apply.archives(session, cluster.version, state, consent.dry_run)
 
     def run(session: Session) -> None:
         session.guards.begin()
         session.certs.save(former)
-        session.execute(todo)
+        session.execute(undo_plan)
         agreed = replace(consent, yes=True, show=lambda plan: None, extend=lambda plan: plan)
         _deploy(session, agreed, chosen.nodes)
 
-    carry_out(session, consent, todo, state, run, canary=False)
-    return todo
+    carry_out(session, consent, undo_plan, state, run, canary=False)
+    return undo_plan
 
 
-def _chosen(cluster: ClusterSpec, state: ClusterState, found: list[Destroyed], date: str) -> Destroyed:
-    """Markers on the hosts decide which cluster is meant. Without a unit, they are those of an interrupted undo."""
+def _choose_destroy(
+    cluster: ClusterSpec, state: ClusterState, candidates: list[Destroyed], date: str
+) -> Destroyed:
+    """Choose the destroy to undo, by the markers on the hosts. A marker without a unit is from an interrupted undo."""
     marked = [host for host in state.hosts.values() if host.marker]
     ids = {host.marker.cluster_id for host in marked if host.marker}
-    other = next((each.date for each in found if each.cluster_id not in ids), "")
-    if state.has_quorum or (other and marked and all(host.installed for host in marked)):
-        hint = (
-            f"for the cluster from before, run `backup` and `destroy`, then `destroy --undo --date {other}`"
-        )
-        raise unchanged(
-            Refused(f"{cluster.name} is installed", f"see `status`{f'; {hint}' if other else ''}")
-        )
-    if fitting := [each for each in found if date in ("", each.date) and ids <= {each.cluster_id}]:
-        return fitting[0]
+    other_date = next((destroyed.date for destroyed in candidates if destroyed.cluster_id not in ids), "")
+    if state.has_quorum or (other_date and marked and all(host.installed for host in marked)):
+        hint = "see `status`"
+        if other_date:
+            hint += f"; for the cluster from before, run `backup` and `destroy`, then `destroy --undo --date {other_date}`"
+        raise unchanged(Refused(f"{cluster.name} is installed", hint))
+    for destroyed in candidates:
+        if date in ("", destroyed.date) and ids <= {destroyed.cluster_id}:
+            return destroyed
     in_place = tuple(host.node for host in marked if host.data is Data.MEMBER)
     if len(ids) == 1 and len(in_place) >= quorum(len(cluster.nodes)):
         return Destroyed(date, ids.pop(), {}, in_place)
-    raise unchanged(_nothing_found(cluster, [each.date for each in found], date))
+    raise unchanged(_nothing_found(cluster, [each.date for each in candidates], date))
 
 
 def _nothing_found(cluster: ClusterSpec, dates: list[str], date: str) -> Refused:
@@ -98,7 +99,7 @@ def plan(cluster: ClusterSpec, state: ClusterState, destroyed: Destroyed) -> Pla
         raise unchanged(
             NotOurs(f"another etcd uses {cluster.paths.data} on {', '.join(taken)}", "see `status`")
         )
-    marks = (_mark(cluster, name, whose) for name, (_, whose) in destroyed.aside.items())
+    marks = (_mark(cluster, name, identity) for name, (_, identity) in destroyed.aside.items())
     # The log goes first: a data directory that is in place is then complete.
     paths = cluster.paths.directories[::-1]
     moves = (MoveBack(name, path, date) for name, (date, _) in destroyed.aside.items() for path in paths)
@@ -114,24 +115,26 @@ def plan(cluster: ClusterSpec, state: ClusterState, destroyed: Destroyed) -> Pla
     return Plan(title, stages, notes)
 
 
-def _old_keys(session: Session, found: list[Destroyed], chosen: Destroyed) -> Plan:
-    """Say which locks and leaders come back. Patroni can have chosen another primary only with a later cluster."""
+def _check_old_keys(session: Session, candidates: list[Destroyed], chosen: Destroyed) -> Plan:
+    """Say which locks and leaders come back. Refuse if Patroni has chosen another primary in a later cluster."""
     node = min(chosen.aside)
     data = session.cluster.paths.data
     places = _directories(data, chosen)[node]
     old = old_keys.newest(session, _directories(data, chosen))
-    todo = Plan("").with_notes(old.notes(with_patroni=True))
-    later = [other for other in found if other.date > chosen.date and other.cluster_id != chosen.cluster_id]
+    warnings = Plan("").with_notes(old.notes(with_patroni=True))
+    later = [
+        other for other in candidates if other.date > chosen.date and other.cluster_id != chosen.cluster_id
+    ]
     if not (later and old.scopes):
-        return todo.with_notes(stale_leaders(old))
-    since = (old_keys.newest(session, _directories(data, other)) for other in later)
-    if harm := "; ".join(said for keys in since for said in changed_leaders(old, keys)):
+        return warnings.with_notes(stale_leaders(old))
+    later_keys = (old_keys.newest(session, _directories(data, other)) for other in later)
+    if harm := "; ".join(line for keys in later_keys for line in changed_leaders(old, keys)):
         raise Refused(
             f"if the data of {chosen.date} is moved back as it is, {harm}; nothing was changed",
             f"a restore keeps the primary. Copy member/snap/db from {' or '.join(places)} on {node} to this computer, "
             "then run `restore --from FILE`",
         )
-    return todo.with_dangers(Coded("loses-writes", said) for said in stale_leaders(old))
+    return warnings.with_dangers(Coded("loses-writes", line) for line in stale_leaders(old))
 
 
 def _directories(data: str, destroyed: Destroyed) -> dict[str, tuple[str, ...]]:
@@ -139,17 +142,17 @@ def _directories(data: str, destroyed: Destroyed) -> dict[str, tuple[str, ...]]:
     return {node: (f"{data}.{date}", f"{data}/{ASIDE}.{date}") for node, (date, _) in destroyed.aside.items()}
 
 
-def _with_lost(cluster: ClusterSpec, destroyed: Destroyed, todo: Plan) -> Plan:
+def _with_lost(cluster: ClusterSpec, destroyed: Destroyed, plan: Plan) -> Plan:
     lost = tuple(node.name for node in cluster.nodes if node.name not in destroyed.nodes)
     notes = (
         f"{name} has no data of that date: afterwards, run `replace-node --name {name}`" for name in lost
     )
-    return replace(todo.with_notes(notes), left_out=lost, incomplete=bool(lost))
+    return replace(plan.with_notes(notes), left_out=lost, incomplete=bool(lost))
 
 
-def _store_notes(held: Generation, former: Generation) -> Iterator[str]:
+def _store_notes(generation: Generation, former: Generation) -> Iterator[str]:
     yield from (Fact(f"the certificate store changes: {change}") for change in former.news)
-    if former.ca_bundle != held.ca_bundle:
+    if former.ca_bundle != generation.ca_bundle:
         yield "that brings back the CA of that time: clients need their certificates from then"
 
 
@@ -162,8 +165,8 @@ def _mark(cluster: ClusterSpec, name: str, whose: Identity) -> WriteFiles:
     )
 
 
-def _other_dates(found: list[Destroyed], chosen: Destroyed) -> Iterator[str]:
-    for other in found:
+def _other_dates(candidates: list[Destroyed], chosen: Destroyed) -> Iterator[str]:
+    for other in candidates:
         if other.cluster_id != chosen.cluster_id:
             yield f"the hosts also have the data of another cluster: for that, add `--date {other.date}`"
 
@@ -171,12 +174,21 @@ def _other_dates(found: list[Destroyed], chosen: Destroyed) -> Iterator[str]:
 def _deploy(session: Session, consent: Consent, nodes: set[str]) -> Plan:
     """Deploy to the nodes that have their data. With one missing, the cluster cannot be verified against the inventory."""
     cluster = resolved(session.cluster)
-    held = session.certs.prepare(moving=True)
+    generation = session.certs.prepare(moving=True)
     execute = apply.execute_and_verify if len(nodes) == len(cluster.nodes) else apply.execute
     session = session.among(nodes)
-    desired = DesiredState(session.cluster, held if consent.dry_run else session.certs.signed(held))
+    desired = DesiredState(
+        session.cluster, generation if consent.dry_run else session.certs.signed(generation)
+    )
     state = apply.observe(session, desired)
     desired = apply.with_archives(session, desired, state, dry_run=consent.dry_run)
-    todo = planner.plan(desired, state)
-    carry_out(session, consent, todo, state, lambda ready: execute(ready, desired, state, todo), canary=False)
-    return todo
+    deploy_plan = planner.plan(desired, state)
+    carry_out(
+        session,
+        consent,
+        deploy_plan,
+        state,
+        lambda ready: execute(ready, desired, state, deploy_plan),
+        canary=False,
+    )
+    return deploy_plan

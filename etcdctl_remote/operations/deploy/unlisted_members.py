@@ -15,7 +15,7 @@ from ...values.codes import Coded
 
 
 def unlisted_members(cluster: ClusterSpec, state: ClusterState) -> dict[str, str]:
-    """Return their peer URLs by name. If no member answers, the units say who the members are."""
+    """Return the peer URL of each member that the inventory lacks. If no member answers, read the units' lists."""
     others = _in_member_list(state) if state.last_members else _in_units(state)
     addresses = {_address(peer_url(cluster, node)) for node in cluster.nodes}
     return {
