@@ -34,12 +34,12 @@ class SecretFolder:
     ours: Sequence[str]
     """Patterns for what we put there."""
     secrets: Sequence[str]
-    """Patterns for the files among it that are not encrypted, at any depth."""
+    """Patterns for our files that are not encrypted, at any depth."""
     remedy: str
 
 
 def guard(cluster: ClusterSpec, ui: UserInterface) -> None:
-    """Let the folders that an older release made ignore themselves. Warn where that comes too late."""
+    """Add the .gitignore that the folders of an older release lack. Warn if git tracks secret files already."""
     for folder in _folders(cluster):
         gitignore.ignore(folder.path, folder.ours)
         if files := _tracked(folder):
@@ -73,12 +73,22 @@ def _folders(cluster: ClusterSpec) -> Iterator[SecretFolder]:
 
 
 def _application_folders(root: Path) -> Iterator[SecretFolder]:
-    given = delivery.deliveries(root)
-    register = {one.leaf.serial: one for one in (issued(root) if given else ()) if one.key_pem}
-    for folder in dict.fromkeys(each.folder for each in given):
-        there = [register[each.serial] for each in given if each.folder == folder and each.serial in register]
-        keys = sorted({f"{stem(one.name, one.kind)}.key" for one in there})
-        revoke = " and ".join(sorted({f"`certs.revoke --name {one.name}`" for one in there}))
+    deliveries = delivery.deliveries(root)
+    register = {
+        certificate.leaf.serial: certificate
+        for certificate in (issued(root) if deliveries else ())
+        if certificate.key_pem
+    }
+    for folder in dict.fromkeys(entry.folder for entry in deliveries):
+        in_folder = [
+            register[entry.serial]
+            for entry in deliveries
+            if entry.folder == folder and entry.serial in register
+        ]
+        keys = sorted({f"{stem(certificate.name, certificate.kind)}.key" for certificate in in_folder})
+        revoke = " and ".join(
+            sorted({f"`certs.revoke --name {certificate.name}`" for certificate in in_folder})
+        )
         if any(os.path.lexists(f"{folder}/{key}") for key in keys):
             yield SecretFolder(Path(folder), ("*.key",), keys, f"run {revoke}, then issue new certificates")
 
@@ -87,7 +97,7 @@ def _tracked(folder: SecretFolder) -> list[str]:
     with suppress(OSError, subprocess.TimeoutExpired):
         place = folder.path.resolve(strict=True)
         if any((above / ".git").exists() for above in (place, *place.parents)):
-            words = [
+            argv = [
                 "git",
                 "-C",
                 str(place),
@@ -98,6 +108,6 @@ def _tracked(folder: SecretFolder) -> list[str]:
                 "--",
                 *folder.secrets,
             ]
-            done = subprocess.run(words, capture_output=True, timeout=SECONDS, check=False)  # noqa: S603 (no shell)
-            return os.fsdecode(done.stdout).split("\0")[:-1]
+            result = subprocess.run(argv, capture_output=True, timeout=SECONDS, check=False)  # noqa: S603 (no shell)
+            return os.fsdecode(result.stdout).split("\0")[:-1]
     return []

@@ -8,7 +8,7 @@ from functools import partial
 
 from ... import scripts
 from ...desired.inventory import words
-from ...desired.inventory.model import ClusterSpec
+from ...desired.inventory.model import ClusterSpec, NodeSpec
 from ...errors import Failed, Problem, UsageError, answered
 from ...remote.fleet import Fleet
 from ...remote.host import Command, Host
@@ -28,54 +28,52 @@ def _address(cluster: ClusterSpec, host: Host) -> str:
     interface = cluster.node(host.name).interface or ""
     about = f"read the address of {interface}"
     command = Command(scripts.load("observe/addresses"), (interface,), about=about, writes=False, root=False)
-    found = candidates(host.run(command).text)
-    if len(found) != 1:
-        raise _undecided(host.name, interface, found)
-    return found[0]
+    addresses = candidates(host.run(command).text)
+    if len(addresses) != 1:
+        raise _undecided(host.name, interface, addresses)
+    return addresses[0]
 
 
-def taken(cluster: ClusterSpec, found: Mapping[str, str]) -> dict[str, Problem]:
+def taken(cluster: ClusterSpec, reported: Mapping[str, str]) -> dict[str, Problem]:
     """Find hosts that report another node's address. It would end up in their certificates."""
-    dialled = {
-        name: [
-            node.name
-            for node in cluster.nodes
-            if node.name != name
-            and address == (node.address if node.dns_name else node.advertise or node.address)
+    problems: dict[str, Problem] = {}
+    for name, address in reported.items():
+        owners = [
+            node.name for node in cluster.nodes if node.name != name and _dialled_address(node) == address
         ]
-        for name, address in found.items()
-    }
-    return {
-        name: Failed(
-            f"{name}: reports the address {found[name]}, which belongs to {', '.join(others)}",
-            f"check `ip addr` on both hosts; each node needs its own address in {cluster.source.name}",
-        )
-        for name, others in dialled.items()
-        if others
-    }
+        if owners:
+            problems[name] = Failed(
+                f"{name}: reports the address {address}, which belongs to {', '.join(owners)}",
+                f"check `ip addr` on both hosts; each node needs its own address in {cluster.source.name}",
+            )
+    return problems
 
 
-def candidates(listed: str) -> list[str]:
+def _dialled_address(node: NodeSpec) -> str | None:
+    return node.address if node.dns_name else node.advertise or node.address
+
+
+def candidates(output: str) -> list[str]:
     """Return the addresses that a member can use, in the kernel's order. IPv4 is preferred to IPv6.
 
     An address without a network prefix is dropped if another has one: it is a floating virtual address.
     """
-    found: dict[str, list[tuple[str, bool]]] = {"inet": [], "inet6": []}
-    for line in listed.split("\n"):
+    by_family: dict[str, list[tuple[str, bool]]] = {"inet": [], "inet6": []}
+    for line in output.split("\n"):
         fields = line.partition("\\")[0].split()
-        if len(fields) > 3 and fields[2] in found and not _TRANSIENT & set(fields):
+        if len(fields) > 3 and fields[2] in by_family and not _TRANSIENT & set(fields):
             text, _, prefix = fields[3].partition("/")
             with suppress(ValueError):
-                found[fields[2]].append((words.address(text), prefix not in ("", "32", "128")))
-    family = found["inet"] or found["inet6"]
+                by_family[fields[2]].append((words.address(text), prefix not in ("", "32", "128")))
+    family = by_family["inet"] or by_family["inet6"]
     networked = [address for address, network in family if network]
     return networked or [address for address, _ in family]
 
 
-def _undecided(node: str, interface: str, found: list[str]) -> UsageError:
-    if found:
+def _undecided(node: str, interface: str, addresses: list[str]) -> UsageError:
+    if addresses:
         return UsageError(
-            f"{node}: the interface {interface} has several addresses: {', '.join(found)}",
+            f"{node}: the interface {interface} has several addresses: {', '.join(addresses)}",
             "choose one, and set it as the node's `address` instead of `interface`",
         )
     return UsageError(

@@ -36,55 +36,55 @@ OTHER = (
 def judge_owners(session: Session, duties: Duties, token: str | None, *, timeout: float) -> Session:
     """Return the session with the hosts that are ours, or raise NotOurs. Without a `token`, the name decides."""
     cluster = session.cluster
-    held = session.certs.readable()
-    seen = _looked(session, timeout)
-    if has_traces(cluster, ClusterState(seen)):
+    generation = session.certs.readable()
+    hosts = _observe_hosts(session, timeout)
+    if has_traces(cluster, ClusterState(hosts)):
         session = replace(session, found_unfinished=True)
-    installed = {
-        name: what
-        for name, host in seen.items()
-        if not duties.adopts and (what := ownership.other_installation_reason(cluster, host))
+    other_installations = {
+        name: reason
+        for name, host in hosts.items()
+        if not duties.adopts and (reason := ownership.other_installation_reason(cluster, host))
     }
-    if duties.mode == "change" and not duties.adopts and (installed or not duties.during_adoption):
-        refuse_adoption(seen)
-    reasons = {name: ownership.other_cluster_reason(cluster, host, token) for name, host in seen.items()}
-    others = {name: what for name, what in reasons.items() if what} | installed
-    if held and any(ownership.matches_store(held, host) for host in seen.values()):
+    if duties.mode == "change" and not duties.adopts and (other_installations or not duties.during_adoption):
+        refuse_adoption(hosts)
+    reasons = {name: ownership.other_cluster_reason(cluster, host, token) for name, host in hosts.items()}
+    others = {name: reason for name, reason in reasons.items() if reason} | other_installations
+    if generation and any(ownership.matches_store(generation, host) for host in hosts.values()):
         session = session.with_proven_store()
     if not others:
         return session
-    if ownership.store_is_wrong(cluster, token, seen.values()):
+    if ownership.store_is_wrong(cluster, token, hosts.values()):
         raise NotOurs(
             f"{cluster.name} was not deployed with the certificates in certs/{cluster.name}; nothing was changed",
             f"{lost_certificates.advise_restore(cluster)}. A restore moves the current folder aside. If these hosts "
             "belong to another cluster with the same name, put the right hosts in `nodes` instead",
         )
-    if cluster.paths.config == Layout.ADOPTED_CONFIG and installed.keys() == seen.keys():
+    if cluster.paths.config == Layout.ADOPTED_CONFIG and other_installations.keys() == hosts.keys():
         raise NotOurs(
             f"{cluster.name} is not adopted yet; nothing was changed",
             "run `adopt` to take it over",
-            installed,
+            other_installations,
         )
     adopt = "`adopt`" if cluster.paths.config == Layout.ADOPTED_CONFIG else look_command(cluster)
-    hints = [LEAVE.replace("{}", adopt, 1)] if installed else []
-    if others.keys() != installed.keys():
+    hints = [LEAVE.replace("{}", adopt, 1)] if other_installations else []
+    if others.keys() != other_installations.keys():
         hints.append(OTHER)
     hint = "; ".join(hints)
-    if not duties.needs_all_hosts and others.keys() != seen.keys():
-        return session.without({name: NotOurs(f"{name}: {what}", hint) for name, what in others.items()})
-    rest = {
-        name: what
-        for name, host in seen.items()
-        if (what := ownership.foreign_data_reason(cluster, host, token or host.token or ""))
+    if not duties.needs_all_hosts and others.keys() != hosts.keys():
+        return session.without({name: NotOurs(f"{name}: {reason}", hint) for name, reason in others.items()})
+    foreign_data = {
+        name: reason
+        for name, host in hosts.items()
+        if (reason := ownership.foreign_data_reason(cluster, host, token or host.token or ""))
     }
     raise NotOurs(
         f"{cluster.source} lists hosts that do not belong to the cluster {cluster.name}; nothing was changed",
         hint,
-        dict(sorted((rest | others).items())),
+        dict(sorted((foreign_data | others).items())),
     )
 
 
-def _looked(session: Session, timeout: float) -> Mapping[str, HostState]:
+def _observe_hosts(session: Session, timeout: float) -> Mapping[str, HostState]:
     """Look at every host that answers in time."""
 
     def look(host: Host) -> HostState:
@@ -94,4 +94,5 @@ def _looked(session: Session, timeout: float) -> Mapping[str, HostState]:
         )
         return parse(host.name, host.run(replace(command(session.cluster, question), timeout=timeout)).text)
 
-    return answered(session.fleet.spread(session.fleet.hosts, look), "observe")[0]
+    hosts, _ = answered(session.fleet.spread(session.fleet.hosts, look), "observe")
+    return hosts

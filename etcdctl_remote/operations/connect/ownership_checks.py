@@ -21,8 +21,8 @@ SECONDS = 10.0
 def refuse_others(session: Session, duties: Duties) -> Session:
     """Refuse hosts of another cluster or installation. Unless the task needs all hosts, leave them out if any remain."""
     by_name = duties.adopts or duties.store is StoreUse.REPLACES
-    held = session.certs.readable()
-    token = held.token if held and not by_name else None
+    generation = session.certs.readable()
+    token = generation.token if generation and not by_name else None
     if token and _all_ours(session, token):
         return session.with_proven_store()
     from .other_owners import judge_owners  # noqa: PLC0415 (only a doubt needs a whole observation)
@@ -43,8 +43,8 @@ def _all_ours(session: Session, token: str) -> bool:
     def ours(host: Host) -> bool:
         return shows_owner(host.run(ask).text, cluster.name, token)
 
-    found, _ = answered(session.fleet.spread(session.fleet.hosts, ours), "observe")
-    return bool(found) and all(found.values())
+    is_ours, _ = answered(session.fleet.spread(session.fleet.hosts, ours), "observe")
+    return bool(is_ours) and all(is_ours.values())
 
 
 def shows_owner(output: str, cluster: str, token: str) -> bool:

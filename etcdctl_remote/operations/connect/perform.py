@@ -37,10 +37,10 @@ def perform(session: Session, consent: Consent, duties: Duties, operation: Opera
 def _with_new_cluster_id(operation: Operation, session: Session, consent: Consent) -> Plan:
     from ..installation.attached.session import follow_cluster_id  # noqa: PLC0415 (only for attached clusters)
 
-    todo = operation(session, consent)
+    plan = operation(session, consent)
     if not consent.dry_run:
         follow_cluster_id(session)
-    return todo
+    return plan
 
 
 def _with_our_duties(duties: Duties, operation: Operation, session: Session, consent: Consent) -> Plan:
@@ -59,12 +59,12 @@ def _with_our_duties(duties: Duties, operation: Operation, session: Session, con
     if duties.keeps_schedule:
         operation = with_schedule(operation)
 
-    def warnings_for(own: Plan) -> Plan:
-        return warnings.with_notes(patroni.restart_notes(session, own))
+    def warnings_for(task_plan: Plan) -> Plan:
+        return warnings.with_notes(patroni.restart_notes(session, task_plan))
 
     sequel = Sequel(consent, warnings_for)
     with inventory_check.explaining(session, reverts):
-        own = operation(session, sequel.consent)
+        task_plan = operation(session, sequel.consent)
     if warnings.dangers and duties.sets_recipients and not consent.dry_run:
-        sequel.confirmed(session, own).guards.record_change()  # a change of the recipients has no step
-    return sequel.after(own)
+        sequel.confirmed(session, task_plan).guards.record_change()  # a change of the recipients has no step
+    return sequel.after(task_plan)

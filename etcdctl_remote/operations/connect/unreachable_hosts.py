@@ -17,29 +17,29 @@ from ..session.session import Session
 
 def problem(session: Session) -> Problem:
     """Say why hosts are unreachable, and which task works without them. The other hosts give the member list."""
-    found = gather(session.unreachable, "connect")
-    away = [name for name, each in session.unreachable.items() if _no_answer(each)]
-    if away and session.fleet.hosts:
+    gathered = gather(session.unreachable, "connect")
+    silent = [name for name, error in session.unreachable.items() if _no_answer(error)]
+    if silent and session.fleet.hosts:
         with suppress(Problem):
-            fixes = "; ".join(_hints(session, settled(session, within=SHORT_SETTLE), away))
-            found = copy(found)
-            found.hint = "; ".join(filter(None, (found.hint, fixes)))
-    return found
+            fixes = "; ".join(_hints(session, settled(session, within=SHORT_SETTLE), silent))
+            gathered = copy(gathered)
+            gathered.hint = "; ".join(filter(None, (gathered.hint, fixes)))
+    return gathered
 
 
-def _no_answer(each: Problem) -> bool:
+def _no_answer(error: Problem) -> bool:
     """Whether the host does not respond at all. A host that refuses a login is not lost."""
-    return isinstance(each, Unreachable) and not isinstance(each, HostKeyRefused | LoginFailed)
+    return isinstance(error, Unreachable) and not isinstance(error, HostKeyRefused | LoginFailed)
 
 
-def _hints(session: Session, state: ClusterState, away: list[str]) -> Iterator[str]:
+def _hints(session: Session, state: ClusterState, silent: list[str]) -> Iterator[str]:
     cluster = session.cluster
     # Without the CA keys a new node gets no certificates, and creating new CAs needs all hosts.
-    found = () if lost_certificates.keyless(session) else vacancies(cluster, state)
-    instead = {place.lost: place.command for place in found}
-    for name in away:
-        if name in instead:
-            yield f"if {name} is lost permanently, run {instead[name]}"
+    places = () if lost_certificates.keyless(session) else vacancies(cluster, state)
+    replacements = {place.lost: place.command for place in places}
+    for name in silent:
+        if name in replacements:
+            yield f"if {name} is lost permanently, run {replacements[name]}"
         elif state.has_quorum and member_of(cluster, state, cluster.node(name)):
             yield (
                 f"if {name} is lost permanently, run `remove-node --name {name}`, or add a new node to the inventory "
