@@ -24,5 +24,5 @@ def alarms(session: Session) -> Alarms:
     """Ask all members. Each one knows the alarms of the whole cluster."""
     session.require_a_host()
     state = settled(session, within=SHORT_SETTLE)
-    found = tuple(standing(state, rows(session.cluster, state, {})))
-    return Alarms(session.cluster.name, found, bool(state.endpoints))
+    active = tuple(standing(state, rows(session.cluster, state, {})))
+    return Alarms(session.cluster.name, active, bool(state.endpoints))

@@ -40,19 +40,19 @@ def run_etcdctl(
     err: Callable[[bytes], None],
     stdin: BinaryIO | None = None,
 ) -> int:
-    """Run `etcdctl WORDS` on `node`, or on the first one that can be reached; its exit code.
+    """Run `etcdctl WORDS` on `node`, or on the first node that can be reached. Return its exit code.
 
     Output is passed on as it arrives, without a time limit, because `watch` never ends. No shell
     parses the words.
     """
     host = session.fleet.hosts[choose(session, node)]
-    base = argv(session.cluster, session.cluster.node(host.name))
+    program, *our_flags = argv(session.cluster, session.cluster.node(host.name))
     options = itertools.takewhile(lambda word: word != "--", words)
     given = {word.split("=", 1)[0] for word in options if word.startswith("--")}
-    kept = tuple(flag for flag in base[1:] if flag.split("=", 1)[0] not in given)
+    kept = tuple(flag for flag in our_flags if flag.split("=", 1)[0] not in given)
     # Keep the command out of errors: its words may hold a password (--user root:…), or etcdctl may ask for one.
-    secret = bool(given & {"--user", "--password"}) or next(_plain(words), "") == "user"
-    args = ("typed" if "--endpoints" in given else "own", base[0], *kept, *words)
+    secret = bool(given & {"--user", "--password"}) or next(_positional_words(words), "") == "user"
+    args = ("typed" if "--endpoints" in given else "own", program, *kept, *words)
     command = Command(scripts.load("etcdctl/run"), args, about="etcdctl", secret=secret)
     refused = False
 
@@ -82,26 +82,26 @@ def split(arguments: str) -> tuple[str, ...]:
         words = words[1:]
     if not words:
         raise UsageError("no etcdctl arguments were given", "for example: -c 'member list -w table'")
-    if asked := _gated(words):
+    if command := _gated_command(words):
         raise UsageError(
-            f"etcdctl's `{asked}` would bypass the safety check and the lock; nothing was sent",
-            f"use the task `{GATED[asked]}` instead. In an emergency, run `sudo {Layout().bin}/etcdctl.sh {asked} …` "
+            f"etcdctl's `{command}` would bypass the safety check and the lock; nothing was sent",
+            f"use the task `{GATED[command]}` instead. In an emergency, run `sudo {Layout().bin}/etcdctl.sh {command} …` "
             "on a node; it has no safety check (the script is in `paths.bin`)",
         )
     return words
 
 
-def _gated(words: Iterable[str]) -> str:
+def _gated_command(words: Iterable[str]) -> str:
     """Return the `GATED` command that the words mean, if any. etcdctl also accepts prefixes: `mem rem`."""
-    plain = tuple(itertools.islice(_plain(words), 2))
-    for asked in GATED:
-        verbs = asked.split()
+    plain = tuple(itertools.islice(_positional_words(words), 2))
+    for command in GATED:
+        verbs = command.split()
         if len(verbs) <= len(plain) and all(map(str.startswith, verbs, plain)):
-            return asked
+            return command
     return ""
 
 
-def _plain(words: Iterable[str]) -> Iterator[str]:
+def _positional_words(words: Iterable[str]) -> Iterator[str]:
     """Yield the words that are neither flags nor their values, as etcdctl does (cobra's `stripFlags`)."""
     left = iter(words)
     for word in left:

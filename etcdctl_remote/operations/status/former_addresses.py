@@ -13,7 +13,10 @@ from ..session.session import Session
 def address_faults(
     session: Session, state: ClusterState, certificates: Mapping[str, NodeCertificates]
 ) -> list[AddressFault]:
-    """List none during an unfinished restore: the hosts may have different data, and the advice starts members."""
+    """List the uses of former addresses, except during an unfinished restore.
+
+    During a restore the hosts may have different data, and the advice would start members.
+    """
     from ..installation.attached.record import read_restores  # noqa: PLC0415 (slow to load)
 
     faults = session.observer.address_faults(state, certificates)

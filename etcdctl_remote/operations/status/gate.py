@@ -36,13 +36,15 @@ class GateAnswer:
 
 def refuse_bad(path: Path, act: str, nodes: Sequence[str]) -> None:
     """Refuse an unknown action and a missing --node, both in one error."""
-    wrong = []
+    mistakes = []
     if act not in list(Act):
-        wrong.append(UsageError(f"--act {act}: unknown action", f"use one of: {', '.join(Act)}"))
+        mistakes.append(UsageError(f"--act {act}: unknown action", f"use one of: {', '.join(Act)}"))
     names = [node.name for node in reader.load(path).nodes]
     if not nodes:
-        wrong.append(UsageError("--node is missing", f"use one of: {', '.join(names)}, or a member's hex id"))
-    refuse_mistakes(wrong)
+        mistakes.append(
+            UsageError("--node is missing", f"use one of: {', '.join(names)}, or a member's hex id")
+        )
+    refuse_mistakes(mistakes)
 
 
 def may(session: Session, act: str, nodes: Sequence[str]) -> GateAnswer:
@@ -54,18 +56,22 @@ def may(session: Session, act: str, nodes: Sequence[str]) -> GateAnswer:
     everyone = tuple(session.fleet.hosts)
     state = settled(session, dials=everyone)
     state = session.observer.with_unusable(state)
-    wanted = Act(act)
-    on = quorum_view(state)
-    _refuse_unknown(session, on, nodes)
-    verdict = gate.may([Intent(wanted, node) for node in nodes], state)
-    stopped = (conditions.would_start(node)(state) for node in nodes if wanted in (Act.STOP, Act.RESTART))
-    verdict = replace(verdict, refusals=(*verdict.refusals, *coded("needs-repair", filter(None, stopped))))
-    return GateAnswer(session.cluster.name, wanted, tuple(nodes), on.members, verdict)
+    action = Act(act)
+    view = quorum_view(state)
+    _refuse_unknown(session, view, nodes)
+    verdict = gate.may([Intent(action, node) for node in nodes], state)
+    start_obstacles = (
+        conditions.would_start(node)(state) for node in nodes if action in (Act.STOP, Act.RESTART)
+    )
+    verdict = replace(
+        verdict, refusals=(*verdict.refusals, *coded("needs-repair", filter(None, start_obstacles)))
+    )
+    return GateAnswer(session.cluster.name, action, tuple(nodes), view.members, verdict)
 
 
-def _refuse_unknown(session: Session, on: QuorumView, nodes: Sequence[str]) -> None:
+def _refuse_unknown(session: Session, view: QuorumView, nodes: Sequence[str]) -> None:
     """Refuse names that are neither a node nor a member. Any answer about them would mislead."""
-    known = {node.name for node in session.cluster.nodes} | {member.name for member in on.members}
+    known = {node.name for node in session.cluster.nodes} | {member.name for member in view.members}
     refuse_mistakes(
         UsageError(f"--node {node} is neither a node nor a member", f"use one of: {', '.join(sorted(known))}")
         for node in nodes

@@ -35,32 +35,38 @@ def health(session: Session) -> HealthReport:
     baselines = local_baselines(session.cluster)
     by_etcdctl = has_programs(session.cluster)
     ask = _ask if by_etcdctl else _ask_directly
-    asked, silent = answered(session.fleet.spread(session.fleet.hosts, partial(ask, session)), "health")
+    replies, silent = answered(session.fleet.spread(session.fleet.hosts, partial(ask, session)), "health")
     lost = {**session.unreachable, **silent}
-    if not asked:
-        none = none_reached(lost)
-        raise Unreachable("the health check could not run on any host", none.hint, none.hosts)
-    said = {name: status for name, (_, status) in asked.items() if status}
-    proven = by_etcdctl and all(_proves_writes(*answer) for answer in asked.values())
-    different = _clusters(said)
+    if not replies:
+        problem = none_reached(lost)
+        raise Unreachable("the health check could not run on any host", problem.hint, problem.hosts)
+    statuses = {name: status for name, (_, status) in replies.items() if status}
+    proven = by_etcdctl and all(_proves_writes(*answer) for answer in replies.values())
+    split = _describe_clusters(statuses)
     faults: dict[str, Coded] = {}
     if not proven:
         from .health_faults import find_faults  # noqa: PLC0415 (only a doubt needs the diagnosis)
 
-        observed = find_faults(session.without(silent), asked)
-        asked = observed.answers
-        different = different or observed.split
+        observed = find_faults(session.without(silent), replies)
+        replies = observed.answers
+        split = split or observed.split
         faults = observed.by_node
-    endpoints = tuple(
-        asked[node.name][0].with_status(said.get(node.name), different or _twice(said, node.name))
-        if node.name in asked
-        else _lost(session, node, lost.get(node.name))
-        for node in session.cluster.nodes
-    )
-    serving = {each.node: said[each.node] for each in endpoints if each.healthy and each.node in said}
+    endpoints = []
+    for node in session.cluster.nodes:
+        if node.name in replies:
+            read, _ = replies[node.name]
+            conflict = split or _describe_twins(statuses, node.name)
+            endpoints.append(read.with_status(statuses.get(node.name), conflict))
+        else:
+            endpoints.append(_not_asked(session, node, lost.get(node.name)))
+    serving = {
+        endpoint.node: statuses[endpoint.node]
+        for endpoint in endpoints
+        if endpoint.healthy and endpoint.node in statuses
+    }
     if fall := reported_fall(baselines, serving.values()):
         faults |= dict.fromkeys(serving, fall.advice(session.cluster.name))
-    return HealthReport(session.cluster.name, tuple(_with_fault(each, faults) for each in endpoints))
+    return HealthReport(session.cluster.name, tuple(_with_fault(endpoint, faults) for endpoint in endpoints))
 
 
 def _proves_writes(read: EndpointHealth, status: Endpoint | None) -> bool:
@@ -73,18 +79,22 @@ def _with_fault(endpoint: EndpointHealth, faults: Mapping[str, Coded]) -> Endpoi
     return replace(endpoint, healthy=False, error=fault) if fault else endpoint
 
 
-def _clusters(said: Mapping[str, Endpoint]) -> str:
+def _describe_clusters(statuses: Mapping[str, Endpoint]) -> str:
     """Say which member is in which cluster; "" if all are in the same one."""
     members: dict[int, list[str]] = {}
-    for name, status in said.items():
+    for name, status in statuses.items():
         members.setdefault(status.cluster_id, []).append(name)
     shown = "; ".join(f"{id:x}: {', '.join(sorted(names))}" for id, names in sorted(members.items()))
     return f"the members are in different clusters ({shown})" if len(members) > 1 else ""
 
 
-def _twice(said: Mapping[str, Endpoint], node: str) -> str:
+def _describe_twins(statuses: Mapping[str, Endpoint], node: str) -> str:
     """Say which nodes answer as the same member as this one; "" if no other does."""
-    same = [name for name in sorted(said) if node in said and said[name].member_id == said[node].member_id]
+    same = [
+        name
+        for name in sorted(statuses)
+        if node in statuses and statuses[name].member_id == statuses[node].member_id
+    ]
     return f"{' and '.join(same)} answer as the same member; see `status`" if len(same) > 1 else ""
 
 
@@ -101,12 +111,12 @@ def _ask(session: Session, host: Host) -> HealthAnswer:
         endpoint = session.cluster.client_url(node)
         return EndpointHealth(node.name, endpoint, False, None, bare(node.name, problem)), None
     answer, _, status = result.text.partition(_STATUS)
-    found = _read(session, node, answer, result.stderr.decode("utf-8", "replace"))
-    return replace(found, asked=result.exit != _NOT_INSTALLED), _status(status)
+    parsed = _parse_health(session, node, answer, result.stderr.decode("utf-8", "replace"))
+    return replace(parsed, asked=result.exit != _NOT_INSTALLED), _parse_status(status)
 
 
 def _ask_directly(session: Session, host: Host) -> HealthAnswer:
-    """Do the same through etcd's API, where there is no etcdctl of ours."""
+    """Run a read and get the member's status through etcd's API, on a host without our etcdctl."""
     running = session.observer.running(host.name)
     address = running.node(host.name).bind
     port = running.ports.client
@@ -115,19 +125,18 @@ def _ask_directly(session: Session, host: Host) -> HealthAnswer:
     began = time.monotonic()
     try:
         with closing(connections.connect(host, address, port, TIMEOUT)) as etcd:
-            found = answers.asked(etcd)
+            reply = answers.asked(etcd)
     except Unreachable:
         raise
     except ERRORS as error:
-        return EndpointHealth(
-            host.name, endpoint, False, None, Coded("unhealthy", in_full(host.name, error))
-        ), None
+        failure = Coded("unhealthy", in_full(host.name, error))
+        return EndpointHealth(host.name, endpoint, False, None, failure), None
     took = round(1000 * (time.monotonic() - began), 3)
-    why = Coded("unhealthy", "a learner serves no reads") if found.endpoint.learner else ""
-    return EndpointHealth(host.name, endpoint, not why, took, why), found.endpoint
+    why = Coded("unhealthy", "a learner serves no reads") if reply.endpoint.learner else ""
+    return EndpointHealth(host.name, endpoint, not why, took, why), reply.endpoint
 
 
-def _status(answer: str) -> Endpoint | None:
+def _parse_status(answer: str) -> Endpoint | None:
     """Parse the status; None if there is none (etcd's auth may deny it)."""
     try:
         return etcdctl.endpoint(answer)
@@ -135,22 +144,22 @@ def _status(answer: str) -> Endpoint | None:
         return None
 
 
-def _read(session: Session, node: NodeSpec, answer: str, stderr: str) -> EndpointHealth:
+def _parse_health(session: Session, node: NodeSpec, answer: str, stderr: str) -> EndpointHealth:
     endpoint = session.cluster.client_url(node)
     try:
         healthy, took, error = etcdctl.health(answer)
-        there = etcdctl.asked(answer)
+        asked_url = etcdctl.asked(answer)
     except ValueError:
-        said = Coded("unhealthy", etcdctl.error_line(stderr) or "no answer")
-        return EndpointHealth(node.name, endpoint, False, None, said)
+        why = Coded("unhealthy", etcdctl.error_line(stderr) or "no answer")
+        return EndpointHealth(node.name, endpoint, False, None, why)
     if not healthy and error in etcdctl.VAGUE:
         error = etcdctl.error_line(f"{stderr}\n{error}")
-    if there not in ("", session.cluster.endpoint(node.bind)):
-        endpoint = there
+    if asked_url not in ("", session.cluster.endpoint(node.bind)):
+        endpoint = asked_url
     return EndpointHealth(node.name, endpoint, healthy, took, error and Coded("unhealthy", error))
 
 
-def _lost(session: Session, node: NodeSpec, problem: Problem | None) -> EndpointHealth:
+def _not_asked(session: Session, node: NodeSpec, problem: Problem | None) -> EndpointHealth:
     endpoint = session.cluster.client_url(node) if node.address else session.cluster.endpoint(node.host)
     why = bare(node.name, problem) if problem else Coded("unreachable", "unreachable")
     return EndpointHealth(node.name, endpoint, False, None, why, asked=False)

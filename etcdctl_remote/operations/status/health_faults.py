@@ -42,16 +42,19 @@ def find_faults(session: Session, answers: dict[str, HealthAnswer]) -> HealthFau
 
 
 def _with_former_addresses(
-    session: Session, state: ClusterState, asked: Mapping[str, HealthAnswer]
+    session: Session, state: ClusterState, answers: Mapping[str, HealthAnswer]
 ) -> dict[str, HealthAnswer]:
-    """For an attached cluster. We ask a member on its loopback and check no name, so we succeed where clients fail."""
-    found = dict(asked)
+    """Correct the answers of an attached cluster whose clients use a host's former address.
+
+    We ask a member on its loopback and check no name, so we succeed where clients fail.
+    """
+    corrected = dict(answers)
     for fault in address_faults(session, state, session.observer.certificates()):
-        read, status = found[fault.node]
+        read, status = corrected[fault.node]
         if fault.failing_url:
             read = replace(read, endpoint=fault.failing_url, healthy=False, error=fault.advice)
         else:
             read = replace(read, endpoint=fault.present_url or read.endpoint)
             session.ui.warn(fault.advice)
-        found[fault.node] = read, status
-    return found
+        corrected[fault.node] = read, status
+    return corrected

@@ -29,11 +29,11 @@ class LogFilter:
     """Which lines are wanted."""
 
     lines: int = 100
-    """The last so many that match."""
+    """How many of the last matching lines are shown."""
     follow: bool = False
     level: str = ""
     since: int = 0
-    """Seconds."""
+    """How many seconds to look back; 0 for no limit."""
 
 
 def streams(session: Session, wanted: LogFilter, node: str = "") -> Mapping[str, Iterator[Entry]]:
@@ -49,8 +49,8 @@ def streams(session: Session, wanted: LogFilter, node: str = "") -> Mapping[str,
 def elsewhere(session: Session, names: Iterable[str]) -> Iterator[str]:
     """Name the nodes whose etcd logs only to files, and those files."""
     for name in names:
-        if found := only_files(session.cluster.node(name).settings):
-            yield f"{name}: etcd logs to {', '.join(found)} on that host (`log-outputs`), not to the journal"
+        if files := only_files(session.cluster.node(name).settings):
+            yield f"{name}: etcd logs to {', '.join(files)} on that host (`log-outputs`), not to the journal"
 
 
 def entries(host: Host, wanted: LogFilter, runner: Runner = OUR_UNIT) -> Iterator[Entry]:
@@ -59,10 +59,10 @@ def entries(host: Host, wanted: LogFilter, runner: Runner = OUR_UNIT) -> Iterato
     lines = max(wanted.lines, SEARCHED) if searching else wanted.lines
     with at(host.name):
         log = runner.log(host, lines, follow=wanted.follow, since=wanted.since)
-        found = (entry for line in log if (entry := _entry(host.name, line)))
+        matching = (entry for line in log if (entry := _entry(host.name, line)))
         if wanted.level:
-            found = (entry for entry in found if LogEntry.read(entry[2]).reaches(wanted.level))
-        yield from deque(found, wanted.lines) if searching else found
+            matching = (entry for entry in matching if LogEntry.read(entry[2]).reaches(wanted.level))
+        yield from deque(matching, wanted.lines) if searching else matching
 
 
 def _entry(node: str, line: str) -> Entry | None:

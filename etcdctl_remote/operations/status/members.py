@@ -52,10 +52,9 @@ def members(session: Session) -> Members:
     session.require_a_host()
     paths = dict.fromkeys(session.fleet.hosts, (Layout.PENDING_CHANGE,))
     state = session.observer.examined(settled(session, paths, within=SHORT_SETTLE))
-    found = tuple(
-        _pending_first(session.cluster, state) if state.members else _unconfirmed(session.cluster, state)
-    )
-    return Members(session.cluster.name, found, bool(state.members), tuple(sorted(state.unreachable)))
+    list_rows = _pending_first if state.members else _unconfirmed
+    member_rows = tuple(list_rows(session.cluster, state))
+    return Members(session.cluster.name, member_rows, bool(state.members), tuple(sorted(state.unreachable)))
 
 
 def _unconfirmed(cluster: ClusterSpec, state: ClusterState) -> Iterator[MemberRow]:
@@ -64,7 +63,14 @@ def _unconfirmed(cluster: ClusterSpec, state: ClusterState) -> Iterator[MemberRo
     for member in state.last_members:
         node = next((nodes[url] for url in member.peer_urls if url in nodes), None)
         role = _role(StatusRow(node, member.id, "unknown"), member)
-        yield MemberRow(role, member.id, member.name, member.peer_urls, node, member.learner)
+        yield MemberRow(
+            role=role,
+            id=member.id,
+            name=member.name,
+            peer_urls=member.peer_urls,
+            node=node,
+            learner=member.learner,
+        )
 
 
 def _pending_first(cluster: ClusterSpec, state: ClusterState) -> Iterator[MemberRow]:
@@ -75,12 +81,18 @@ def _pending_first(cluster: ClusterSpec, state: ClusterState) -> Iterator[Member
 
 def _rows(cluster: ClusterSpec, state: ClusterState) -> Iterator[MemberRow]:
     """List the inventory's nodes in order, then members that are not in it, each with its first fault."""
-    found = diagnose(cluster, state)
+    faults = diagnose(cluster, state)
     for row in rows(cluster, state, {}):
-        fix = next((each.advice for each in found if each.row == row), "")
+        fix = next((fault.advice for fault in faults if fault.row == row), "")
         if member := listed(state, row):
             yield MemberRow(
-                _role(row, member), member.id, member.name, member.peer_urls, row.node, member.learner, fix
+                role=_role(row, member),
+                id=member.id,
+                name=member.name,
+                peer_urls=member.peer_urls,
+                node=row.node,
+                learner=member.learner,
+                fix=fix,
             )
         else:
             yield MemberRow("not a member", None, "", (), row.node, fix=fix)
@@ -91,4 +103,6 @@ def _role(row: StatusRow, member: Member) -> Role:
         return "ghost"
     if not member.started:
         return "unstarted"
-    return "learner" if member.learner else "leader" if row.role == "leader" else "voter"
+    if member.learner:
+        return "learner"
+    return "leader" if row.role == "leader" else "voter"

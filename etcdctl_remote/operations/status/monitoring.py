@@ -24,7 +24,7 @@ class MonitoringFiles:
 
 
 def write(cluster: ClusterSpec, folder: Path) -> MonitoringFiles:
-    """Write them. Only files that were written for this cluster before are replaced."""
+    """Write the monitoring files. Only files that were written for this cluster before are replaced."""
     plain = cluster.tls.plain_clients
     endpoints = {
         node.name: url(node.advertise or node.dns_name or node.bind, cluster.ports.client, plain=plain)

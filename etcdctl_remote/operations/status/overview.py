@@ -40,11 +40,11 @@ class Summary:
 
 def summary(session: Session, inventory: Path) -> Summary:
     """Look at a cluster and at its backups."""
-    found = status(session)
+    cluster_status = status(session)
     backups = None
     with suppress(Problem):
         backups = listed(session.cluster, opened(session.cluster), datetime.now(UTC))
-    return Summary(inventory, found, backups)
+    return Summary(inventory, cluster_status, backups)
 
 
 def inventories(folder: Path) -> Iterator[Path]:

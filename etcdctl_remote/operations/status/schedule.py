@@ -13,19 +13,27 @@ from ..session.session import Session
 
 
 def schedule_faults(session: Session, state: ClusterState) -> Iterator[Coded]:
-    """Warn of serving members that take no backups. For the others, their own repair comes first."""
+    """Warn of serving members that take no backups. A member that does not serve needs its repair first."""
     answers = session.fleet.spread(session.fleet.hosts, lambda host: look(session.cluster, host))
-    kept = {name: node for name, node in answers.items() if isinstance(node, OnNode)}
-    serving = [kept[name] for name, host in state.hosts.items() if name in kept and host.health.serves_reads]
+    on_nodes = {name: node for name, node in answers.items() if isinstance(node, OnNode)}
+    serving = [
+        on_nodes[name] for name, host in state.hosts.items() if name in on_nodes and host.health.serves_reads
+    ]
     if idle := [node.node for node in serving if not (node.schedule and node.waits)]:
-        said = f"the backup schedule does not run on {', '.join(idle)}"
-        yield Coded("schedule-incomplete", f"{said}: run `backup.schedule`")
+        message = f"the backup schedule does not run on {', '.join(idle)}"
+        yield Coded("schedule-incomplete", f"{message}: run `backup.schedule`")
     failed = [node for node in serving if node.failed]
     for node in failed:
-        said = f"{node.node}: its last scheduled backup failed ({node.said or node.result})"
-        yield Coded("schedule-failed", f"{said}. Once the cause is gone, run `backup.schedule`")
-    had = usual(kept)
-    all_answered = len(kept) == len(session.cluster.nodes)
-    if had and serving and all_answered and not failed and is_late(kept, had, datetime.now(UTC)):
-        said = f"no node has a scheduled backup from the last {LATE} intervals"
-        yield Coded("schedule-failed", f"{said}: `backup.schedule` takes one, or shows why it cannot")
+        message = f"{node.node}: its last scheduled backup failed ({node.said or node.result})"
+        yield Coded("schedule-failed", f"{message}. Once the cause is gone, run `backup.schedule`")
+    schedule = usual(on_nodes)
+    all_answered = len(on_nodes) == len(session.cluster.nodes)
+    if (
+        schedule
+        and serving
+        and all_answered
+        and not failed
+        and is_late(on_nodes, schedule, datetime.now(UTC))
+    ):
+        message = f"no node has a scheduled backup from the last {LATE} intervals"
+        yield Coded("schedule-failed", f"{message}: `backup.schedule` takes one, or shows why it cannot")

@@ -47,16 +47,16 @@ from .stop_signals import MINUTE, find_told_to_stop, read_recent_logs
 from .write_trial import write_faults
 
 SLOW_EVENTS = 10
-"""In a minute. A few are normal, for example after a start."""
+"""So many slow events in a minute are worth a note. A few are normal, for example after a start."""
 
 
 def status(session: Session) -> Status:
-    """Describe every member; unreachable nodes and members of no inventory are in it too."""
+    """Describe every member, including unreachable nodes and members that the inventory lacks."""
     session.require_a_host()
     cluster = session.cluster
     paths = dict.fromkeys(session.fleet.hosts, trace_paths(cluster))
-    held = session.certs.readable()
-    dials = tuple(session.fleet.hosts) if held or session.access.ignored else ()
+    generation = session.certs.readable()
+    dials = tuple(session.fleet.hosts) if generation or session.access.ignored else ()
     on_disk = started(session.observer.certificates)
     paused = started(has_our_pause, session)
     baselines = started(local_baselines, cluster)
@@ -65,17 +65,26 @@ def status(session: Session) -> Status:
     faults = started(write_faults, session, state)
     logs = started(read_recent_logs, session, state)
     certificates = on_disk.result()
-    state = with_unusable(state, held, certificates)
-    days = {name: days_left(seen, session.observer.running(name).tls) for name, seen in certificates.items()}
+    state = with_unusable(state, generation, certificates)
+    days = {
+        name: days_left(on_node, session.observer.running(name).tls) for name, on_node in certificates.items()
+    }
     pending = pending_change.advice(cluster, state)
     network = connection_faults(
         session, state, certificates, expired=any((left or 0) < 0 for left in days.values())
     )
-    found = report(cluster, state, days, _served(held, state), pending, network.explained)
-    if found.tolerates is not None:
+    result = report(
+        cluster,
+        state,
+        cert_days=days,
+        served=_formed_record(generation, state),
+        pending=pending,
+        explained=network.explained,
+    )
+    if result.tolerates is not None:
         cut = (name for link in fault_tolerance.broken_links(state) for name in (link.one, link.other))
-        unhealthy = tuple(dict.fromkeys((*found.unhealthy, *cut, *network.explained)))
-        found = replace(found, tolerates=fault_tolerance.tolerates(state), unhealthy=unhealthy)
+        unhealthy = tuple(dict.fromkeys((*result.unhealthy, *cut, *network.explained)))
+        result = replace(result, tolerates=fault_tolerance.tolerates(state), unhealthy=unhealthy)
     _mention_slow_work(session, state, logs.result())
     closed = coded(
         "client-port-closed", client_port.unreached(cluster, session.fleet, state, suspects.result())
@@ -83,36 +92,36 @@ def status(session: Session) -> Status:
     causes = (*network.advice, *dict.fromkeys(pending.values()))
     urgent = _urgent_changes(session, state, paused=state.has_quorum and paused.result())
     restoring = any(change.code == "restore-unfinished" for change in urgent)
-    usual = () if restoring else found.advice  # it would start members with mixed data
-    found = replace(found, last_change=session.records.last)
+    usual = () if restoring else result.advice  # it would start members with mixed data
+    result = replace(result, last_change=session.records.last)
     if has_store(cluster):
         usual = (*causes, *(_not_ours(session, state) or usual), *closed)
-        found = replace(found, advice=_with_own_advice(session, held, state, usual))
+        result = replace(result, advice=_with_own_advice(session, generation, state, usual))
     else:
         dates = attached.advice(Survey(cluster, None, certificates, {}, datetime.now(UTC)))
         moved = address_faults(session, state, certificates)
-        found = replace(found, advice=(*(each.advice for each in moved), *dates, *causes, *usual, *closed))
-        found = _put_first(found, (), [each.node for each in moved if each.failing_url])
-    found = _put_first(found, urgent)
-    found = _with_causes(found, state, find_told_to_stop(session, state, logs.result()), faults.result())
+        result = replace(result, advice=(*(each.advice for each in moved), *dates, *causes, *usual, *closed))
+        result = _put_first(result, (), [each.node for each in moved if each.failing_url])
+    result = _put_first(result, urgent)
+    result = _with_causes(result, state, find_told_to_stop(session, state, logs.result()), faults.result())
     if fall := observed_fall(baselines.result(), state):
-        return replace(found, advice=(fall.advice(cluster.name), *found.advice), revision_fell=True)
-    return found
+        return replace(result, advice=(fall.advice(cluster.name), *result.advice), revision_fell=True)
+    return result
 
 
 def _with_causes(
-    found: Status, state: ClusterState, told: Mapping[str, ToldToStop], faults: Iterable[WriteFault]
+    result: Status, state: ClusterState, told: Mapping[str, ToldToStop], faults: Iterable[WriteFault]
 ) -> Status:
-    """A member is unhealthy between two stop signals too, and if it only answers reads."""
+    """Mark as unhealthy the members that keep being stopped or take no writes, and put their advice first."""
     signals = (Coded("told-to-stop", f"{name} {each.seen}: {each.fix}") for name, each in told.items())
     no_writes = {fault.node: fault.advice for fault in faults}
-    found = _put_first(found, (*no_writes.values(), *signals), (*no_writes, *told))
-    return replace(found, writes_fail=state.has_quorum and state.serving.keys() <= no_writes.keys())
+    result = _put_first(result, (*no_writes.values(), *signals), (*no_writes, *told))
+    return replace(result, writes_fail=state.has_quorum and state.serving.keys() <= no_writes.keys())
 
 
-def _put_first(found: Status, advice: Iterable[Coded], unhealthy: Iterable[str] = ()) -> Status:
-    names = tuple(dict.fromkeys((*unhealthy, *found.unhealthy)))
-    return replace(found, advice=(*advice, *found.advice), unhealthy=names)
+def _put_first(result: Status, advice: Iterable[Coded], unhealthy: Iterable[str] = ()) -> Status:
+    names = tuple(dict.fromkeys((*unhealthy, *result.unhealthy)))
+    return replace(result, advice=(*advice, *result.advice), unhealthy=names)
 
 
 def _urgent_changes(session: Session, state: ClusterState, *, paused: bool) -> list[Coded]:
@@ -134,18 +143,18 @@ def _not_ours(session: Session, state: ClusterState) -> list[Coded]:
 
 
 def _with_own_advice(
-    session: Session, held: Generation | None, state: ClusterState, advice: tuple[Coded, ...]
+    session: Session, generation: Generation | None, state: ClusterState, advice: tuple[Coded, ...]
 ) -> tuple[Coded, ...]:
     """Add what concerns our installation, our store and our unfinished tasks."""
-    waiting = coded("ca-replacement-unfinished", _waiting(held))
-    first = tuple(_first(session, state))
+    waiting = coded("ca-replacement-unfinished", _rotation_reminders(generation))
+    first = tuple(_first_advice(session, state))
     if any(each.code == "destroyed" for each in first):  # it also says what `deploy` would do
         advice = tuple(each for each in advice if each.code != "not-installed")
-    last = (*_schedule(session, state), *_without_tls(session.cluster), *_folder(session))
+    last = (*_schedule_advice(session, state), *_without_tls(session.cluster), *_folder_advice(session))
     return *first, *advice, *waiting, *last
 
 
-def _folder(session: Session) -> Iterator[Coded]:
+def _folder_advice(session: Session) -> Iterator[Coded]:
     """Say where this folder, or the shared store, is behind the hosts."""
     last = session.records.last
     if session.access.behind:
@@ -168,7 +177,7 @@ def _mention_slow_work(session: Session, state: ClusterState, logs: Mapping[str,
         session.ui.tell(f"note: {names} logged slow work in the last minute: `diagnose` looks for the cause")
 
 
-def _schedule(session: Session, state: ClusterState) -> Iterator[Coded]:
+def _schedule_advice(session: Session, state: ClusterState) -> Iterator[Coded]:
     if any(host.scheduled for host in state.hosts.values()):
         from .schedule import schedule_faults  # noqa: PLC0415 (slow to load)
 
@@ -178,24 +187,30 @@ def _schedule(session: Session, state: ClusterState) -> Iterator[Coded]:
 def _without_tls(cluster: ClusterSpec) -> Iterator[Coded]:
     """Warn of an adopted cluster's plain ports, and name the next step."""
     if cluster.tls.plain_peers:
-        said = "members talk without TLS, so anything that reaches the peer port can read and change the data"
-        yield Coded("no-tls", f"{said}: set `tls.peers: on` in the inventory, then run `deploy`")
+        message = (
+            "members talk without TLS, so anything that reaches the peer port can read and change the data"
+        )
+        yield Coded("no-tls", f"{message}: set `tls.peers: on` in the inventory, then run `deploy`")
     if cluster.tls.clients != "on":
         step = (
             "set `tls.clients: both`"
             if cluster.tls.plain_clients
             else "once all clients use https, set `tls.clients: on`"
         )
-        said = "clients can connect without TLS, so anything that reaches the client port can read and change the data"
-        yield Coded("no-tls", f"{said}: {step} in the inventory, then run `deploy`")
+        message = "clients can connect without TLS, so anything that reaches the client port can read and change the data"
+        yield Coded("no-tls", f"{message}: {step} in the inventory, then run `deploy`")
 
 
-def _waiting(held: Generation | None) -> tuple[str, ...]:
+def _rotation_reminders(generation: Generation | None) -> tuple[str, ...]:
     """Remind the user that the new CAs do not sign yet. Once they do, the old ones may be kept on purpose."""
-    return waits(held) if held and held.rotation and held.rotation.state is State.TRUST_BOTH else ()
+    return (
+        waits(generation)
+        if generation and generation.rotation and generation.rotation.state is State.TRUST_BOTH
+        else ()
+    )
 
 
-def _first(session: Session, state: ClusterState) -> Iterator[Coded]:
+def _first_advice(session: Session, state: ClusterState) -> Iterator[Coded]:
     """Yield the most urgent advice: wrong names, lost certificates, blank hosts with backups."""
     wrong = misnamed(session.cluster, state).items()
     yield from (
@@ -204,15 +219,15 @@ def _first(session: Session, state: ClusterState) -> Iterator[Coded]:
     yield from (Coded("start-unguarded", f"{name}: {what}") for name, what in unguarded(state).items())
     if state.formed and lost_certificates.gone(session):
         fix = lost_certificates.advise_restore(session.cluster)
-        said = f"the certificates of {session.cluster.name} are missing on this computer"
-        yield Coded("store-missing", f"{said}: {fix}")
+        message = f"the certificates of {session.cluster.name} are missing on this computer"
+        yield Coded("store-missing", f"{message}: {fix}")
     if state.has_quorum and lost_certificates.keyless(session):
-        said = "the CA keys are lost, or were never imported, so no certificate can be issued"
+        message = "the CA keys are lost, or were never imported, so no certificate can be issued"
         adopted = session.cluster.paths.config == Layout.ADOPTED_CONFIG
         keep = (
             ". To keep the present CA instead, give its key to `adopt --import CERT,KEY`" if adopted else ""
         )
-        yield Coded("ca-keys-lost", f"{said}: {lost_certificates.NEW_KEYS}{keep}")
+        yield Coded("ca-keys-lost", f"{message}: {lost_certificates.NEW_KEYS}{keep}")
     blank = state.hosts and len(never_deployed(state)) == len(state.hosts)
     if blank and (destroyed := destroyed_note(session, state)):
         yield Coded("destroyed", destroyed)
@@ -220,15 +235,19 @@ def _first(session: Session, state: ClusterState) -> Iterator[Coded]:
         yield Coded("backups-exist", backups)
 
 
-def _served(held: Generation | None, state: ClusterState) -> str:
+def _formed_record(generation: Generation | None, state: ClusterState) -> str:
     """Return the laptop's record that the cluster had formed, if no host knows of the cluster any more."""
-    return str(held.formed) if held and held.formed and not (state.formed or state.unreachable) else ""
+    return (
+        str(generation.formed)
+        if generation and generation.formed and not (state.formed or state.unreachable)
+        else ""
+    )
 
 
-def days_left(seen: NodeCertificates, tls: TlsSpec) -> int | None:
+def days_left(on_node: NodeCertificates, tls: TlsSpec) -> int | None:
     """Return the days until the first certificate on the node's disk expires. Those of a port without TLS are unused."""
     used = {f"{kind.stem}.crt" for kind in Kind if (tls.peers if kind is Kind.PEER else tls.clients) != "off"}
-    leaves = [bundle(file.pem)[:1] for name, file in seen.files.items() if name in used]
-    ends = [leaf.not_after for first in leaves for leaf in first]
-    ends += [each.leaf.not_after for each in seen.owners if each.leaf]
+    leaves = [leaf for name, file in on_node.files.items() if name in used for leaf in bundle(file.pem)[:1]]
+    ends = [leaf.not_after for leaf in leaves]
+    ends += [each.leaf.not_after for each in on_node.owners if each.leaf]
     return (min(ends) - datetime.now(UTC)).days if ends else None

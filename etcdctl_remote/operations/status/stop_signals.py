@@ -27,37 +27,39 @@ TASK_DELAY = 5.0
 def read_recent_logs(session: Session, state: ClusterState) -> dict[str, Log]:
     """Read each member's last minute, or more if it has stopped lately."""
 
-    def read(seen: HostState) -> Log:
-        seconds = WINDOW if _stopped_lately(seen) else MINUTE
+    def read(observed: HostState) -> Log:
+        seconds = WINDOW if _stopped_lately(observed) else MINUTE
         return log_events.read(
-            session.fleet.hosts[seen.node], seconds, session.observer.placement(seen.node).runner
+            session.fleet.hosts[observed.node], seconds, session.observer.placement(observed.node).runner
         )
 
-    return answered(session.fleet.spread(state.hosts, read), "read etcd's log")[0]
+    logs, _ = answered(session.fleet.spread(state.hosts, read), "read etcd's log")
+    return logs
 
 
 def find_told_to_stop(
     session: Session, state: ClusterState, logs: Mapping[str, Log]
 ) -> dict[str, ToldToStop]:
-    """Return them by node. A host whose etcd has run for long is not asked."""
+    """Return, by node, the members that something keeps stopping. A host whose etcd has run for long is not asked."""
     suspects = {name: state.hosts[name] for name in logs if _stopped_lately(state.hosts[name])}
     examined = session.fleet.spread(suspects, lambda host: _examine(session, host, logs[host.node]))
-    return {name: told for name, told in answered(examined, "look for stop signals")[0].items() if told}
+    findings, _ = answered(examined, "look for stop signals")
+    return {name: told for name, told in findings.items() if told}
 
 
 def _stopped_lately(host: HostState) -> bool:
     return host.installed is not None and (not host.unit.running or (host.unit.age or 0) < WINDOW)
 
 
-def _examine(session: Session, seen: HostState, log: Log) -> ToldToStop | None:
-    host = session.fleet.hosts[seen.node]
-    runner = session.observer.placement(seen.node).runner
-    evidence = StopEvidence(seen, runner, log)
+def _examine(session: Session, observed: HostState, log: Log) -> ToldToStop | None:
+    host = session.fleet.hosts[observed.node]
+    runner = session.observer.placement(observed.node).runner
+    evidence = StopEvidence(observed, runner, log)
     if isinstance(runner, StaticPod) and evidence.times(*log_events.SIGNALS):
         evidence = replace(evidence, kubelet=_read_kubelet(host))
     if told_to_stop(evidence) is None:
         return None
-    booted_at = 0.0 if seen.booted is None else seen.clock - seen.booted
+    booted_at = 0.0 if observed.booted is None else observed.clock - observed.booted
     return told_to_stop(replace(evidence, ours_until=max(booted_at, _last_task(host) + TASK_DELAY)))
 
 

@@ -22,7 +22,7 @@ from ..session.session import Session
 
 @dataclass(frozen=True)
 class NodeVersion:
-    """One node."""
+    """The version of etcd on one node."""
 
     name: str
     runs: Version | None
@@ -49,7 +49,7 @@ class Versions:
     unlisted: tuple[Version, ...]
     """The versions in use or in the inventory that are newer than the table. No advisory does not mean clean."""
     date: str
-    """Of the built-in table."""
+    """The date of the built-in table."""
 
     @property
     def running(self) -> dict[str, Version]:
@@ -73,51 +73,63 @@ def looked_up(session: Session) -> Versions:
             nodes.append(NodeVersion(node.name, None, state.unreachable.get(node.name, "")))
             continue
         runs = version_of(link, host)
-        nodes.append(
-            NodeVersion(
-                node.name, runs, odd="" if runs else release_of(link, host) or "", offer=offers.get(node.name)
-            )
-        )
+        odd_release = "" if runs else (release_of(link, host) or "")
+        nodes.append(NodeVersion(node.name, runs, odd=odd_release, offer=offers.get(node.name)))
     running = {node.name: node.runs for node in nodes if node.runs}
     odd = {node.name: node.odd for node in nodes if node.odd}
     concerned = running or dict.fromkeys(state.hosts.keys() - odd.keys(), cluster.version)
     newest = tuple(versions.newest(line) for line in versions.lines())
+    hits = advisories.affecting(concerned)
+    if odd:
+        advice = tuple(
+            Coded("unknown-version", f"{name} {unreleased_advice(link, odd[name])}") for name in odd
+        )
+    elif offers:
+        advice = tuple(_from_distribution(running, offers))
+    else:
+        advice = _advice(running, state, cluster)
+    unlisted = sorted(
+        version for version in {*running.values(), cluster.version} if not versions.listed(version)
+    )
     return Versions(
-        cluster.name,
-        cluster.version,
-        tuple(nodes),
-        newest,
-        advisories.affecting(concerned),
-        tuple(Coded("unknown-version", f"{name} {unreleased_advice(link, odd[name])}") for name in odd)
-        or (tuple(_from_distribution(running, offers)) if offers else _advice(running, state, cluster)),
-        tuple(sorted(each for each in {*running.values(), cluster.version} if not versions.listed(each))),
-        versions.date(),
+        cluster=cluster.name,
+        wanted=cluster.version,
+        nodes=tuple(nodes),
+        newest=newest,
+        hits=hits,
+        advice=advice,
+        unlisted=tuple(unlisted),
+        date=versions.date(),
     )
 
 
 def _offers(session: Session, state: ClusterState) -> dict[str, Offer]:
-    """Ask the hosts by the package lists that they have."""
+    """Ask each host which etcd its present package lists offer."""
     version = str(session.cluster.version)
     hosts = {name: session.fleet.hosts[name] for name in state.hosts}
-    found = session.fleet.spread(
+    results = session.fleet.spread(
         hosts, lambda host: offer(host, state.hosts[host.name].builds.get(version, ""))
     )
-    return answered(found, "look for etcd packages")[0]
+    offers, _ = answered(results, "look for etcd packages")
+    return offers
 
 
 def _from_distribution(running: dict[str, Version], offers: dict[str, Offer]) -> Iterator[Coded]:
     """Advise only what the hosts can get. A distribution fixes bugs in rebuilds, which the advisories do not know."""
     offered = {each.version for each in offers.values()}
-    if (
-        running
-        and len(offered) == 1
-        and all(offered)
-        and (target := Version.parse(min(offered))) > min(running.values())
-    ):
-        yield Coded("newer-patch", f"the distribution offers etcd {target}: {_to(running, target)}")
-    elif rebuilt := [
-        name for name, each in offers.items() if each.newer and each.version == str(running.get(name))
-    ]:
+    if running and len(offered) == 1 and all(offered):
+        target = Version.parse(min(offered))
+        if target > min(running.values()):
+            yield Coded(
+                "newer-patch", f"the distribution offers etcd {target}: {_command_for(running, target)}"
+            )
+            return
+    rebuilt = [
+        name
+        for name, package in offers.items()
+        if package.newer and package.version == str(running.get(name))
+    ]
+    if rebuilt:
         yield Coded(
             "newer-patch", f"the distribution has a newer build for {', '.join(rebuilt)}: run `deploy`"
         )
@@ -129,42 +141,44 @@ def _advice(running: dict[str, Version], state: ClusterState, cluster: ClusterSp
         return tuple(_for_owner(running))
     if not running and len(state.hosts) < len(cluster.nodes):
         return ()
-    return *coded("downgrade-unfinished", downgrade_notes(state)), *_fix(running, cluster.version)
+    return *coded("downgrade-unfinished", downgrade_notes(state)), *_upgrade_advice(running, cluster.version)
 
 
 def _for_owner(running: dict[str, Version]) -> Iterator[Coded]:
     """The version of an attached cluster is its owner's choice, so only known bugs are a reason for advice."""
-    if running and (clean := _clean(min(running.values()), max(running.values()))):
+    if running and (clean := _next_clean(min(running.values()), max(running.values()))):
         yield Coded(
             "known-bugs",
             f"etcd {clean} fixes all advisories in the built-in list: upgrade with the cluster's own tool",
         )
 
 
-def _fix(running: dict[str, Version], wanted: Version) -> Iterator[Coded]:
+def _upgrade_advice(running: dict[str, Version], wanted: Version) -> Iterator[Coded]:
     """Say how to get to a version without known vulnerabilities."""
-    found = sorted(set(running.values())) or [wanted]
-    if found != [wanted]:
-        known = " and ".join(map(str, found))
-        fix = advise_one_version(found, wanted) if len(found) > 1 else _to(running, wanted)
+    in_use = sorted(set(running.values())) or [wanted]
+    if in_use != [wanted]:
+        known = " and ".join(map(str, in_use))
+        fix = advise_one_version(in_use, wanted) if len(in_use) > 1 else _command_for(running, wanted)
         yield Coded("other-version", f"the inventory asks for {wanted}, but members run {known}: {fix}")
-    if found[-1].line not in versions.lines():
-        said = f"etcdctl-remote does not know the minor version of etcd {found[-1]}"
-        yield Coded("unknown-version", f"{said}; a newer etcdctl-remote may")
+    if in_use[-1].line not in versions.lines():
+        message = f"etcdctl-remote does not know the minor version of etcd {in_use[-1]}"
+        yield Coded("unknown-version", f"{message}; a newer etcdctl-remote may")
         return
-    low = next(version for version in found if version.line == found[-1].line)
-    same = versions.newest(low.line)
-    alive = low.line in versions.SAFE
-    if alive and low < same:
-        yield Coded("newer-patch", f"to get the newest patch: {_to(running, same)}")
-    if not alive or low < Version.parse(versions.SAFE[low.line]):
-        fix = _to(running, same if alive else versions.newest("3.5"))
+    low = next(version for version in in_use if version.line == in_use[-1].line)
+    newest_patch = versions.newest(low.line)
+    maintained = low.line in versions.SAFE
+    if maintained and low < newest_patch:
+        yield Coded("newer-patch", f"to get the newest patch: {_command_for(running, newest_patch)}")
+    if not maintained or low < Version.parse(versions.SAFE[low.line]):
+        fix = _command_for(running, newest_patch if maintained else versions.newest("3.5"))
         yield Coded("security-holes", f"to fix known security holes: {fix}")
-    if clean := _clean(found[0], found[-1]):
-        yield Coded("known-bugs", f"to fix all advisories in the built-in list: {_to(running, clean)}")
+    if clean := _next_clean(in_use[0], in_use[-1]):
+        yield Coded(
+            "known-bugs", f"to fix all advisories in the built-in list: {_command_for(running, clean)}"
+        )
 
 
-def _clean(low: Version, high: Version) -> Version | None:
+def _next_clean(low: Version, high: Version) -> Version | None:
     """Return the next version without advisories; None if it already runs, or if there is none."""
     if low == high and not advisories.affecting({"": low}):
         return None
@@ -174,14 +188,14 @@ def _clean(low: Version, high: Version) -> Version | None:
     )
 
 
-def _to(running: dict[str, Version], target: Version) -> str:
+def _command_for(running: dict[str, Version], target: Version) -> str:
     """Name the command that leads to the target, and its intermediate versions."""
     command = f"`upgrade --to {target}`"
     if not running:
         return f"set `version` to {target} in the inventory (no member runs)"
     if target < max(running.values()):
-        same = target.line == max(running.values()).line
-        return f"`downgrade --to {target if same else target.line}`"
+        same_minor = target.line == max(running.values()).line
+        return f"`downgrade --to {target if same_minor else target.line}`"
     try:
         stops = upgrade_path.upward(running, target)
     except Refused as refusal:
