@@ -56,16 +56,15 @@ class NodeReader:
         node = cluster.node(self._name)
         if problem is None:
             self._read_through(self._session.fleet.hosts[self._name])
-        alone = replace(
-            cluster, nodes=(replace(node, ssh=replace(node.ssh, timeout=min(node.ssh.timeout, 5))),)
-        )
-        known = node.address and (allows(cluster, "deploy") or problem is None)  # where its member listens
+        impatient = replace(node, ssh=replace(node.ssh, timeout=min(node.ssh.timeout, 5)))
+        alone = replace(cluster, nodes=(impatient,))
+        endpoint_known = node.address and (allows(cluster, "deploy") or problem is None)
         while True:
             if problem:
-                again = "" if known else "; start the view again when it is back"
-                self._failed(f"{bare(self._name, problem)}{again}")
+                again = "" if endpoint_known else "; start the view again when it is back"
+                self._record_failure(f"{bare(self._name, problem)}{again}")
             pause = AFTER_REFUSAL if isinstance(problem, LoginFailed | HostKeyRefused) else PERIOD
-            if isinstance(problem, NotOurs) or not known or self._stop.wait(pause):
+            if isinstance(problem, NotOurs) or not endpoint_known or self._stop.wait(pause):
                 return
             fleet, problems = Fleet.connect(alone, read_only=True, require_all=False, password=self._password)
             with closing(fleet):
@@ -73,7 +72,7 @@ class NodeReader:
                     self._read_through(fleet.hosts[self._name])
 
     def _read_through(self, host: Host) -> None:
-        """Return when the host does not answer."""
+        """Keep reading the member through this connection, until the host does not answer or the view ends."""
         cluster = self._session.observer.running(self._name)
         address = cluster.node(self._name).bind
         port = cluster.ports.client
@@ -81,19 +80,19 @@ class NodeReader:
             try:
                 tunnel = host.dial(address, port, DIAL_SECONDS)
             except ConnectionRefusedError:
-                self._failed(NOT_LISTENING, down=True)
+                self._record_failure(NOT_LISTENING, down=True)
             except PermissionError as error:
-                self._failed(str(error.strerror))
+                self._record_failure(str(error.strerror))
             except (OSError, Problem):
-                self._failed("its host does not answer")
+                self._record_failure("its host does not answer")
                 return
             else:
                 try:
                     self._read_member(host, tunnel, address, port)
                 except ConnectionRefusedError:
-                    self._failed(NOT_LISTENING, down=True)
+                    self._record_failure(NOT_LISTENING, down=True)
                 except ERRORS as error:
-                    self._failed(in_full(self._name, error))
+                    self._record_failure(in_full(self._name, error))
                 with suppress(OSError, EOFError):
                     tunnel.close()
             self._stop.wait(PERIOD / 2)
@@ -109,19 +108,18 @@ class NodeReader:
             while not self._stop.is_set():
                 if counters is None or time.monotonic() - counters.at >= METRICS - PERIOD / 2:
                     counters = Counters.read(pages.get("/metrics"), time.monotonic())
-                said = answers.asked(member, quorum=False)
-                self.latest = MemberReading(time.monotonic(), said.endpoint, said.members or (), counters)
+                answer = answers.asked(member, quorum=False)
+                self.latest = MemberReading(time.monotonic(), answer.endpoint, answer.members or (), counters)
                 if time.monotonic() - self._certificates_at > CERTIFICATES:
                     self._certificates_at = time.monotonic()
                     start_thread("watch-certificates", self._read_certificates, host)
-                self._stop.wait(
-                    PERIOD - time.monotonic() % PERIOD
-                )  # all at once, so that their indexes compare
+                # All readers wake at the same moment, so that the members' indexes can be compared.
+                self._stop.wait(PERIOD - time.monotonic() % PERIOD)
 
     def _read_certificates(self, host: Host) -> None:
         with suppress(Problem):
             observer = self._session.observer
             self.certificate_days = days_left(observer.certificates_of(host), observer.running(host.name).tls)
 
-    def _failed(self, error: str, *, down: bool = False) -> None:
+    def _record_failure(self, error: str, *, down: bool = False) -> None:
         self.latest = MemberReading(time.monotonic(), error=error, down=down)

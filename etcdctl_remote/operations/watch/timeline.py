@@ -17,8 +17,9 @@ from ...observed.state import quorum
 STALE = 2.0
 """Seconds without a reading after which a member is shown as not answering."""
 STEP = 10
+"""Seconds between two points of a graph."""
 STEPS = 30
-"""Graphs have a point for so many seconds, and so many points."""
+"""The number of points in a graph."""
 EVENTS = 50
 
 
@@ -36,14 +37,14 @@ class Counters:
 
     @classmethod
     def read(cls, text: str, at: float) -> Counters:
-        """Take them from an answer to /metrics."""
+        """Read the counters from an answer to /metrics."""
         return cls(
-            at,
-            metrics.total(text, "process_start_time_seconds"),
-            metrics.total(text, "etcd_mvcc_put_total") + metrics.total(text, "etcd_mvcc_delete_total"),
-            metrics.buckets(text, "etcd_disk_wal_fsync_duration_seconds"),
-            metrics.buckets(text, "etcd_network_peer_round_trip_time_seconds"),
-            metrics.total(text, "etcd_server_quota_backend_bytes"),
+            at=at,
+            started=metrics.total(text, "process_start_time_seconds"),
+            writes=metrics.total(text, "etcd_mvcc_put_total") + metrics.total(text, "etcd_mvcc_delete_total"),
+            fsync=metrics.buckets(text, "etcd_disk_wal_fsync_duration_seconds"),
+            round_trip=metrics.buckets(text, "etcd_network_peer_round_trip_time_seconds"),
+            quota=metrics.total(text, "etcd_server_quota_backend_bytes"),
         )
 
 
@@ -76,12 +77,14 @@ class MemberNow:
 
     @property
     def role(self) -> str:
-        """What it says of itself."""
+        """The role that the member reports for itself."""
         if self.status is None:
             return "down" if self.down else "unknown"
         if not self.status.leader:
             return "no leader"
-        return "leader" if self.status.leads else "learner" if self.status.learner else "voter"
+        if self.status.leads:
+            return "leader"
+        return "learner" if self.status.learner else "voter"
 
 
 @dataclass(frozen=True)
@@ -105,18 +108,21 @@ class Timeline:
 
     def advance(self, readings: Mapping[str, MemberReading], at: float, when: datetime) -> list[str]:
         """Compute the view at the monotonic time `at`; return what changed."""
-        fresh = {name: _unless_stale(each, at) for name, each in readings.items()}
-        seen = {name: each.status for name, each in fresh.items() if each.status}
-        newest = max(seen, key=lambda name: (bool(fresh[name].members), seen[name].raft_applied), default="")
-        self._listed = (fresh[newest].members if newest else ()) or self._listed
-        furthest = max((each.raft_index for each in seen.values()), default=0)
-        alarms = tuple(sorted({kind for each in seen.values() for _, kind in each.alarms}))
-        rows = [self._member(name, each, furthest) for name, each in fresh.items()]
-        known = {*fresh, *(each.member_id for each in seen.values())}
-        others = (each for each in self._listed if not known & {each.name, each.id})
-        rows += [MemberNow(each.name or f"{each.id:x}", None, "not in the inventory") for each in others]
+        fresh = {name: _unless_stale(reading, at) for name, reading in readings.items()}
+        statuses = {name: reading.status for name, reading in fresh.items() if reading.status}
+        if with_list := [name for name in statuses if fresh[name].members]:
+            newest = max(with_list, key=lambda name: statuses[name].raft_applied)
+            self._listed = fresh[newest].members
+        furthest = max((status.raft_index for status in statuses.values()), default=0)
+        alarms = tuple(sorted({kind for status in statuses.values() for _, kind in status.alarms}))
+        rows = [self._member(name, reading, furthest) for name, reading in fresh.items()]
+        known = {*fresh, *(status.member_id for status in statuses.values())}
+        others = (member for member in self._listed if not known & {member.name, member.id})
+        rows += [
+            MemberNow(member.name or f"{member.id:x}", None, "not in the inventory") for member in others
+        ]
         before = self.now
-        self.now = ClusterNow(self._state(fresh, alarms), self._leader(seen), alarms, tuple(rows))
+        self.now = ClusterNow(self._state(fresh, alarms), self._leader(statuses), alarms, tuple(rows))
         changes = list(_changes(before, self.now))
         self.events.extend((when, change) for change in changes)
         return changes
@@ -133,13 +139,11 @@ class Timeline:
         whole = {each.id for each in self._listed} == following and len(following) == len(readings)
         return cluster_state(has_quorum, alarms, all_healthy=whole and len(clusters) == 1)
 
-    def _leader(self, seen: Mapping[str, Endpoint]) -> str:
-        names = {each.id: each.name for each in self._listed} | {
-            each.member_id: name for name, each in seen.items()
-        }
-        latest = max(
-            (each for each in seen.values() if each.leader), key=lambda each: each.raft_term, default=None
-        )
+    def _leader(self, statuses: Mapping[str, Endpoint]) -> str:
+        names = {member.id: member.name for member in self._listed}
+        names |= {status.member_id: name for name, status in statuses.items()}
+        following = (status for status in statuses.values() if status.leader)
+        latest = max(following, key=lambda status: status.raft_term, default=None)
         return names.get(latest.leader, f"{latest.leader:x}") if latest else ""
 
     def _member(self, name: str, reading: MemberReading, furthest: int) -> MemberNow:
@@ -149,22 +153,30 @@ class Timeline:
             return MemberNow(name, reading.status, reading.error, reading.down)
         if not past or last.at - past[-1].at >= STEP or last.started != past[-1].started:
             past.append(last)
-        own = [each for each in past if each.started == last.started]
-        recent = next((each for each in reversed(own) if last.at - each.at >= STEP / 2), own[0])
+        since_start = [counters for counters in past if counters.started == last.started]
+        recent = next(
+            (counters for counters in reversed(since_start) if last.at - counters.at >= STEP / 2),
+            since_start[0],
+        )
         spans = [*pairwise(past), (recent, last)]
 
         def series(measure: Callable[[Counters, Counters], float | None]) -> list[float | None]:
-            return [measure(a, b) if a.started == b.started and b.at > a.at else None for a, b in spans]
+            return [
+                measure(old, new) if old.started == new.started and new.at > old.at else None
+                for old, new in spans
+            ]
 
         return MemberNow(
             name,
             reading.status,
             lag=max(0, furthest - reading.status.raft_applied),
             quota=last.quota,
-            writes=series(lambda a, b: (b.writes - a.writes) / (b.at - a.at)),
-            fsync=series(lambda a, b: metrics.percentile(0.99, b.fsync, a.fsync)),
-            # etcd measures it only twice a minute
-            round_trip=metrics.percentile(0.99, last.round_trip, own[0].round_trip if len(own) > 6 else {}),
+            writes=series(lambda old, new: (new.writes - old.writes) / (new.at - old.at)),
+            fsync=series(lambda old, new: metrics.percentile(0.99, new.fsync, old.fsync)),
+            # etcd measures the round trip only twice a minute.
+            round_trip=metrics.percentile(
+                0.99, last.round_trip, since_start[0].round_trip if len(since_start) > 6 else {}
+            ),
         )
 
 
@@ -172,19 +184,19 @@ def _unless_stale(reading: MemberReading, at: float) -> MemberReading:
     return MemberReading(at, error="no answer") if reading.status and at - reading.at > STALE else reading
 
 
-def _changes(before: ClusterNow, now: ClusterNow) -> Iterator[str]:
-    had = {each.name: each for each in before.members}
-    for each in now.members:
-        was = had.get(each.name)
-        if each.status is None and (was is None or was.status):
-            yield f"{each.name} {'is down' if each.down else 'cannot be seen'}: {each.error}"
-        elif each.status and was and was.status is None:
-            yield f"{each.name} is back, with etcd {each.status.version}"
-    if now.leader != before.leader:
-        yield f"{now.leader} is the leader" if now.leader else "no leader is seen"
-    yield from (f"the alarm {kind} stops all writes" for kind in now.alarms if kind not in before.alarms)
+def _changes(before: ClusterNow, after: ClusterNow) -> Iterator[str]:
+    earlier = {member.name: member for member in before.members}
+    for member in after.members:
+        previous = earlier.get(member.name)
+        if member.status is None and (previous is None or previous.status):
+            yield f"{member.name} {'is down' if member.down else 'cannot be seen'}: {member.error}"
+        elif member.status and previous and previous.status is None:
+            yield f"{member.name} is back, with etcd {member.status.version}"
+    if after.leader != before.leader:
+        yield f"{after.leader} is the leader" if after.leader else "no leader is seen"
+    yield from (f"the alarm {kind} stops all writes" for kind in after.alarms if kind not in before.alarms)
     yield from (
-        f"the alarm {kind} is cleared" for kind in before.alarms if kind not in now.alarms and now.leader
+        f"the alarm {kind} is cleared" for kind in before.alarms if kind not in after.alarms and after.leader
     )
-    if now.state != before.state:
-        yield f"the cluster is {now.state}" if now.state != "unknown" else "the cluster cannot be checked"
+    if after.state != before.state:
+        yield f"the cluster is {after.state}" if after.state != "unknown" else "the cluster cannot be checked"

@@ -35,9 +35,9 @@ class Watch:
 
     @property
     def certificate_days(self) -> int | None:
-        """Until the first certificate of a node expires."""
-        found = (reader.certificate_days for reader in self.readers.values())
-        return min((days for days in found if days is not None), default=None)
+        """The days until the first certificate of a node expires."""
+        by_node = (reader.certificate_days for reader in self.readers.values())
+        return min((days for days in by_node if days is not None), default=None)
 
     def advance(self) -> Sequence[str]:
         """Bring the view up to date, and return what changed."""
@@ -58,13 +58,13 @@ class Passwords:
         self._typed = dict[str, Secret]()
 
     def ask(self, prompt: str) -> Secret:
-        """Ask, and remember."""
+        """Ask for a password, and remember the answer."""
         if self._ask:
             self._typed[prompt] = self._ask(prompt)
         return self.repeat(prompt)
 
     def repeat(self, prompt: str) -> Secret:
-        """Failed if this was never asked."""
+        """Return the earlier answer to this prompt. Raises Failed if there is none."""
         if prompt not in self._typed:
             raise Failed(f"the {prompt} is needed: start `status --watch` again, in a terminal")
         return self._typed[prompt]
