@@ -86,18 +86,18 @@ def diagnose(session: Session, since: int) -> Findings:
     observing: Future[ClusterState | None] = started(
         lambda: session.observer.examined(settled(session, within=SHORT_SETTLE))
     )
-    placed = session.observer.placement
+    placement = session.observer.placement
     counters = start("the host's counters", lambda host: _host_samples(session, host))
     pages = start("etcd's metrics", lambda host: _metric_samples(session, host))
-    logs = start("etcd's log", lambda host: log_events.read(host, since, placed(host.name).runner))
-    wals = start("the size of its write-ahead log", lambda host: measure(placed(host.name).wal, host))
+    logs = start("etcd's log", lambda host: log_events.read(host, since, placement(host.name).runner))
+    wals = start("the size of its write-ahead log", lambda host: measure(placement(host.name).wal, host))
 
-    now = result("the members' state", observing, None) or _last_seen(session)
-    told = started(lambda: find_told_to_stop(session, now, read_recent_logs(session, now)))
-    down = tuple(name for name, seen in now.hosts.items() if not seen.unit.running)
+    state = result("the members' state", observing, None) or _last_seen(session)
+    told = started(lambda: find_told_to_stop(session, state, read_recent_logs(session, state)))
+    down = tuple(name for name, seen in state.hosts.items() if not seen.unit.running)
     members = tuple(
         _member(
-            now.hosts.get(name, HostState(name)),
+            state.hosts.get(name, HostState(name)),
             result(*counters[name], Samples()),
             Samples() if name in down else result(*pages[name], Samples()),
             result(*logs[name], Log(complete_since=math.inf)),
@@ -106,14 +106,16 @@ def diagnose(session: Session, since: int) -> Findings:
         for name in hosts
     )
     evidence = Evidence(session.cluster, members, time.time() - since, time.time())
-    own = [
-        (gap, member.node) for member in members if member.node not in down for gap in _gaps(evidence, member)
-    ]
-    gaps += (f"{' '.join(node for same, node in own if same == gap)}: {gap}" for gap in dict(own))
-    found = with_outages(session.cluster, now, [*_failed_writes(session, now), *causes(evidence)])
+    nodes_by_gap: dict[str, list[str]] = {}
+    for member in members:
+        if member.node not in down:
+            for gap in _gaps(evidence, member):
+                nodes_by_gap.setdefault(gap, []).append(member.node)
+    gaps += (f"{' '.join(nodes)}: {gap}" for gap, nodes in nodes_by_gap.items())
+    found_causes = with_outages(session.cluster, state, [*_failed_writes(session, state), *causes(evidence)])
     told_to_stop = result("the signals that etcd received", told, {})
-    found = with_stop_signals(found, told_to_stop)
-    return Findings(evidence, tuple(timeline(evidence)), tuple(found), tuple(gaps), down)
+    found_causes = with_stop_signals(found_causes, told_to_stop)
+    return Findings(evidence, tuple(timeline(evidence)), tuple(found_causes), tuple(gaps), down)
 
 
 def _failed_writes(session: Session, state: ClusterState) -> Iterator[FoundCause]:
@@ -155,14 +157,21 @@ def _last_seen(session: Session) -> ClusterState:
     return ClusterState(hosts, late | {name: bare(name, why) for name, why in session.unreachable.items()})
 
 
-def _member(seen: HostState, host: Samples, measured: Samples, log: Log, wal: WalSize) -> MemberEvidence:
-    ahead = seen.clock - seen.asked_at
-    if seen.clock and abs(ahead) > SKEW:
+def _member(observed: HostState, host: Samples, measured: Samples, log: Log, wal: WalSize) -> MemberEvidence:
+    ahead = observed.clock - observed.asked_at
+    if observed.clock and abs(ahead) > SKEW:
         log = replace(log, events=tuple(replace(event, at=event.at - ahead) for event in log.events))
-    id = seen.member_id or (seen.marker.member_id if seen.marker else None)
-    booted_at = None if seen.booted is None else seen.asked_at - seen.booted
+    id = observed.member_id or (observed.marker.member_id if observed.marker else None)
+    booted_at = None if observed.booted is None else observed.asked_at - observed.booted
     return MemberEvidence(
-        seen.node, f"{id:x}" if id else "?", host, measured, log, booted_at, bool(seen.unit.frozen), wal
+        node=observed.node,
+        id=f"{id:x}" if id else "?",
+        host=host,
+        metrics=measured,
+        log=log,
+        booted_at=booted_at,
+        frozen=bool(observed.unit.frozen),
+        wal=wal,
     )
 
 

@@ -13,6 +13,10 @@ from ...observed.member.log_events import Log
 _COUNTER = re.compile(r"^([-\w.:,\[\]%]{1,200}) ([0-9]{1,20}(?:\.[0-9]{1,9})?)$", re.M | re.A)
 
 
+def _read_counters(sample: str) -> dict[str, float]:
+    return {name: float(value) for name, value in _COUNTER.findall(sample)}
+
+
 @dataclass(frozen=True)
 class Samples:
     """Counters by name, read twice. One that is missing counts as 0."""
@@ -23,8 +27,8 @@ class Samples:
     @classmethod
     def parse(cls, text: str) -> Samples:
         """Read the output of `diagnose/sample.sh`."""
-        parts = text.partition("\n@@second\n")[::2]
-        return cls(*({name: float(value) for name, value in _COUNTER.findall(part)} for part in parts))
+        first, _, second = text.partition("\n@@second\n")
+        return cls(_read_counters(first), _read_counters(second))
 
     def __getitem__(self, name: str) -> float:
         return self.second.get(name, 0.0)

@@ -18,7 +18,7 @@ class MeasuredLink:
 
     other: str
     round_trip: float
-    """Now, on the busiest connection: the average of an idle one is out of date."""
+    """The present round trip on the busiest connection. The average of an idle connection is out of date."""
     least: float
     """The fastest round trip of the last minutes."""
     sent: float
@@ -47,14 +47,15 @@ def links(member: MemberEvidence, evidence: Evidence) -> Iterator[MeasuredLink]:
             and source.host.rise(f"peer.data_segs_out:{ends}")
         ]
         if used:
+            _, round_trip = max(
+                (host.rise(f"peer.data_segs_out:{ends}"), host[f"peer.rtt:{ends}"]) for host, ends in used
+            )
             yield MeasuredLink(
                 other.node,
-                max(
-                    (host.rise(f"peer.data_segs_out:{ends}"), host[f"peer.rtt:{ends}"]) for host, ends in used
-                )[1],
-                min(host[f"peer.minrtt:{ends}"] for host, ends in used),
-                sum(host.rise(f"peer.data_segs_out:{ends}") for host, ends in used),
-                sum(host.rise(f"peer.retrans:{ends}") for host, ends in used),
+                round_trip=round_trip,
+                least=min(host[f"peer.minrtt:{ends}"] for host, ends in used),
+                sent=sum(host.rise(f"peer.data_segs_out:{ends}") for host, ends in used),
+                resent=sum(host.rise(f"peer.retrans:{ends}") for host, ends in used),
             )
 
 
@@ -66,13 +67,15 @@ def blamed(
     That is the end with more bad links, and else the one with less traffic on good links: followers hardly talk to
     each other, so a follower's second link proves little.
     """
-    every = {each.node: list(links(each, evidence)) for each in evidence.members}
+    by_node = {each.node: list(links(each, evidence)) for each in evidence.members}
 
     def suspicion(node: str) -> tuple[int, float, str]:
-        return sum(map(bad, every[node])), -sum(link.sent for link in every[node] if not bad(link)), node
+        bad_links = sum(map(bad, by_node[node]))
+        good_traffic = sum(link.sent for link in by_node[node] if not bad(link))
+        return bad_links, -good_traffic, node
 
     return [
-        link for link in every[member.node] if bad(link) and suspicion(member.node) > suspicion(link.other)
+        link for link in by_node[member.node] if bad(link) and suspicion(member.node) > suspicion(link.other)
     ]
 
 
@@ -80,15 +83,15 @@ def absences(member: MemberEvidence, evidence: Evidence) -> Iterator[Absence]:
     """List the times in which another member gave up waiting for this one."""
     known_from = max(evidence.since, member.log.complete_since)
     for other in evidence.others(member):
-        about = [each for each in other.log.events if each.get("peer-id") == member.id]
-        for lost in (
-            each for each in about if each.kind is EventKind.PEER_LOST and "timeout" in each.get("error")
-        ):
-            back = (each.at for each in about if each.kind is EventKind.PEER_BACK and each.at >= lost.at)
+        events = [event for event in other.log.events if event.get("peer-id") == member.id]
+        for lost in events:
+            if lost.kind is not EventKind.PEER_LOST or "timeout" not in lost.get("error"):
+                continue
+            back = (event.at for event in events if event.kind is EventKind.PEER_BACK and event.at >= lost.at)
             began = lost.at - READ_TIMEOUT
             ended = min(back, default=evidence.now)
             restarted = any(
-                began < each.at < ended + 1 for each in member.log.of(EventKind.STARTING, EventKind.EXITED)
+                began < event.at < ended + 1 for event in member.log.of(EventKind.STARTING, EventKind.EXITED)
             )
             # A member that was itself away finds, when it returns, that all its peers have been silent.
             if not restarted and began > known_from and ended - lost.at > 1:

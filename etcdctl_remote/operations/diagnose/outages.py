@@ -28,25 +28,25 @@ ALARM = CauseKind("alarm", "an alarm")
 NO_QUORUM = CauseKind("no-quorum", "a member without a quorum")
 NO_RESPONSE = CauseKind("no-response", "a member that does not respond")
 SYMPTOMS = (NO_QUORUM, NO_RESPONSE)
-"""Any other cause that lasts may explain these."""
+"""The findings that any other lasting cause may explain."""
 
 
 def with_outages(cluster: ClusterSpec, state: ClusterState, slow: Sequence[FoundCause]) -> list[FoundCause]:
-    """Add them to the causes of slowness: outages first, and mere symptoms after the causes that last."""
-    found = list(_outages(cluster, state))
+    """Add the outages to the causes of slowness: outages first, and mere symptoms after the causes that last."""
+    outages = list(_outages(cluster, state))
     return [
-        *(each for each in found if each.rule not in SYMPTOMS),
-        *(each for each in slow if each.sign.at is None),
-        *(each for each in found if each.rule in SYMPTOMS),
-        *(each for each in slow if each.sign.at is not None),
+        *(cause for cause in outages if cause.rule not in SYMPTOMS),
+        *(cause for cause in slow if cause.sign.at is None),
+        *(cause for cause in outages if cause.rule in SYMPTOMS),
+        *(cause for cause in slow if cause.sign.at is not None),
     ]
 
 
-def with_stop_signals(found: Sequence[FoundCause], told: Mapping[str, ToldToStop]) -> list[FoundCause]:
+def with_stop_signals(causes: Sequence[FoundCause], told: Mapping[str, ToldToStop]) -> list[FoundCause]:
     """Put the members that are told to stop first. systemd counts their restarts as it counts those after a crash."""
     return [
         *(FoundCause(TOLD_TO_STOP, node, Sign(f"etcd {each.seen}", each.fix)) for node, each in told.items()),
-        *(each for each in found if not (each.node in told and each.rule is CRASHING)),
+        *(each for each in causes if not (each.node in told and each.rule is CRASHING)),
     ]
 
 
@@ -54,11 +54,11 @@ def _outages(cluster: ClusterSpec, state: ClusterState) -> Iterator[FoundCause]:
     members = rows(cluster, state, {})
     for row in members:
         joined = listed(state, row) or not state.members or (row.node in state.installed)
-        if row.node and joined and (found := _outage(state, row)):
-            cause, seen = found
+        if row.node and joined and (outage := _outage(state, row)):
+            cause, description = outage
             start = wording_of(cluster, state).say(Remedy.START, row.node)
             advice = f"; if it was only stopped, {start}" if cause is STOPPED else ""
-            yield FoundCause(cause, row.node, Sign(seen, f"`status` says why, and what to do{advice}"))
+            yield FoundCause(cause, row.node, Sign(description, f"`status` says why, and what to do{advice}"))
     for alarm in standing(state, members):
         yield FoundCause(ALARM, alarm.who, Sign(f"{alarm.kind} is active", alarm.fix))
 
@@ -81,7 +81,7 @@ def _outage(state: ClusterState, row: StatusRow) -> tuple[CauseKind, str] | None
 
 
 def _crashing(unit: UnitState) -> bool:
-    """Also between two crashes, when a young process runs."""
+    """Whether etcd keeps crashing. Between two crashes, a young process may be running."""
     if unit.running:
         return unit.crashes > 1 and unit.age is not None and unit.age < YOUNG
     return unit.sub == "auto-restart"

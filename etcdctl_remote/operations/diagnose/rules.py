@@ -77,12 +77,12 @@ def busy_neighbour(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]
     stolen = host.ratio("steal", "ticks")
     name, ticks = host.fastest("ticks")
     if stolen >= 0.2:
-        said = f"the hypervisor gave {stolen:.0%} of this host's CPU time to other machines (steal)"
-        yield Sign(said, "move the VM, or give it dedicated cores")
+        description = f"the hypervisor gave {stolen:.0%} of this host's CPU time to other machines (steal)"
+        yield Sign(description, "move the VM, or give it dedicated cores")
     elif waited >= 0.5 and host.ratio("waited", "ran") >= 4 and ticks >= 30:
-        said = f"etcd's threads waited {seconds(waited)} a second for a CPU, while {name} used {ticks:.0f}% of a core"
+        description = f"etcd's threads waited {seconds(waited)} a second for a CPU, while {name} used {ticks:.0f}% of a core"
         help = f"move {name} to another host, or {wording_of(evidence.cluster).say(Remedy.MORE_CPU)}"
-        yield Sign(said + _pressure(member, "cpu"), help)
+        yield Sign(description + _pressure(member, "cpu"), help)
 
 
 def paused(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
@@ -91,8 +91,8 @@ def paused(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
     help = "a VM snapshot or migration does that, or a signal: do those to one member at a time, and never to the leader"
     for away in absences(member, evidence):
         if not away.running and away.ended < evidence.now:
-            said = f"{away.witness} heard nothing from it for {seconds(away.ended - away.began)}"
-            yield Sign(f"{said}, in which it logged nothing and did not restart", help, away.ended)
+            description = f"{away.witness} heard nothing from it for {seconds(away.ended - away.began)}"
+            yield Sign(f"{description}, in which it logged nothing and did not restart", help, away.ended)
     for late in member.log.of(EventKind.LATE_HEARTBEAT):
         synced = any(abs(each.at - late.at) < 1 for each in member.log.of(EventKind.SLOW_SYNC))
         if late.seconds >= 2 and not synced and not logged(member, late.at - late.seconds, late.at - 0.5):
@@ -112,8 +112,10 @@ def slow_disk(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
         others = ", ".join(
             f"{node} {took:.1f} ms" for node, took in times.items() if took and node != member.node
         )
-        said = f"a sync of its log takes {times[member.node]:.0f} ms, where etcd needs under 10"
-        yield Sign(f"{said}{f' ({others})' if others else ''}{beside}", help)
+        description = f"a sync of its log takes {times[member.node]:.0f} ms, where etcd needs under 10"
+        if others:
+            description += f" ({others})"
+        yield Sign(description + beside, help)
     elif host["blocked"] and host.first.get("blocked") and metrics["syncs"] and not metrics.rise("syncs"):
         yield Sign(
             f"etcd waited for the disk in both samples, and finished no sync between them{beside}", help
@@ -130,11 +132,13 @@ def large_lists(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
     by_prefix: dict[str, list[tuple[LogEvent, int, int]]] = defaultdict(list)
     clients: dict[str, set[str]] = defaultdict(set)
     for event in member.log.of(EventKind.SLOW_APPLY, EventKind.SLOW_REQUEST):
-        if asked := _RANGE.match(event.get("request") or event.get("request content")):
-            clients[asked[1]] |= {untrusted.key(far_end(event.get("remote")).encode())} - {""}
-            answer = _RESPONSE.match(event.get("response"))
-            if answer and (int(answer[1]) >= 1000 or int(answer[2]) >= 1 << 22):
-                by_prefix[asked[1]].append((event, int(answer[1]), int(answer[2])))
+        if request := _RANGE.match(event.get("request") or event.get("request content")):
+            prefix = request[1]
+            clients[prefix] |= {untrusted.key(far_end(event.get("remote")).encode())} - {""}
+            if response := _RESPONSE.match(event.get("response")):
+                keys, answered = map(int, response.groups())
+                if keys >= 1000 or answered >= 1 << 22:
+                    by_prefix[prefix].append((event, keys, answered))
     ends, rate = member.host.fastest("client.bytes_acked")
     for prefix, lists in by_prefix.items():
         event, keys, answered = lists[-1]
@@ -142,10 +146,10 @@ def large_lists(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
             lasts = evidence.now - event.at < 10
             who = ", ".join(sorted(clients[prefix])[:5]) or "a client whose address etcd did not log"
             busiest = f"; {far_end(ends)} receives {size(rate)} a second" if lasts and rate >= 1 << 20 else ""
-            said = f"{who} listed {untrusted.key(prefix.encode())} at least {len(lists)} times"
+            description = f"{who} listed {untrusted.key(prefix.encode())} at least {len(lists)} times"
             numbers = f"{keys:,} keys and {size(answered)} in {seconds(event.seconds)}{busiest}"
             help = "let that client watch the prefix, or read it in pages with a limit"
-            yield Sign(f"{said}: {numbers}", help, None if lasts else event.at)
+            yield Sign(f"{description}: {numbers}", help, None if lasts else event.at)
 
 
 def many_logins(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
@@ -164,11 +168,12 @@ def many_watches(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
     metrics = member.metrics
     if metrics["watches"] >= 3000 or metrics["streams"] >= 1000:
         streams = counted(int(metrics["streams"]), "stream")
-        said = f"{metrics['watches']:,.0f} watches are open in {streams}, and etcd uses {size(metrics['memory'])}"
+        description = f"{metrics['watches']:,.0f} watches are open in {streams}, and etcd uses {size(metrics['memory'])}"
         for client, count in Counter(map(far_end, member.host.items("client.bytes_acked"))).most_common(1):
-            said += f"; {client} has {count:,} connections" if count >= 100 else ""
+            if count >= 100:
+                description += f"; {client} has {count:,} connections"
         yield Sign(
-            said,
+            description,
             "let clients cancel the watches that they no longer need, and watch a prefix instead of each key",
         )
 
@@ -203,12 +208,17 @@ def bad_link(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
     if allows(evidence.cluster, "check"):
         help += "; `check` tests the ports"
     for bad, describe in _LINK_FAULTS:
-        if found := blamed(member, evidence, bad):
-            yield Sign("; ".join(map(describe, found)), help)
+        if bad_links := blamed(member, evidence, bad):
+            yield Sign("; ".join(map(describe, bad_links)), help)
     gone = [away for away in absences(member, evidence) if away.running]
-    for away in gone if len({away.witness for away in gone}) == len(evidence.others(member)) else ():
-        said = f"it ran, but {away.witness} heard nothing from it for {seconds(away.ended - away.began)}"
-        yield Sign(said, help, away.ended if away.ended < evidence.now else None)
+    witnesses = {away.witness for away in gone}
+    if len(witnesses) != len(evidence.others(member)):
+        return
+    for away in gone:
+        description = (
+            f"it ran, but {away.witness} heard nothing from it for {seconds(away.ended - away.began)}"
+        )
+        yield Sign(description, help, away.ended if away.ended < evidence.now else None)
 
 
 _LINK_FAULTS: tuple[tuple[Callable[[MeasuredLink], bool], Callable[[MeasuredLink], str]], ...] = (
@@ -240,7 +250,10 @@ class CauseKind:
 
 @dataclass(frozen=True)
 class Rule(CauseKind):
-    """`unless` names earlier rules whose cause, on the same host and at the same time, also gives these numbers."""
+    """A cause of slowness, and the function that finds its signs.
+
+    `unless` names earlier rules whose cause, on the same host and at the same time, would give the same signs.
+    """
 
     signs: Callable[[MemberEvidence, Evidence], Iterator[Sign]]
     unless: tuple[str, ...] = ()
@@ -277,11 +290,17 @@ def causes(evidence: Evidence) -> list[FoundCause]:
     def when(sign: Sign) -> float:
         return evidence.now if sign.at is None else sign.at
 
-    found: list[FoundCause] = []
+    findings: list[FoundCause] = []
     for rule in RULES:
         for member in evidence.members:
-            roots = [when(c.sign) for c in found if c.node == member.node and c.rule.code in rule.unless]
+            explained_at = [
+                when(cause.sign)
+                for cause in findings
+                if cause.node == member.node and cause.rule.code in rule.unless
+            ]
             signs = rule.signs(member, evidence)
-            if own := [each for each in signs if all(abs(when(each) - at) > SAME_TIME for at in roots)]:
-                found.append(FoundCause(rule, member.node, max(own, key=when)))
-    return sorted(found, key=lambda cause: -when(cause.sign))
+            if unexplained := [
+                sign for sign in signs if all(abs(when(sign) - at) > SAME_TIME for at in explained_at)
+            ]:
+                findings.append(FoundCause(rule, member.node, max(unexplained, key=when)))
+    return sorted(findings, key=lambda cause: -when(cause.sign))

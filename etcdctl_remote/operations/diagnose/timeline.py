@@ -33,10 +33,11 @@ class Moment:
 
 def timeline(evidence: Evidence) -> list[Moment]:
     """List all moments, oldest first."""
-    own = (
-        moment for each in evidence.members for moment in (*_restarts(each, evidence), *_slow_periods(each))
-    )
-    return sorted((*_elections(evidence), *own))
+    moments = list(_elections(evidence))
+    for member in evidence.members:
+        moments += _restarts(member, evidence)
+        moments += _slow_periods(member)
+    return sorted(moments)
 
 
 def _elections(evidence: Evidence) -> Iterator[Moment]:
@@ -45,14 +46,13 @@ def _elections(evidence: Evidence) -> Iterator[Moment]:
     transfers = [event.at for event in events if event.kind is EventKind.TRANSFERRED]
     terms: dict[tuple[str, str], float] = {}
     for event in sorted(events, key=lambda event: event.at):
-        if event.kind in (EventKind.ELECTED, EventKind.LEADER_CHANGED) and (
-            found := _LEADER.search(event.text)
-        ):
-            terms.setdefault((found[1], found[2]), event.at)
+        names_leader = event.kind in (EventKind.ELECTED, EventKind.LEADER_CHANGED)
+        if names_leader and (match := _LEADER.search(event.text)):
+            id, term = match.groups()
+            terms.setdefault((id, term), event.at)
     for (id, term), at in terms.items():
-        how = (
-            "was handed leadership" if any(abs(at - each) < 2 for each in transfers) else "is elected leader"
-        )
+        transferred = any(abs(at - transfer) < 2 for transfer in transfers)
+        how = "was handed leadership" if transferred else "is elected leader"
         yield Moment(at, evidence.name(id), f"{how} (term {term})")
 
 
@@ -65,7 +65,7 @@ def _restarts(member: MemberEvidence, evidence: Evidence) -> Iterator[Moment]:
 
 
 def _slow_periods(member: MemberEvidence) -> Iterator[Moment]:
-    """A single slow request is normal, and no period."""
+    """Group a member's slow events into periods. A single slow request is normal, and is left out."""
     periods: list[list[LogEvent]] = []
     for event in member.log.of(*SLOW):
         if not periods or event.at - periods[-1][-1].at > GAP:
@@ -76,5 +76,5 @@ def _slow_periods(member: MemberEvidence) -> Iterator[Moment]:
         if len(events) >= 3 or longest >= 1:
             began = min(event.at - event.seconds for event in events)
             counts = (counted(count, _NOUNS[kind]) for kind, count in Counter(e.kind for e in events).items())
-            said = f"slow for {seconds(events[-1].at - began)}: at least {', '.join(counts)}"
-            yield Moment(max(0.0, began), member.node, f"{said}; up to {seconds(longest)}")
+            summary = f"slow for {seconds(events[-1].at - began)}: at least {', '.join(counts)}"
+            yield Moment(max(0.0, began), member.node, f"{summary}; up to {seconds(longest)}")

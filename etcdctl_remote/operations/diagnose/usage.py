@@ -19,7 +19,7 @@ from ...etcd_files.revisions import Revisions
 from ...observed.data.wal_size import WalSize
 
 BRANCHES = 10
-"""Prefixes that are kept below each one: the largest."""
+"""How many prefixes the tree keeps below each prefix. It keeps the largest."""
 TOP = 5
 """Keys in each list of single keys."""
 
@@ -37,7 +37,7 @@ class Share(NamedTuple):
 
     name: bytes
     keys: int
-    """Those that exist now."""
+    """The number of keys that exist now."""
     live: int
     history: int
     writes: int
@@ -76,13 +76,13 @@ def usage(path: Path, prefix: bytes = b"", depth: int = 2) -> Usage:
     """Measure a snapshot, with a tree of `depth` levels below `prefix`."""
     try:
         with closing(sqlite3.connect("")) as table:
-            return _measured(table, path, prefix, depth)
+            return _measure(table, path, prefix, depth)
     except sqlite3.OperationalError as error:
         hint = "free some space in the temporary folder, or set TMPDIR to another"
         raise Failed(f"the keys cannot be sorted on this computer: {error}", hint) from error
 
 
-def _measured(table: sqlite3.Connection, path: Path, prefix: bytes, depth: int) -> Usage:
+def _measure(table: sqlite3.Connection, path: Path, prefix: bytes, depth: int) -> Usage:
     revisions = Revisions(path)
     table.executescript("PRAGMA journal_mode = OFF; PRAGMA cache_size = -32768")
     table.execute("CREATE TABLE revisions (key BLOB, deleted, size, number)")
@@ -95,32 +95,37 @@ def _measured(table: sqlite3.Connection, path: Path, prefix: bytes, depth: int) 
         return (Share(*row) for row in rows)
 
     return Usage(
-        path.stat().st_size,
-        live,
-        whole - live,
-        revisions.free,
-        revisions.current,
-        tree(prefix, keys("ORDER BY rowid"), depth),
-        tuple(keys(f"AND alive ORDER BY live DESC LIMIT {TOP}")),
-        tuple(keys(f"AND writes > 1 ORDER BY writes DESC LIMIT {TOP}")),
+        size=path.stat().st_size,
+        live=live,
+        history=whole - live,
+        free=revisions.free,
+        revision=revisions.current,
+        tree=tree(prefix, keys("ORDER BY rowid"), depth),
+        largest=tuple(keys(f"AND alive ORDER BY live DESC LIMIT {TOP}")),
+        rewritten=tuple(keys(f"AND writes > 1 ORDER BY writes DESC LIMIT {TOP}")),
     )
 
 
 def tree(prefix: bytes, keys: Iterable[Share], depth: int) -> Share:
     """Add up sorted keys that have this prefix, and keep the largest prefixes below it."""
-    count = live = history = writes = 0
+    count = 0
+    live = 0
+    history = 0
+    writes = 0
     largest: list[tuple[int, bytes, Share]] = []
-    for name, same in groupby(keys, lambda key: _next_level(prefix, key.name)) if depth else [(None, keys)]:
-        for part in same if name is None else [tree(name, same, depth - 1)]:
-            count = count + part.keys
-            live = live + part.live
-            history = history + part.history
-            writes = writes + part.writes
+    groups = groupby(keys, lambda key: _next_level(prefix, key.name)) if depth else [(None, keys)]
+    for name, group in groups:
+        parts = group if name is None else [tree(name, group, depth - 1)]
+        for part in parts:
+            count += part.keys
+            live += part.live
+            history += part.history
+            writes += part.writes
             if name is not None:
                 keep = heapq.heappush if len(largest) < BRANCHES else heapq.heappushpop
                 keep(largest, (part.size, name, part))
     below = tuple(share for _, _, share in sorted(largest, reverse=True)) if largest else ()
-    return Share(prefix, count, live, history, writes, 0, below)
+    return Share(name=prefix, keys=count, live=live, history=history, writes=writes, last=0, below=below)
 
 
 def _next_level(prefix: bytes, key: bytes) -> bytes | None:
