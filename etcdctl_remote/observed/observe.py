@@ -1,6 +1,6 @@
 """Observe hosts: one round trip each, all at once, reading only.
 
-`scripts/observe/host.sh` prints every fact in sections; `host_answer` turns them into a `HostState`.
+`scripts/observe/host.sh` prints every fact in sections; `host/answer.py` turns them into a `HostState`.
 Nothing in it needs more than coreutils, systemd and, where etcd is installed, etcdctl.
 """
 
@@ -61,17 +61,19 @@ def observe(cluster: ClusterSpec, question: Question, host: Host) -> HostState:
             "run the task again; if it fails again, check that `sh -c true` works on that host",
         )
     output = text + "\n" + result.stderr.decode("utf-8", "replace")
-    seen = replace(parse(question.node.name, output), asked_at=(before + time.time()) / 2, read_at=clock())
+    observed = replace(
+        parse(question.node.name, output), asked_at=(before + time.time()) / 2, read_at=clock()
+    )
     sources = read_sources(sections(output).get("sources", []))
-    return replace(seen, overrides=find_overrides(cluster, seen, sources))
+    return replace(observed, overrides=find_overrides(cluster, observed, sources))
 
 
-def same_activity(seen: HostState, host: Host) -> bool:
-    """Whether etcd's process, a shutdown and the package manager are as they were `seen`. Cheaper than `observe`."""
+def same_activity(observed: HostState, host: Host) -> bool:
+    """Whether etcd's process, a shutdown and the package manager are as they were `observed`. Cheaper than `observe`."""
 
     def activity(state: HostState) -> tuple[object, ...]:
         return state.unit.active, state.unit.pid, state.unit.job, state.halting, state.packaging
 
-    unit = seen.old_unit or "etcd.service"
+    unit = observed.old_unit or "etcd.service"
     ask = Command(scripts.load("observe/activity"), (unit,), about="observe", writes=False, timeout=30)
-    return activity(parse(seen.node, host.run(ask).text)) == activity(seen)
+    return activity(parse(observed.node, host.run(ask).text)) == activity(observed)

@@ -84,7 +84,7 @@ def status(
         split=bool(describe_split(state)),
         tolerates=None if _unseen_quorum(cluster, state) else state.tolerates,
         members=members,
-        advice=advise(cluster, state, members, served, pending, explained),
+        advice=advise(cluster, state, rows=members, served=served, pending=pending, explained=explained),
         unhealthy=_unhealthy(cluster, state, members),
         alarms=tuple(sorted({kind for kinds in raised(state).values() for kind in kinds})),
     )
@@ -96,11 +96,13 @@ def _unhealthy(cluster: ClusterSpec, state: ClusterState, members: Collection[St
         each.row.node for each in diagnose(cluster, state) if each.fault in (Fault.DATA_GONE, Fault.DOWN)
     }
     serving = {host.member_id for host in state.hosts.values() if host.health.ok}
+
+    def has_fault(row: StatusRow) -> bool:
+        expired = (row.cert_days or 0) < 0
+        return row.node in faulty or row.id not in serving or expired
+
     return tuple(
-        row.name
-        for row in members
-        if _ejected(state, row)
-        or (listed(state, row) and (row.node in faulty or row.id not in serving or (row.cert_days or 0) < 0))
+        row.name for row in members if _ejected(state, row) or (listed(state, row) and has_fault(row))
     )
 
 
@@ -135,5 +137,5 @@ def _leader(state: ClusterState) -> str | None:
 
 
 def _lowest(state: ClusterState) -> str | None:
-    seen = {endpoint.version for endpoint in state.endpoints.values() if endpoint.version}
-    return min(seen, key=version_key, default=None)
+    versions = {endpoint.version for endpoint in state.endpoints.values() if endpoint.version}
+    return min(versions, key=version_key, default=None)

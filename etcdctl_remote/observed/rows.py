@@ -21,34 +21,34 @@ def rows(
 ) -> tuple[StatusRow, ...]:
     """Compute the rows: the inventory's nodes in its order, then members that no node runs."""
     alarms = raised(state)
-    found = [_row(cluster, node, state, alarms, cert_days.get(node.name)) for node in cluster.nodes]
-    shown = {row.id for row in found}
+    node_rows = [_row(cluster, node, state, alarms, cert_days.get(node.name)) for node in cluster.nodes]
+    shown = {row.id for row in node_rows}
     if not state.members:  # without a quorum, a node whose host tells no id is known by its address
         shown |= {
             member.id for node in cluster.nodes if (member := at(state.last_members, peer_url(cluster, node)))
         }
     return (
-        *found,
+        *node_rows,
         *(_nodeless_row(member, alarms) for member in state.last_members if member.id not in shown),
     )
 
 
 def raised(state: ClusterState) -> dict[int, tuple[str, ...]]:
     """Return every alarm that any member reports, by the member that raised it."""
-    found: dict[int, tuple[str, ...]] = {}
+    by_member: dict[int, tuple[str, ...]] = {}
     for endpoint in state.endpoints.values():
         for member, alarm in endpoint.alarms:
-            found[member] = tuple(sorted({*found.get(member, ()), alarm}))
-    return found
+            by_member[member] = tuple(sorted({*by_member.get(member, ()), alarm}))
+    return by_member
 
 
-def _why_no_status(node: str, now: ClusterState) -> Coded:
+def _why_no_status(node: str, state: ClusterState) -> Coded:
     """Explain why a node's member does not respond."""
-    host = now.hosts.get(node)
-    if keeps_first_identity(now, node):
-        return Coded("first-identity", now.why_unseen(node))
+    host = state.hosts.get(node)
+    if keeps_first_identity(state, node):
+        return Coded("first-identity", state.why_unseen(node))
     if host is None:
-        return Coded("unreachable", now.why_unseen(node))
+        return Coded("unreachable", state.why_unseen(node))
     if host.unit.frozen:
         return Coded("frozen", "etcd is frozen")
     if host.unit.enabled == "masked" and not host.unit.running:
@@ -56,8 +56,8 @@ def _why_no_status(node: str, now: ClusterState) -> Coded:
     if not host.unit.running:
         result = host.unit.result if host.unit.result not in ("", "success") else host.unit.sub
         restarts = "restarting" if host.unit.result == "success" else "crashing"
-        state = restarts if host.unit.sub == "auto-restart" else host.unit.active
-        return Coded("not-running", f"etcd is {state} ({result})")
+        activity = restarts if host.unit.sub == "auto-restart" else host.unit.active
+        return Coded("not-running", f"etcd is {activity} ({result})")
     if host.denied:
         return Coded("auth-denied", denial(node, host))
     return Coded("no-response", host.endpoint_error or "etcd does not respond")
@@ -79,7 +79,8 @@ def _row(
     url = member.client_urls[0] if member and member.client_urls else None
     if endpoint is None:
         marker = host.marker if host else None
-        id = member.id if member else marker.member_id if marker else None
+        marked_id = marker.member_id if marker else None
+        id = member.id if member else marked_id
         error = _why_no_status(node.name, state)
         return StatusRow(
             node.name,
@@ -128,10 +129,10 @@ def _complaint(host: HostState | None) -> str:
     """Return the errors that a member reports about itself, except alarms, which have their own column."""
     if host is None or host.endpoint is None:
         return ""
-    said = [*host.endpoint.complaints]
+    errors = [*host.endpoint.complaints]
     if host.members is None and host.members_error:
-        said.append(denial(host.node, host) if host.denied else host.members_error)
-    return Coded("etcd-error", "; ".join(said)) if said else ""
+        errors.append(denial(host.node, host) if host.denied else host.members_error)
+    return Coded("etcd-error", "; ".join(errors)) if errors else ""
 
 
 def _nodeless_row(member: Member, alarms: Mapping[int, tuple[str, ...]]) -> StatusRow:

@@ -44,7 +44,7 @@ def clock() -> float:
 
 
 class Data(StrEnum):
-    """What the data directory of a host holds: `data_directory.py` judges."""
+    """What the data directory of a host holds, as `data/directory.py` judges it."""
 
     ABSENT = "absent"
     EMPTY = "empty"
@@ -92,7 +92,7 @@ class HostState:
     dropins_hash: str = ""
     """Digest of the operator's drop-ins, empty if there are none."""
     dropins: tuple[str, ...] = ()
-    """Their paths on disk."""
+    """The paths of the operator's drop-ins."""
     missing: tuple[str, ...] = ()
     """Missing binaries and certificates of the installed etcd. It keeps running, but would not start again."""
     wrong_dir: WrongDataDir | None = None
@@ -133,7 +133,7 @@ class HostState:
     """The member list by a linearizable read through this member; None if that read failed."""
     members_error: str = ""
     listed_by: tuple[int, int] | None = None
-    """The cluster id and member id of the member that returned that list."""
+    """The cluster id and member id of the member that returned `members`."""
     wire: Wire | None = None
     """None: no connection was tried."""
     booted: float | None = None
@@ -155,9 +155,9 @@ class HostState:
             ("member list", self.members, self.members_error),
         )
         return {
-            name: found[1]
+            name: match[1]
             for name, answer, error in asked
-            if answer is None and (found := DENIAL.search(error))
+            if answer is None and (match := DENIAL.search(error))
         }
 
     @cached_property
@@ -280,11 +280,11 @@ class ClusterState:
     @property
     def cluster_ids(self) -> dict[int, tuple[str, ...]]:
         """Every cluster id that answers, with the nodes that gave it."""
-        found: dict[int, tuple[str, ...]] = {}
+        nodes_by_id: dict[int, tuple[str, ...]] = {}
         for node, host in sorted(self.hosts.items()):
             if host.cluster_id is not None:
-                found[host.cluster_id] = (*found.get(host.cluster_id, ()), node)
-        return found
+                nodes_by_id[host.cluster_id] = (*nodes_by_id.get(host.cluster_id, ()), node)
+        return nodes_by_id
 
     @property
     def voters(self) -> tuple[Member, ...]:
@@ -293,7 +293,7 @@ class ClusterState:
 
     @property
     def largest_database(self) -> int:
-        """Its bytes; 0 if no member responds."""
+        """The size of the largest database in bytes; 0 if no member responds."""
         return max((end.db_size for end in self.endpoints.values()), default=0)
 
     @property

@@ -30,7 +30,8 @@ class Permission:
     def on_prefix(cls, prefix: str, access: int) -> Permission:
         """Return the access to all keys that begin with a text. No text in UTF-8 ends with the byte 0xff."""
         key = prefix.encode()
-        start, end = (key, key[:-1] + bytes([key[-1] + 1])) if key else (b"\0", b"\0")
+        start = key or b"\0"
+        end = key[:-1] + bytes([key[-1] + 1]) if key else b"\0"
         return cls(base64.b64encode(start).decode(), base64.b64encode(end).decode(), access)
 
     @property
@@ -49,7 +50,7 @@ class Accounts:
     roles: Mapping[str, frozenset[Permission]] = field(default_factory=dict)
     """Every role. The permissions are read only for ours."""
     logins: frozenset[Login] = frozenset()
-    """Those that were tried and work. While auth is off, none can be tried."""
+    """The logins that were tried and work. While auth is off, none can be tried."""
 
     @property
     def ours(self) -> list[str]:
@@ -58,7 +59,7 @@ class Accounts:
 
 
 def read(etcd: MemberApi, logins: Collection[Login] = ()) -> Accounts:
-    """Read it all, and try these logins. Needs the role root while auth is on; raises `gateway.ERRORS`."""
+    """Read the users and roles, and try these logins. Needs the role root while auth is on; raises `gateway.ERRORS`."""
     users = {
         name: frozenset(etcd.ask("/v3/auth/user/get", {"name": name}).get("roles", ()))
         for name in etcd.ask("/v3/auth/user/list", {}).get("users", ())
@@ -68,16 +69,16 @@ def read(etcd: MemberApi, logins: Collection[Login] = ()) -> Accounts:
         name: _permissions(etcd, name) if name.startswith(ROLE_PREFIX) else frozenset()
         for name in etcd.ask("/v3/auth/role/list", {}).get("roles", ())
     }
-    on = _enabled(etcd)
-    return Accounts(
-        on, users, roles, frozenset(one for one in logins if on and one.user in users and _works(etcd, one))
-    )
+    enabled = _enabled(etcd)
+    working = frozenset(login for login in logins if enabled and login.user in users and _works(etcd, login))
+    return Accounts(enabled, users, roles, working)
 
 
 def _permissions(etcd: MemberApi, role: str) -> frozenset[Permission]:
-    found = etcd.ask("/v3/auth/role/get", {"role": role}).get("perm", ())
+    entries = etcd.ask("/v3/auth/role/get", {"role": role}).get("perm", ())
     return frozenset(
-        Permission(one.get("key", ""), one.get("range_end", ""), one.get("permType", READ)) for one in found
+        Permission(entry.get("key", ""), entry.get("range_end", ""), entry.get("permType", READ))
+        for entry in entries
     )
 
 

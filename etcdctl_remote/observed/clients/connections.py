@@ -21,13 +21,14 @@ def connected(host: Host, port: int, pid: int) -> set[str]:
     command = Command(
         scripts.load("observe/connections"), (str(port),), about="list connections", writes=False
     )
-    found = read_connections(host.run(command).text.splitlines())
-    own = own_ends(found, pid)
-    return {client[0] for server, client in found if server[1] == str(port) and client not in own}
+    connections = read_connections(host.run(command).text.splitlines())
+    own = own_ends(connections, pid)
+    clients = {client for (_, server_port), client in connections if server_port == str(port)}
+    return {address for address, _ in clients - own}
 
 
 def is_this_computer(address: str) -> bool:
-    """Whether an IP address is our own: only the route to such a one starts at itself. Nothing is sent."""
+    """Whether an IP address is this computer's: the route to an own address starts at that address. Nothing is sent."""
     try:
         with socket.socket(socket.AF_INET6 if ":" in address else socket.AF_INET, socket.SOCK_DGRAM) as route:
             route.connect((address, 1))
@@ -36,27 +37,32 @@ def is_this_computer(address: str) -> bool:
         return False
 
 
-def own_ends(found: Connections, pid: int) -> set[Socket]:
+def own_ends(connections: Connections, pid: int) -> set[Socket]:
     """Return the ends that are no client's: those of etcd itself, and ours through sshd."""
-    return {local for (local, _), by in found.items() if f"pid={pid}," in by or '(("sshd' in by}
+    return {
+        local
+        for (local, _), process in connections.items()
+        if f"pid={pid}," in process or '(("sshd' in process
+    }
 
 
 def read_connections(lines: Iterable[str]) -> dict[tuple[Socket, Socket], str]:
     """Read the lines of `ss`."""
-    return {
-        (ends[0], ends[1]): words[-1]
-        for words in map(str.split, lines)
-        if len(words) >= 4 and (ends := read_sockets(words[2:4]))
-    }
+    connections = {}
+    for words in map(str.split, lines):
+        if len(words) >= 4 and (ends := read_sockets(words[2:4])):
+            local, remote = ends
+            connections[local, remote] = words[-1]
+    return connections
 
 
 def read_sockets(words: Iterable[str]) -> list[Socket]:
-    """Read words of the form `ADDRESS:PORT`; nothing if one is not."""
-    found = []
+    """Read words of the form `ADDRESS:PORT`. Return nothing if any word has another form."""
+    sockets = []
     with suppress(ValueError):
         for word in words:
             text, _, port = word.rpartition(":")
             address = ipaddress.ip_address(text.partition("%")[0].strip("[]"))
-            found.append((str(getattr(address, "ipv4_mapped", None) or address), str(int(port))))
-        return found
+            sockets.append((str(getattr(address, "ipv4_mapped", None) or address), str(int(port))))
+        return sockets
     return []

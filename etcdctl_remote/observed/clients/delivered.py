@@ -29,11 +29,11 @@ class Delivered:
     """The name of the set in use; empty if there is none."""
     loaded: str = ""
     files: Mapping[str, PathState] = field(default_factory=dict)
-    """Those of the set in use, by name. On this computer they have no owner or mode to compare."""
+    """The files of the set in use, by name. On this computer they have no owner or mode to compare."""
     texts: Mapping[str, bytes] = field(default_factory=dict)
     """The content of its CAs, its certificate, its endpoints and `SOURCE`."""
     addresses: frozenset[str] = frozenset()
-    """Of its host."""
+    """The addresses of the client's host."""
     outdated_mount: bool = False
     """Whether a container has mounted an earlier set, which lacks the present files."""
     deleted_mount: bool = False
@@ -41,37 +41,37 @@ class Delivered:
 
     def has(self, file: FileSpec) -> bool:
         """Whether the set in use has this content under this name, with these rights."""
-        found = self.files.get(file.path.rpartition("/")[2])
-        if found is None or found.sha256 != file.sha256:
+        present = self.files.get(file.path.rpartition("/")[2])
+        if present is None or present.sha256 != file.sha256:
             return False
-        return not found.owner or (found.mode, found.owner, found.group) == (
-            file.mode,
-            file.owner,
-            file.group,
-        )
+        if not present.owner:
+            return True
+        return (present.mode, present.owner, present.group) == (file.mode, file.owner, file.group)
 
 
 def on_host(host: Host, client: ClientSpec) -> Delivered:
     """Look at a client's directory; Refused if its files could not be put there."""
     words = (client.to, client.group or "root")
     about = f"look at {client.to}"
-    said = sections(host.run(Command(scripts.load("clients/observe"), words, about=about, writes=False)).text)
-    if "end" not in said:
+    answer = sections(
+        host.run(Command(scripts.load("clients/observe"), words, about=about, writes=False)).text
+    )
+    if "end" not in answer:
         raise Failed(f"{host.name}: {about}: the output ended early", "run the task again")
-    if place := untrusted.line("".join(said.get("open", ())), 200):
+    if place := untrusted.line("".join(answer.get("open", ())), 200):
         hint = f"set `clients.{client.name}.to` to a directory that only root can change"
         raise Refused(f"{host.name}: another user than root can change {place}", hint)
-    if not said.get("group"):
+    if not answer.get("group"):
         hint = f"install the application there first, or correct `clients.{client.name}.group`"
         raise Refused(f"{host.name}: there is no group {client.group}", hint)
-    return read(said)
+    return read(answer)
 
 
-def read(said: Mapping[str, list[str]]) -> Delivered:
+def read(answer: Mapping[str, list[str]]) -> Delivered:
     """Read the sections of the script's output. Lines of another form are skipped."""
 
     def text(name: str) -> str:
-        return "\n".join(said.get(name, ()))
+        return "\n".join(answer.get(name, ()))
 
     sums = {name: digest for digest, name in re.findall(r"^([0-9a-f]{64})  (\S+)$", text("sums"), re.M)}
     files = {
@@ -99,7 +99,8 @@ def on_this_computer(client: ClientSpec) -> Delivered:
         if not current.exists():
             return Delivered()
         contents = {path.name: path.read_bytes() for path in current.iterdir() if path.is_file()}
-        names = [str(link.readlink()) if link.is_symlink() else "other" for link in (current, loaded)]
+        current_set = _linked_set(current)
+        loaded_set = _linked_set(loaded)
     except OSError as error:
         raise Failed(
             f"{error.filename} cannot be read: {error.strerror}", "make yourself its owner"
@@ -107,4 +108,8 @@ def on_this_computer(client: ClientSpec) -> Delivered:
     files = {
         name: PathState("file", sha256=hashlib.sha256(data).hexdigest()) for name, data in contents.items()
     }
-    return Delivered(names[0], names[1], files, {name: contents.get(name, b"") for name in _TEXTS})
+    return Delivered(current_set, loaded_set, files, {name: contents.get(name, b"") for name in _TEXTS})
+
+
+def _linked_set(link: Path) -> str:
+    return str(link.readlink()) if link.is_symlink() else "other"

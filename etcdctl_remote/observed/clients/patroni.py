@@ -38,7 +38,7 @@ class PatroniScope:
         return f"Patroni at {untrusted.key(self.prefix)}"
 
     def value(self, name: bytes) -> bytes:
-        """Empty if there is no such key."""
+        """Return the value of a key below the prefix; empty if there is no such key."""
         return self.keys[name].value if name in self.keys else b""
 
     @property
@@ -54,8 +54,10 @@ class PatroniScope:
     def members(self) -> dict[bytes, dict[str, Any]]:
         """What each running Patroni says of itself, by its name."""
         names = (name for name in self.keys if name.startswith(MEMBERS))
-        found = {name.removeprefix(MEMBERS): document(self.value(name)) for name in names}
-        return {name: said for name, said in found.items() if "conn_url" in said or "api_url" in said}
+        reports = {name.removeprefix(MEMBERS): document(self.value(name)) for name in names}
+        return {
+            name: report for name, report in reports.items() if "conn_url" in report or "api_url" in report
+        }
 
     @property
     def paused(self) -> bool:
@@ -78,7 +80,7 @@ class PatroniScope:
         return self.seconds("loop_wait") + self.seconds("retry_timeout")
 
     def seconds(self, setting: str) -> int:
-        """Return one of the three times in its configuration."""
+        """Return `ttl`, `loop_wait` or `retry_timeout` from the configuration, or else Patroni's default."""
         try:
             return untrusted.digits(str(self.config.get(setting)), 3600)
         except ValueError:
@@ -104,16 +106,16 @@ def position(report: Mapping[str, Any]) -> Position:
 def document(value: bytes) -> dict[str, Any]:
     """Read a JSON object; empty if the value is none."""
     try:
-        found = json.loads(value)
+        parsed = json.loads(value)
     except (ValueError, RecursionError):
         return {}
-    return found if isinstance(found, dict) else {}
+    return parsed if isinstance(parsed, dict) else {}
 
 
-def prefixes(found: Iterable[bytes], names: Iterable[bytes] = (INITIALIZE, LEADER)) -> set[bytes]:
+def prefixes(all_keys: Iterable[bytes], names: Iterable[bytes] = (INITIALIZE, LEADER)) -> set[bytes]:
     """Return the prefixes that may be Patroni's, because they have a key with one of these names."""
     ends = [b"/" + name for name in names]
-    return {key.removesuffix(end) + b"/" for key in found for end in ends if key.endswith(end)}
+    return {key.removesuffix(end) + b"/" for key in all_keys for end in ends if key.endswith(end)}
 
 
 def selection(prefix: bytes) -> Selection:
@@ -121,15 +123,17 @@ def selection(prefix: bytes) -> Selection:
     return Selection((prefix + MEMBERS,), tuple(prefix + name for name in NAMES))
 
 
-def scopes(found: Iterable[KeyValue]) -> Scopes:
+def scopes(pairs: Iterable[KeyValue]) -> Scopes:
     """Sort keys into scopes. Patroni's have a member, or a configuration and PostgreSQL's system identifier."""
     grouped: dict[bytes, dict[bytes, KeyValue]] = {}
-    for each in found:
-        prefix = prefix_of(each.key)
-        grouped.setdefault(prefix, {})[each.key.removeprefix(prefix)] = each
-    made = (PatroniScope(prefix, grouped[prefix]) for prefix in sorted(grouped) if prefix)
+    for pair in pairs:
+        prefix = prefix_of(pair.key)
+        grouped.setdefault(prefix, {})[pair.key.removeprefix(prefix)] = pair
+    candidates = (PatroniScope(prefix, grouped[prefix]) for prefix in sorted(grouped) if prefix)
     return {
-        one.prefix: one for one in made if one.members or (one.config and one.value(INITIALIZE).isdigit())
+        scope.prefix: scope
+        for scope in candidates
+        if scope.members or (scope.config and scope.value(INITIALIZE).isdigit())
     }
 
 

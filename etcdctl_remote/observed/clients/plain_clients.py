@@ -30,28 +30,33 @@ def watch(host: Host, port: int, pid: int, kept: Collection[str]) -> Seen:
 
 def read(output: str, port: int, pid: int, kept: Collection[str] = ()) -> Seen:
     """Read the script's output. Connections of etcd to itself, and ours through sshd, do not count."""
-    said = sections(output)
-    before, after = (read_connections(said.get(name, [])) for name in ("before", "after"))
+    answer = sections(output)
+    before = read_connections(answer.get("before", []))
+    after = read_connections(answer.get("after", []))
     own = own_ends(before | after, pid)
-    # One that began or ended at the edge of the watch had no time to speak.
-    seen = {
+    # A connection that began or ended during the watch may have had no time to send anything.
+    kinds = {
         client: "silent"
-        for server, client in before.keys() & after.keys()
-        if server[1] == str(port) and server[0] not in kept
+        for (server_address, server_port), client in before.keys() & after.keys()
+        if server_port == str(port) and server_address not in kept
     }
-    for words in map(str.split, said.get("packets", [])):
-        if len(words) == 3 and (ends := read_sockets(words[1:])) and ends[0][0] not in kept:
-            seen[ends[1]] = "tls" if "tls" in (words[0], seen.get(ends[1])) else "plain"
-    return {(client[0], kind) for client, kind in seen.items() if client not in own}
+    for words in map(str.split, answer.get("packets", [])):
+        if len(words) == 3 and (ends := read_sockets(words[1:])):
+            (server_address, _), client = ends
+            if server_address not in kept:
+                kinds[client] = "tls" if "tls" in (words[0], kinds.get(client)) else "plain"
+    return {
+        (address, kind) for (address, client_port), kind in kinds.items() if (address, client_port) not in own
+    }
 
 
-def plain_clients(seen: Mapping[str, Seen]) -> dict[str, list[str]]:
+def plain_clients(by_node: Mapping[str, Seen]) -> dict[str, list[str]]:
     """Describe, for each node that has some, the addresses that use http or may do so."""
-    with_tls = {address for each in seen.values() for address, kind in each if kind == "tls"}
+    with_tls = {address for each in by_node.values() for address, kind in each if kind == "tls"}
 
-    def described(found: Seen) -> list[str]:
-        plain = {address for address, kind in found if kind == "plain"}
-        silent = {address for address, _ in found} - plain - with_tls
+    def described(connections: Seen) -> list[str]:
+        plain = {address for address, kind in connections if kind == "plain"}
+        silent = {address for address, _ in connections} - plain - with_tls
         return sorted((*plain, *(f"{address} (silent, so perhaps TLS)" for address in silent)))
 
-    return {node: addresses for node, found in seen.items() if (addresses := described(found))}
+    return {node: addresses for node, connections in by_node.items() if (addresses := described(connections))}

@@ -16,22 +16,30 @@ from ..state import Data
 
 def read_contents(lines: Sequence[str]) -> tuple[Data, Data]:
     """Return what the data directory and the log directory hold. Without a log directory, that one is absent."""
-    data, *apart = [_word(line) for line in lines if " " not in line] or [Data.UNKNOWN]
-    said = dict(line.split(" ", 1) for line in lines if " " in line)
-    if "unread" in said:
-        return Data.UNKNOWN, Data.UNKNOWN if apart else Data.ABSENT
-    log_dir = apart[0] if apart else Data.ABSENT
-    if "log" in said and said["log"] != "bare":
-        return Data.MEMBER if "db" in said or not apart else data, Data.MEMBER if apart else log_dir
-    if "log" not in said and said.get("db", "0") == "0":
-        return data, log_dir
-    return Data.NO_LOG, Data.NO_LOG if apart and "log" in said else log_dir
+    directories = [_word(line) for line in lines if " " not in line]
+    has_log_dir = len(directories) > 1
+    data = directories[0] if directories else Data.UNKNOWN
+    log_dir = directories[1] if has_log_dir else Data.ABSENT
+    facts = dict(line.split(" ", 1) for line in lines if " " in line)
+    if "unread" in facts:
+        data = Data.UNKNOWN
+        log_dir = Data.UNKNOWN
+    elif facts.get("log") == "bare":
+        data = Data.NO_LOG
+        log_dir = Data.NO_LOG
+    elif "log" in facts:
+        log_dir = Data.MEMBER
+        if "db" in facts or not has_log_dir:
+            data = Data.MEMBER
+    elif facts.get("db", "0") != "0":
+        data = Data.NO_LOG
+    return data, (log_dir if has_log_dir else Data.ABSENT)
 
 
 def log_ids(lines: Sequence[str]) -> tuple[int, int] | None:
     """Read the cluster id and member id from a log. None if the host did not send the start of its log."""
-    said = dict(line.split(" ", 1) for line in lines if " " in line)
-    return wal.read_ids(untrusted.decoded(said.get("begins")) or b"")
+    facts = dict(line.split(" ", 1) for line in lines if " " in line)
+    return wal.read_ids(untrusted.decoded(facts.get("begins")) or b"")
 
 
 def _word(word: str) -> Data:

@@ -29,7 +29,7 @@ class Selection:
 
     @property
     def ranges(self) -> list[tuple[bytes, bytes]]:
-        """The first key of each, and the first behind it."""
+        """For each prefix and key, the first key of its range and the first key behind that range."""
         return [
             *((each, _behind(each)) for each in self.prefixes),
             *((key, key + b"\0") for key in self.keys),

@@ -29,13 +29,14 @@ class DataLocation:
 
     def member(self, marked: tuple[int, int] | None) -> bool:
         """Whether it holds a member's data and log. If the host is `marked`, it must be that member."""
-        whole = self.holds[0] is Data.MEMBER and (not self.wal or self.holds[1] is Data.MEMBER)
+        data_holds, wal_holds = self.holds
+        whole = data_holds is Data.MEMBER and (not self.wal or wal_holds is Data.MEMBER)
         return whole and (marked is None or self.ids is None or self.ids == marked)
 
 
-def places(said: Mapping[str, Sequence[str]]) -> tuple[DataLocation, ...]:
-    """Read what the shell saw."""
-    return tuple(_place(lines) for name, lines in said.items() if name.startswith("place "))
+def places(answer: Mapping[str, Sequence[str]]) -> tuple[DataLocation, ...]:
+    """Read the data directories that the host has reported. The first is the one that the unit names."""
+    return tuple(_place(lines) for name, lines in answer.items() if name.startswith("place "))
 
 
 def _place(lines: Sequence[str]) -> DataLocation:
@@ -46,39 +47,35 @@ def _place(lines: Sequence[str]) -> DataLocation:
 
 
 def found(
-    seen: Sequence[DataLocation], marked: tuple[int, int] | None, by: str
+    locations: Sequence[DataLocation], marked: tuple[int, int] | None, by: str
 ) -> tuple[DataLocation | None, WrongDataDir | None]:
     """Return where the data is and where the unit points instead. Nothing if they agree or there is no data."""
-    if not seen or seen[0].member(marked):
+    if not locations or locations[0].member(marked):
         return None, None
-    place = next((each for each in seen[1:] if each.member(marked) and _usable(each)), None)
+    in_unit, *others = locations
+    place = next((other for other in others if other.member(marked) and _usable(other)), None)
     if place is None:
         return None, None
-    sent = " and ".join(untrusted.clean(path) for path in (seen[0].data, seen[0].wal) if path)
+    sent = " and ".join(untrusted.clean(path) for path in (in_unit.data, in_unit.wal) if path)
     return place, WrongDataDir(sent or "no directory", untrusted.clean(by))
 
 
-def former(seen: Sequence[DataLocation], marked: tuple[int, int] | None) -> tuple[str, ...]:
+def former(locations: Sequence[DataLocation], marked: tuple[int, int] | None) -> tuple[str, ...]:
     """Name the directories with an older state of a member that now uses the directory in its unit."""
-    if not seen or not seen[0].member(marked):
+    if not locations or not locations[0].member(marked):
         return ()
-    first = {seen[0].data, seen[0].wal}
-    older = [each for each in seen[1:] if each.ids and each.ids == seen[0].ids and each.member(marked)]
-    return tuple(
-        dict.fromkeys(
-            path
-            for each in older
-            if _usable(each)
-            for path in (each.data, each.wal)
-            if path and path not in first
-        )
-    )
+    in_unit, *others = locations
+    paths: list[str] = []
+    for other in others:
+        if other.ids and other.ids == in_unit.ids and other.member(marked) and _usable(other):
+            paths += (other.data, other.wal)
+    return tuple(path for path in dict.fromkeys(paths) if path not in ("", in_unit.data, in_unit.wal))
 
 
 def directory(host: HostState, path: str) -> PathState | None:
     """Return the state of a directory. For a link that is its target's, if `PATH/.` was observed and exists."""
-    seen = host.paths.get(path)
-    return host.paths.get(f"{path}/.", seen) if seen and seen.kind == "link" else seen
+    entry = host.paths.get(path)
+    return host.paths.get(f"{path}/.", entry) if entry and entry.kind == "link" else entry
 
 
 def is_link(host: HostState, path: str) -> bool:
@@ -94,8 +91,8 @@ def has_other_files(host: HostState, path: str) -> bool:
 def other_data_dir(host: HostState) -> str:
     """Return the data directory of the running process, if its unit names another one."""
     flags = dict(flag.split("=", 1) for flag in host.unit.flags or () if "=" in flag)
-    runs = flags.get("--data-dir", "").rstrip("/")
-    return runs if host.installed and runs and runs != host.installed.data else ""
+    in_use = flags.get("--data-dir", "").rstrip("/")
+    return in_use if host.installed and in_use and in_use != host.installed.data else ""
 
 
 def _usable(place: DataLocation) -> bool:

@@ -14,14 +14,14 @@ DATE = re.compile(r"2[0-9]{7}T[0-9]{6}")
 
 
 def read_moved(cluster: ClusterSpec, host: Host) -> dict[str, Identity]:
-    """Return, by date, whose data it is. That of other clusters and other nodes is left out."""
+    """Return the owner of each directory that lies aside, by date. Data of other clusters and nodes is left out."""
     words = (cluster.paths.data, cluster.paths.wal or "")
     command = Command(scripts.load("data/moved"), words, "look for data that was moved aside", writes=False)
-    found = {}
+    by_date = {}
     for line in host.run(command).text.split("\n"):
         date, _, content = line.partition(" ")
         with suppress(ValueError):
             identity = Identity.decode(content.encode())
             if DATE.fullmatch(date) and (identity.cluster, identity.name) == (cluster.name, host.name):
-                found[date] = identity
-    return found
+                by_date[date] = identity
+    return by_date

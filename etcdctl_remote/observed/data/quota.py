@@ -25,7 +25,9 @@ LARGEST = 3 << 19
 
 def quota(setting: str) -> int | None:
     """Return the quota in bytes that a setting means; None for no limit or no number."""
-    return int(setting) or DEFAULT_QUOTA if re.fullmatch(r"[0-9]{1,19}", setting) else None
+    if not re.fullmatch(r"[0-9]{1,19}", setting):
+        return None
+    return int(setting) or DEFAULT_QUOTA
 
 
 def quota_of(node: NodeSpec, host: HostState) -> int | None:

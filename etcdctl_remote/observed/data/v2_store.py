@@ -40,11 +40,11 @@ class V2Files:
     """What a member's files hold."""
 
     keys: tuple[V2Key, ...]
-    """As of its newest raft snapshot. They include those that the API hides, whose name begins with `_`."""
+    """The keys in the newest raft snapshot, including the hidden ones, whose name begins with `_`."""
     logged: bool
-    """Whether its log has requests of that API, before or after the snapshot."""
+    """Whether the log has requests of the v2 API, before or after the snapshot."""
     accounts: bool = False
-    """Whether the snapshot has users or roles of that API."""
+    """Whether the snapshot has users or roles of the v2 API."""
 
 
 def serves_v2(host: HostState) -> bool:
@@ -54,13 +54,13 @@ def serves_v2(host: HostState) -> bool:
 
 def leaving_v2(cluster: ClusterSpec, state: ClusterState) -> list[str]:
     """Name the members that still run with the settings which `upgrade` gave them to leave the v2 API."""
-    found = []
+    names = []
     for name, host in state.hosts.items():
         flags = dict(flag.partition("=")[::2] for flag in host.unit.flags or ())
         low = "--enable-v2" in flags and flags.get("--snapshot-count") == str(SNAPSHOT_COUNT)
         if low and cluster.node(name).settings.get("snapshot-count") != str(SNAPSHOT_COUNT):
-            found.append(name)
-    return found
+            names.append(name)
+    return names
 
 
 def read_files(host: Host, paths: Layout, tries: int = 3) -> V2Files:
@@ -69,10 +69,10 @@ def read_files(host: Host, paths: Layout, tries: int = 3) -> V2Files:
     command = Command(
         scripts.load("releases/read_v2"), (paths.data, paths.log), about=about, writes=False, timeout=300
     )
-    said = sections(host.run(command).text)
-    encoded = "".join(said.get("snapshot", []))
+    answer = sections(host.run(command).text)
+    encoded = "".join(answer.get("snapshot", []))
     try:
-        top = _in_snapshot(untrusted.decoded(encoded) or b"") if "snapshot" in said else {}
+        top = _in_snapshot(untrusted.decoded(encoded) or b"") if "snapshot" in answer else {}
         keys = tuple(_stored(top.get("1", {})))
         accounts = any(each.key.count("/") > 2 for each in _stored(top.get("2", {})))
     except _MALFORMED:
@@ -83,7 +83,7 @@ def read_files(host: Host, paths: Layout, tries: int = 3) -> V2Files:
             f"if that lasts, the file is damaged: run `replace-node --name {host.name}`. If it is the only member, "
             "run `backup`, then `restore --from latest`",
         ) from None
-    return V2Files(keys, "requests" in said.get("log", []), accounts)
+    return V2Files(keys, "requests" in answer.get("log", []), accounts)
 
 
 def _in_snapshot(file: bytes) -> Any:
@@ -112,13 +112,15 @@ class V2Api:
     def listed(self) -> tuple[V2Key, ...]:
         """List all keys but the hidden ones."""
         return tuple(
-            self.ask("GET", "/v2/keys/?recursive=true&sorted=true", lambda said: [*_listed(said["node"])])
+            self.ask("GET", "/v2/keys/?recursive=true&sorted=true", lambda answer: [*_listed(answer["node"])])
         )
 
     def writes(self) -> int:
         """Count the successful writes so far, through any member."""
         return int(
-            self.ask("GET", "/v2/stats/store", lambda said: sum(said[f"{kind}Success"] for kind in _WRITES))
+            self.ask(
+                "GET", "/v2/stats/store", lambda answer: sum(answer[f"{kind}Success"] for kind in _WRITES)
+            )
         )
 
     def ask(self, method: str, path: str, read: Callable[[Any], Any]) -> Any:

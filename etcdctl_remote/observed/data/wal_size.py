@@ -26,7 +26,7 @@ class WalSize:
 
     size: int = 0
     age: int = 0
-    """Seconds since the oldest was last written."""
+    """Seconds since the oldest file was last written."""
 
     def outgrows(self, database: int) -> bool:
         """Whether it is large, and several times the size of its database."""
@@ -38,7 +38,7 @@ def measure(directory: str, host: Host) -> WalSize:
     command = Command(
         scripts.load("diagnose/wal_size"), (directory,), "measure the log", writes=False, timeout=10
     )
-    found = re.fullmatch(r"([0-9]{1,18}) ([0-9]{1,12})", host.run(command).text.strip())
-    if not found or not int(found[1]):
+    match = re.fullmatch(r"([0-9]{1,18}) ([0-9]{1,12})", host.run(command).text.strip())
+    if not match or not int(match[1]):
         raise Failed(f"{host.name}: no log was found in {directory}", "see `status`")
-    return WalSize(int(found[1]), int(found[2]))
+    return WalSize(size=int(match[1]), age=int(match[2]))

@@ -52,47 +52,46 @@ def advise(
     answers = state.has_quorum or state.denied
     skipped = {*state.stalled} if cut_off and not answers else cut_off
     skipped -= {name for name, host in state.hosts.items() if obstacles(host)}
-    found = [each for each in diagnose(cluster, state) if each.row.node not in pending]
+    faults = [diagnosis for diagnosis in diagnose(cluster, state) if diagnosis.row.node not in pending]
     renewable = rows if has_store(cluster) else ()  # the caller advises on the certificates of an owner
     overdue = [row for row in renewable if row in expired and row.node not in explained]
-    return (
-        *coded("certificate-expired", _certificates(overdue)),
-        *_advice_for(found, Fault.COPY),
-        *_advice_for(found, Fault.DATA_GONE),
-        *coded("several-clusters", _clusters(state)),
-        *(
-            ()
-            if answers or (explained and cut_off) or data_loss.unasked(cluster, state)
-            else _quorum(cluster, state, served)
-        ),
-        *coded("not-in-inventory", _unlisted(state, rows)),
-        *coded("auth-denied", _denied(cluster, state)),
-        *_advice_for([each for each in found if each.row.node not in skipped], Fault.DOWN),
-        *(_upkeep(cluster, state, rows, found) if answers else ()),
-        *_advice_for(found, Fault.RISK),
-        *coded("even-voters", _even(cluster, state) if answers and not pending else ()),
-        *coded("certificate-expiring", _certificates([row for row in renewable if row not in expired])),
-    )
+    skip_quorum = answers or (explained and cut_off) or data_loss.unasked(cluster, state)
+    advice = list(coded("certificate-expired", _certificates(overdue)))
+    advice += _advice_for(faults, Fault.COPY)
+    advice += _advice_for(faults, Fault.DATA_GONE)
+    advice += coded("several-clusters", _clusters(state))
+    if not skip_quorum:
+        advice += _quorum(cluster, state, served)
+    advice += coded("not-in-inventory", _unlisted(state, rows))
+    advice += coded("auth-denied", _denied(cluster, state))
+    advice += _advice_for([fault for fault in faults if fault.row.node not in skipped], Fault.DOWN)
+    if answers:
+        advice += _upkeep(cluster, state, rows, faults)
+    advice += _advice_for(faults, Fault.RISK)
+    if answers and not pending:
+        advice += coded("even-voters", _even(cluster, state))
+    advice += coded("certificate-expiring", _certificates([row for row in renewable if row not in expired]))
+    return tuple(advice)
 
 
-def _advice_for(found: Sequence[Diagnosis], fault: Fault) -> Iterable[Coded]:
+def _advice_for(faults: Sequence[Diagnosis], fault: Fault) -> Iterable[Coded]:
     """Return the advice for one kind of fault. Advice that covers two members appears once."""
-    return dict.fromkeys(each.advice for each in found if each.fault is fault)
+    return dict.fromkeys(diagnosis.advice for diagnosis in faults if diagnosis.fault is fault)
 
 
 def _upkeep(
-    cluster: ClusterSpec, state: ClusterState, rows: Sequence[StatusRow], found: Sequence[Diagnosis]
+    cluster: ClusterSpec, state: ClusterState, rows: Sequence[StatusRow], faults: Sequence[Diagnosis]
 ) -> Iterator[Coded]:
     """Yield the advice that needs a quorum to be followed."""
     yield from coded("alarm", map(str, standing(state, rows)))
-    if away := data_loss.moved(cluster, state):
-        said = f"the inventory has new addresses for {', '.join(away)}"
-        yield Coded("new-address", f"{said}: run `readdress` to move the members there")
+    if moved := data_loss.moved(cluster, state):
+        message = f"the inventory has new addresses for {', '.join(moved)}"
+        yield Coded("new-address", f"{message}: run `readdress` to move the members there")
     elif allows(cluster, "readdress"):
         yield from outdated_peer_urls(cluster, state)
-    yield from _advice_for(found, Fault.MEMBERSHIP)
+    yield from _advice_for(faults, Fault.MEMBERSHIP)
     if not allows(cluster, "promote"):
-        yield from _advice_for(found, Fault.LEARNER)
+        yield from _advice_for(faults, Fault.LEARNER)
     if allows(cluster, "upgrade"):
         yield from _releases(cluster, state)
     if not any(NOSPACE in row.alarms for row in rows):  # the alarm has its own advice
@@ -104,8 +103,8 @@ def _releases(cluster: ClusterSpec, state: ClusterState) -> Iterator[Coded]:
     yield from coded("mixed-versions", _versions(cluster, state))
     yield from coded("downgrade-unfinished", downgrade_notes(state))
     if leaving := leaving_v2(cluster, state):
-        said = f"an upgrade has left the v2 API only in part, and its temporary settings are on {', '.join(leaving)}"
-        yield Coded("upgrade-unfinished", f"{said}: run `upgrade --to {newest('3.6')}`")
+        message = f"an upgrade has left the v2 API only in part, and its temporary settings are on {', '.join(leaving)}"
+        yield Coded("upgrade-unfinished", f"{message}: run `upgrade --to {newest('3.6')}`")
 
 
 def _even(cluster: ClusterSpec, state: ClusterState) -> Iterator[str]:
@@ -119,15 +118,15 @@ def _even(cluster: ClusterSpec, state: ClusterState) -> Iterator[str]:
 
 
 def _clusters(state: ClusterState) -> Iterator[str]:
-    if found := several_clusters(state):
-        yield f"{found}. Only one of them can be the inventory's cluster"
+    if description := several_clusters(state):
+        yield f"{description}. Only one of them can be the inventory's cluster"
         yield from (f"{name} {what}" for name, what in advise_other_clusters(state).items())
 
 
 def _quorum(cluster: ClusterSpec, state: ClusterState, served: str) -> Iterator[Coded]:
     if served:
-        said = f"no host shows that it was ever a member, but certs/{cluster.name} records {served}"
-        yield Coded("hosts-blank", f"{said}. {data_loss.BLANK}")
+        message = f"no host shows that it was ever a member, but certs/{cluster.name} records {served}"
+        yield Coded("hosts-blank", f"{message}. {data_loss.BLANK}")
     elif unowned := data_loss.unowned_data(state):
         yield Coded(
             "unknown-data",
@@ -142,21 +141,22 @@ def _quorum(cluster: ClusterSpec, state: ClusterState, served: str) -> Iterator[
         fix = data_loss.advise_start_or_replace(cluster, state)
         yield Coded("no-quorum", f"no member responds: {fix}. `logs` shows etcd's last messages")
     elif not any(endpoint.leader for endpoint in state.endpoints.values()):
-        fix = "a majority of the voters must run and reach each other on the peer port"
-        wait = data_loss.quorum_has_data(cluster, state) and not data_loss.majority_readdressed(
-            cluster, state
-        )
-        fix = fix if wait else data_loss.advise_start_or_replace(cluster, state)
+        if data_loss.quorum_has_data(cluster, state) and not data_loss.majority_readdressed(cluster, state):
+            fix = "a majority of the voters must run and reach each other on the peer port"
+        else:
+            fix = data_loss.advise_start_or_replace(cluster, state)
         yield Coded("no-quorum", f"there is no leader: {fix}")
     else:
-        said = "no member responds to a linearizable read: writes have stopped until a majority is back"
-        yield Coded("no-quorum", said)
+        message = "no member responds to a linearizable read: writes have stopped until a majority is back"
+        yield Coded("no-quorum", message)
 
 
 def _unlisted(state: ClusterState, rows: Sequence[StatusRow]) -> Iterator[str]:
     """Without a quorum, name the voters that count for it although the inventory does not have them."""
+    if state.has_quorum:
+        return
     voters = {member.id for member in state.last_members if not member.learner}
-    for row in () if state.has_quorum else rows:
+    for row in rows:
         if row.node is None and row.id in voters:
             yield (
                 f"{row.error}, but it is one of {len(voters)} voters, so a quorum needs {quorum(len(voters))}. If it "
@@ -176,15 +176,15 @@ def _denied(cluster: ClusterSpec, state: ClusterState) -> Iterator[str]:
 
 
 def _versions(cluster: ClusterSpec, state: ClusterState) -> Iterator[str]:
-    found: dict[str, list[str]] = {}
+    nodes_by_version: dict[str, list[str]] = {}
     for node, endpoint in sorted(state.endpoints.items()):
-        found.setdefault(endpoint.version, []).append(node)
-    if len(found) > 1:
-        versions = sorted(found, key=version_key)
-        seen = ", ".join(f"{version} on {' '.join(found[version])}" for version in versions)
+        nodes_by_version.setdefault(endpoint.version, []).append(node)
+    if len(nodes_by_version) > 1:
+        versions = sorted(nodes_by_version, key=version_key)
+        listing = ", ".join(f"{version} on {' '.join(nodes_by_version[version])}" for version in versions)
         releases = [Version(*key) for key in map(version_key, versions) if key] or [cluster.version]
         fix = "" if any(downgrade_notes(state)) else f": {advise_one_version(releases, cluster.version)}"
-        yield f"mixed versions: {seen}. The cluster runs as the lowest version until all members match{fix}"
+        yield f"mixed versions: {listing}. The cluster runs as the lowest version until all members match{fix}"
 
 
 def advise_one_version(known: Collection[Version], wanted: Version) -> str:
@@ -199,11 +199,11 @@ def advise_one_version(known: Collection[Version], wanted: Version) -> str:
 
 def downgrade_notes(state: ClusterState) -> Iterator[str]:
     """Report a downgrade in progress. An upgrade to 3.7 also starts one to 3.5, to make members write a snapshot."""
-    found = state.endpoints.values()
-    for back in sorted({endpoint.downgrade for endpoint in found} - {""}):
-        line = back.rpartition(".")[0]
-        newest = max((endpoint.version for endpoint in found), key=version_key)
-        begun = any(endpoint.version.startswith(f"{line}.") for endpoint in found)
+    endpoints = state.endpoints.values()
+    for target in sorted({endpoint.downgrade for endpoint in endpoints} - {""}):
+        line = target.rpartition(".")[0]
+        newest = max((endpoint.version for endpoint in endpoints), key=version_key)
+        begun = any(endpoint.version.startswith(f"{line}.") for endpoint in endpoints)
         left = ", or was left over by an interrupted upgrade to 3.7" if line == "3.5" and not begun else ""
         yield (
             f"a downgrade to {line} is in progress{left}: run `upgrade --to {newest}` to cancel it, or "

@@ -37,8 +37,8 @@ def without_copies(cluster: ClusterSpec, state: ClusterState) -> ClusterState:
         owner = owners.get(host.holds or 0, host.node)
         if owner == host.node or not host.unit.running or host.node not in marked.values():
             return replace(host, members=host.members and tuple(map(named, host.members)))
-        said = f"it runs a copy of {owner}'s data"
-        return replace(host, copy_of=owner, endpoint=None, endpoint_error=said, members=None, listed_by=None)
+        error = f"it runs a copy of {owner}'s data"
+        return replace(host, copy_of=owner, endpoint=None, endpoint_error=error, members=None, listed_by=None)
 
     return replace(state, hosts={name: corrected(host) for name, host in state.hosts.items()})
 
@@ -47,12 +47,12 @@ def describe_copy(state: ClusterState, host: HostState) -> str:
     """Say what a running copy does, and the way out. Without the original, the quorum may depend on the copy."""
     name = host.node
     owner = host.copy_of
-    seen = f"runs a copy of {owner}'s data, so it takes the place of {owner}, and its own member is down"
+    problem = f"runs a copy of {owner}'s data, so it takes the place of {owner}, and its own member is down"
     stop = f"`sudo systemctl stop etcd` on {name}"
     replace_node = f"`replace-node --name {name}`"
     if owner in state.serving:
-        return f"{seen}. Run {stop}, then {replace_node}"
+        return f"{problem}. Run {stop}, then {replace_node}"
     return (
-        f"{seen}. The quorum may depend on the copy: run `backup`, and be ready to start {owner}. Then run {stop}, "
+        f"{problem}. The quorum may depend on the copy: run `backup`, and be ready to start {owner}. Then run {stop}, "
         f"wait until {owner} is healthy, and run {replace_node}"
     )

@@ -38,7 +38,7 @@ NOT_OURS = (
     "and no etcd installed by etcdctl-remote wrote these files. If their log is on another disk, mount it. Otherwise "
     "move them away or choose another `paths.data`"
 )
-"""What to add about such files on a host that this cluster was not deployed to."""
+"""What to add about etcd's files without a log, on a host that this cluster was not deployed to."""
 
 
 def shared_with_others(cluster: ClusterSpec, path: str) -> str:
@@ -138,8 +138,8 @@ def describe_damage(host: HostState) -> str:
     """Describe the damage of a member that is down and cannot start with its data; empty if none is proven."""
     if host.health.serves_reads or host.data is not Data.MEMBER:
         return ""
-    if found := damaged_database(host):
-        return found.seen
+    if obstacle := damaged_database(host):
+        return obstacle.seen
     if obstacles(host):  # on a full disk, etcd reports sound data as damaged
         return ""
     return host.failure.seen if host.failure and just_failed(host) and host.failure.kind is Topic.DATA else ""
@@ -196,15 +196,16 @@ def peer_of(host: HostState) -> str:
 
 def moved(cluster: ClusterSpec, state: ClusterState) -> tuple[str, ...]:
     """Name the members whose units have another address than the inventory."""
-    return tuple(
-        node.name
-        for node in cluster.nodes
-        if (host := state.hosts.get(node.name))
-        and host.data is Data.MEMBER
-        and (peer := urlsplit(peer_of(host)).hostname)
-        and (node.address or node.advertise)
-        and peer != urlsplit(cluster.peer_url(node)).hostname
-    )
+    names = []
+    for node in cluster.nodes:
+        host = state.hosts.get(node.name)
+        if host is None or host.data is not Data.MEMBER:
+            continue
+        in_unit = urlsplit(peer_of(host)).hostname
+        has_address = node.address or node.advertise
+        if in_unit and has_address and in_unit != urlsplit(cluster.peer_url(node)).hostname:
+            names.append(node.name)
+    return tuple(names)
 
 
 def majority_readdressed(cluster: ClusterSpec, state: ClusterState) -> bool:
@@ -223,37 +224,36 @@ def advise_check(cluster: ClusterSpec) -> str:
 def advise_start(cluster: ClusterSpec, state: ClusterState, node: str = "") -> str:
     """Advise which task brings back the members that are down. A command on a host is given only for `node`."""
     say = wording_of(cluster, state).say
-    if waiting := [fix for host in state.hosts.values() if (fix := hidden_data(host))]:
-        return waiting[0]
+    if mount_advice := [fix for host in state.hosts.values() if (fix := hidden_data(host))]:
+        return mount_advice[0]
     lacking = [path for host in state.hosts.values() if not host.health.serves_reads for path in host.missing]
     if lacking and not state.unreachable and (fix := _put_back(cluster, state, lacking)):
         return fix
     if state.has_quorum or any(by_hand(host) and host.data is Data.UNKNOWN for host in state.hosts.values()):
         return say(Remedy.START if state.unreachable or state.denied else Remedy.REPAIR_OR_START, node)
     if majority_readdressed(cluster, state):
-        again = f"`readdress --confirm {cluster.name}`"
+        readdress = f"`readdress --confirm {cluster.name}`"
         if all(state.hosts[name].unit.active == "inactive" for name in moved(cluster, state)):
             return (
                 "run `start`, then `readdress` to move the stopped members one by one. If their old addresses no "
-                f"longer exist, run {again} instead"
+                f"longer exist, run {readdress} instead"
             )
-        return f"run {again} to move the members to their addresses in the inventory"
+        return f"run {readdress} to move the members to their addresses in the inventory"
     able = _alive(cluster, state)
     size = state.size(len(cluster.nodes))
     alive = len(able)
-    kept = {host.node: why for host in able if (why := current_obstacle(host))}
-    if alive - len(kept) < quorum(size) <= alive:
-        return (
-            f"fix what keeps {', '.join(sorted(kept))} from running. For {min(kept)}: {kept[min(kept)].fix}"
-        )
-    new = allows(cluster, "deploy") and not (state.formed or state.unreachable)
-    task = "run `deploy`" if new else say(Remedy.START, node)
+    blocked = {host.node: why for host in able if (why := current_obstacle(host))}
+    if alive - len(blocked) < quorum(size) <= alive:
+        first = min(blocked)
+        return f"fix what keeps {', '.join(sorted(blocked))} from running. For {first}: {blocked[first].fix}"
+    is_new = allows(cluster, "deploy") and not (state.formed or state.unreachable)
+    task = "run `deploy`" if is_new else say(Remedy.START, node)
     waiting = [
         name for name, host in state.hosts.items() if host.unit.running and not host.health.serves_reads
     ]
     if alive >= quorum(size) and len(waiting) >= max(size, alive):
         return advise_check(cluster)
-    if alive >= quorum(size) or new:
+    if alive >= quorum(size) or is_new:
         return task
     if state.unreachable:
         if alive + len(state.unreachable) < quorum(size):
@@ -277,7 +277,7 @@ def _put_back(cluster: ClusterSpec, state: ClusterState, lacking: list[str]) -> 
 
 
 def advise_start_or_replace(cluster: ClusterSpec, state: ClusterState) -> str:
-    """Like `advise_start`, and add what to do if a required host never comes back."""
+    """Advise how to start the members that are down, and what to do if a required host never comes back."""
     if split := describe_split(state):
         return split
     fix = advise_start(cluster, state)

@@ -26,41 +26,49 @@ LINES = 400
 """How far back the journal is read: etcd logs about 60 lines until it is ready, and a panic adds 60."""
 
 
-def examine(cluster: ClusterSpec, held: Generation | None, state: ClusterState, host: Host) -> HostState:
+def examine(
+    cluster: ClusterSpec, generation: Generation | None, state: ClusterState, host: Host
+) -> HostState:
     """Return what `state` has of the host, with what the deeper look adds. Never raises."""
-    seen = state.hosts[host.name]
-    asks = held and seen.unit.running and not (state.has_quorum or seen.unit.frozen or describe_split(state))
-    members = _own_members(cluster, held, host) if asks else ()
-    return replace(seen, failure=read_failure(seen, host), own_members=members)
+    observed = state.hosts[host.name]
+    asks = (
+        generation
+        and observed.unit.running
+        and not (state.has_quorum or observed.unit.frozen or describe_split(state))
+    )
+    members = _own_members(cluster, generation, host) if asks else ()
+    return replace(observed, failure=read_failure(observed, host), own_members=members)
 
 
-def read_failure(seen: HostState, host: Host) -> Failure | None:
+def read_failure(observed: HostState, host: Host) -> Failure | None:
     """Read the journal, with a short timeout in case the disk hangs."""
     read = Command(
         scripts.load("observe/complaints"), (str(LINES),), about="read the journal", writes=False, timeout=20
     )
     with suppress(Problem):
-        return failure_in(seen, host.run(read, check=False).text.splitlines())
+        return failure_in(observed, host.run(read, check=False).text.splitlines())
     return None
 
 
-def failure_in(seen: HostState, journal: Iterable[str]) -> Failure | None:
+def failure_in(observed: HostState, journal: Iterable[str]) -> Failure | None:
     """Find why a member fails, in the end of its journal."""
-    settled = seen.unit.running and (seen.unit.active == "active" or (seen.unit.age or 0) >= YOUNG)
+    settled = observed.unit.running and (
+        observed.unit.active == "active" or (observed.unit.age or 0) >= YOUNG
+    )
     failure = find_failure(
-        seen.node, journal, seen.clock if settled else 0.0, new_data=command_for_lost_data(seen)
+        observed.node, journal, observed.clock if settled else 0.0, new_data=command_for_lost_data(observed)
     )
     if failure is None:
         return None
-    fix = failure.fix and wording_on(seen).say(Remedy.FIX_LOGGED, seen.node, fix=failure.fix)
+    fix = failure.fix and wording_on(observed).say(Remedy.FIX_LOGGED, observed.node, fix=failure.fix)
     # Only systemd logs the exit of a process.
-    exited = not seen.unit.running and (kubelet_retries(seen) or by_hand(seen))
+    exited = not observed.unit.running and (kubelet_retries(observed) or by_hand(observed))
     return replace(failure, fix=fix, ended=failure.ended or exited)
 
 
-def _own_members(cluster: ClusterSpec, held: Generation | None, host: Host) -> tuple[Member, ...]:
+def _own_members(cluster: ClusterSpec, generation: Generation | None, host: Host) -> tuple[Member, ...]:
     """Ask on the peer port, which answers from memory, even before the member is ready."""
-    own = wire.own(held, (host.name, Kind.PEER))
+    own = wire.own(generation, (host.name, Kind.PEER))
     _, text = wire.shown(
         host, cluster.node(host.name).bind, cluster.ports.peer, own, "/members", plain=cluster.tls.plain_peers
     )

@@ -42,9 +42,9 @@ class WriteTimeouts:
 
     before: ClusterState
     during: ClusterState
-    """Observed some time after they were sent."""
+    """The state some time after the test writes were sent."""
     waiting: Collection[str]
-    """The nodes whose test write still waited when that observation ended."""
+    """The nodes whose test write still waited when the observation `during` ended."""
     cut_logs: Mapping[str, str]
     """For each node without an answer: the path of its `.wal.broken`, or nothing."""
 
@@ -52,14 +52,14 @@ class WriteTimeouts:
 def explain(cluster: ClusterSpec, timeouts: WriteTimeouts) -> list[WriteFault]:
     """Give a cause and a remedy for each timeout."""
     skipping = [name for name in timeouts.cut_logs if _skips_entries(timeouts, name)]
-    return [
-        WriteFault(
-            name, _describe_skipping(cut_log), _advise_repair(cluster, timeouts.before, name, skipping)
-        )
-        if name in skipping
-        else _unanswered_fault(name)
-        for name, cut_log in timeouts.cut_logs.items()
-    ]
+    faults = []
+    for name, cut_log in timeouts.cut_logs.items():
+        if name in skipping:
+            fix = _advise_repair(cluster, timeouts.before, name, skipping)
+            faults.append(WriteFault(name, _describe_skipping(cut_log), fix))
+        else:
+            faults.append(_unanswered_fault(name))
+    return faults
 
 
 def waits_for_own_write(host: HostState) -> bool:

@@ -55,12 +55,12 @@ class Diagnosis:
     """Names the member, what was seen, and the task that helps."""
 
 
-_Found = Iterator[tuple[StatusRow, Coded]]
+_AdviceByRow = Iterator[tuple[StatusRow, Coded]]
 
 
 def diagnose(cluster: ClusterSpec, state: ClusterState) -> tuple[Diagnosis, ...]:
     """List all faults. The faults of one member are in the order in which to fix them."""
-    seen = rows(cluster, state, {})
+    all_rows = rows(cluster, state, {})
     checks = {
         Fault.COPY: _copies,
         Fault.DATA_GONE: _data_gone,
@@ -73,7 +73,7 @@ def diagnose(cluster: ClusterSpec, state: ClusterState) -> tuple[Diagnosis, ...]
     return tuple(
         Diagnosis(row, fault, advice)
         for fault, check in checks.items()
-        for row, advice in check(cluster, state, seen)
+        for row, advice in check(cluster, state, all_rows)
         if fault is Fault.COPY or not describe_clone(state, row.node or "")
     )
 
@@ -85,43 +85,45 @@ def has_data_only(host: HostState) -> bool:
 
 def listed(state: ClusterState, row: StatusRow) -> Member | None:
     """Return a row's entry in the member list, if it has one."""
-    return next((m for m in state.members if m.id == row.id and row.role != "not a member"), None)
+    return next(
+        (member for member in state.members if member.id == row.id and row.role != "not a member"), None
+    )
 
 
-def _data_gone(cluster: ClusterSpec, state: ClusterState, seen: Sequence[StatusRow]) -> _Found:
+def _data_gone(cluster: ClusterSpec, state: ClusterState, all_rows: Sequence[StatusRow]) -> _AdviceByRow:
     """Running members come first, because they look healthy until they restart."""
-    found = [
-        (row, state.hosts[row.node], what)
-        for row in seen
-        if row.node and (what := data_loss.describe_loss(cluster, state, row))
+    losses = [
+        (row, state.hosts[row.node], loss)
+        for row in all_rows
+        if row.node and (loss := data_loss.describe_loss(cluster, state, row))
     ]
-    for row, host, _ in found:
+    for row, host, _ in losses:
         if host.unit.running:
             fix = data_loss.runs_without_data_advice(cluster, state, host)
             yield row, Coded("data-lost", f"{host.node} {fix}")
-    for row, host, what in found:
+    for row, host, loss in losses:
         if fix := hidden_data(host):
             yield row, Coded("disk-unmounted", f"{host.node} is down: {fix}")
         elif not host.unit.running:
             fix = data_loss.advise_replacement(cluster, state, host.node)
-            yield row, Coded("data-lost", f"{host.node} has no data: {what}. {data_loss.NEVER_START} {fix}")
+            yield row, Coded("data-lost", f"{host.node} has no data: {loss}. {data_loss.NEVER_START} {fix}")
 
 
-def _membership(cluster: ClusterSpec, state: ClusterState, seen: Sequence[StatusRow]) -> _Found:
+def _membership(cluster: ClusterSpec, state: ClusterState, all_rows: Sequence[StatusRow]) -> _AdviceByRow:
     """A new node that can replace a lost member comes first: one replacement fixes both."""
     say = wording_of(cluster, state).say
     paired = {
-        name: str(place) for place in vacancies(cluster, state, seen) for name in (place.lost, place.new)
+        name: str(place) for place in vacancies(cluster, state, all_rows) for name in (place.lost, place.new)
     }
-    names = {row: row.node or matching.name_argument(cluster, state, row.id or 0) for row in seen}
+    names = {row: row.node or matching.name_argument(cluster, state, row.id or 0) for row in all_rows}
     yield from ((row, Coded("replaceable", paired[name])) for row, name in names.items() if name in paired)
     for row, name in names.items():
         if name in paired:
             continue
         if row.role == "unstarted" and not allows(cluster, "add-node"):
             fix = say(Remedy.REPLACE, name) if row.node else f"`remove-node --name {name}`"
-            said = f"{name} was added but never started. If its join has failed, run {fix}"
-            yield row, Coded("never-started", said)
+            message = f"{name} was added but never started. If its join has failed, run {fix}"
+            yield row, Coded("never-started", message)
         elif row.node is None:
             fix = f"Add it to the inventory, or run `remove-node --name {name}`"
             yield row, Coded("not-in-inventory", f"{row.name}: {row.error}. {fix}")
@@ -152,8 +154,8 @@ def _first_start(cluster: ClusterSpec, state: ClusterState, row: StatusRow) -> s
     return f"run `deploy` if a deploy was interrupted. If the member was added later, {resume}"
 
 
-def _identity(cluster: ClusterSpec, state: ClusterState, seen: Sequence[StatusRow]) -> _Found:
-    for row in seen:
+def _identity(cluster: ClusterSpec, state: ClusterState, all_rows: Sequence[StatusRow]) -> _AdviceByRow:
+    for row in all_rows:
         if row.node and allows(cluster, "readdress") and (member := listed(state, row)):
             node = cluster.node(row.node)
             host = state.hosts.get(row.node)
@@ -166,9 +168,9 @@ def _identity(cluster: ClusterSpec, state: ClusterState, seen: Sequence[StatusRo
                 yield row, Coded("new-address", f"its peer URL in the inventory is {wanted}: {fix}")
 
 
-def _down(cluster: ClusterSpec, state: ClusterState, seen: Sequence[StatusRow]) -> _Found:
-    replaced = {place.lost for place in vacancies(cluster, state, seen)}
-    for row in seen:
+def _down(cluster: ClusterSpec, state: ClusterState, all_rows: Sequence[StatusRow]) -> _AdviceByRow:
+    replaced = {place.lost for place in vacancies(cluster, state, all_rows)}
+    for row in all_rows:
         if row.role == "unreachable":
             hint = state.hints.get(row.name)
             parts = [f"the state of {row.node} is unknown: {row.error}", hint]
@@ -181,70 +183,69 @@ def _down(cluster: ClusterSpec, state: ClusterState, seen: Sequence[StatusRow]) 
             yield row, advice
 
 
-def _why_down(cluster: ClusterSpec, now: ClusterState, row: StatusRow, host: HostState) -> Coded | None:
+def _why_down(cluster: ClusterSpec, state: ClusterState, row: StatusRow, host: HostState) -> Coded | None:
     """Explain why a member on a reachable host is unhealthy or would not start again; None if it is fine."""
     name = host.node
-    fix = data_loss.advise_start(cluster, now, name)
-    disturbed = name in now.stalled and any(each.copy_of for each in now.hosts.values())
-    if disturbed or serves_alone(host) or data_loss.describe_loss(cluster, now, row):
+    fix = data_loss.advise_start(cluster, state, name)
+    disturbed = name in state.stalled and any(each.copy_of for each in state.hosts.values())
+    if disturbed or serves_alone(host) or data_loss.describe_loss(cluster, state, row):
         return None
-    if found := describe_other_data(now, host):
-        return Coded("wrong-data", f"{name} {found}")
+    if description := describe_other_data(state, host):
+        return Coded("wrong-data", f"{name} {description}")
     if allows(cluster, "readdress") and (lost := describe_lost_address(cluster.node(name), host)):
         return lost
-    if found := describe_cause(cluster, now, name):
-        return _coded_cause(cluster, host, f"{name} {found}")
-    if name in now.stalled and (
-        now.has_quorum or (row.unresponsive and fix == data_loss.advise_check(cluster))
+    if description := describe_cause(cluster, state, name):
+        return _coded_cause(cluster, host, f"{name} {description}")
+    if name in state.stalled and (
+        state.has_quorum or (row.unresponsive and fix == data_loss.advise_check(cluster))
     ):
-        return Coded("unhealthy", f"{name} {describe_unhealthy(cluster, now, name)}")
-    if not row.unresponsive or name in data_loss.unowned_data(now):
+        return Coded("unhealthy", f"{name} {describe_unhealthy(cluster, state, name)}")
+    if not row.unresponsive or name in data_loss.unowned_data(state):
         return None
     if has_data_only(host):
         return Coded("not-installed", f"{name} has its data, but etcd is not installed: run `deploy`")
-    if name in (blank := data_loss.never_deployed(now)):
-        first = f"get the quorum back first: {fix}" if now.formed else "run `deploy`"
-        said = Coded("not-installed", f"etcd is not installed on {name}: {first}")
-        return said if len(blank) < len(now.hosts) else None
-    state = "is running but unhealthy" if name in now.stalled else "is down"
-    return Coded("unhealthy", f"{name} {state}: {row.error}. See `logs --node {name}`, then {fix}")
+    if name in (blank := data_loss.never_deployed(state)):
+        first = f"get the quorum back first: {fix}" if state.formed else "run `deploy`"
+        message = Coded("not-installed", f"etcd is not installed on {name}: {first}")
+        return message if len(blank) < len(state.hosts) else None
+    condition = "is running but unhealthy" if name in state.stalled else "is down"
+    return Coded("unhealthy", f"{name} {condition}: {row.error}. See `logs --node {name}`, then {fix}")
 
 
-def _coded_cause(cluster: ClusterSpec, host: HostState, said: str) -> Coded:
-    """For attached clusters, two causes were released with codes of their own."""
+def _coded_cause(cluster: ClusterSpec, host: HostState, message: str) -> Coded:
+    """Give a cause its code. Released versions have two more codes for attached clusters, and scripts may use them."""
     if host.health.ok or host.denied or obstacles(host) or host.missing:
-        return Coded("needs-repair", said)
+        return Coded("needs-repair", message)
     if not allows(cluster, "deploy"):
         if host.unit.frozen == "signal":
-            return Coded("frozen", said)
+            return Coded("frozen", message)
         if host.failure and host.failure.kind is Topic.DATA:
-            return Coded("data-lost", said)
-    return Coded("unhealthy", said)
+            return Coded("data-lost", message)
+    return Coded("unhealthy", message)
 
 
-def _risks(cluster: ClusterSpec, state: ClusterState, seen: Sequence[StatusRow]) -> _Found:
-    for row in seen:
+def _risks(cluster: ClusterSpec, state: ClusterState, all_rows: Sequence[StatusRow]) -> _AdviceByRow:
+    for row in all_rows:
         if (host := state.hosts.get(row.node or "")) and host.installed:
             if warning := few_inodes(host):
                 yield row, Coded("few-inodes", warning)
             if host.health.ok and host.unit.enabled == "disabled":
-                said = f"{host.node} would not start after a reboot, because {runner_on(host)} is disabled"
+                message = f"{host.node} would not start after a reboot, because {runner_on(host)} is disabled"
                 fix = wording_of(cluster, state).say(Remedy.ENABLE, host.node)
-                yield row, Coded("unit-disabled", f"{said}: {fix}")
-            if (
-                (member := listed(state, row))
-                and member.listed_as
-                and len(state.serving) == len(state.voters)
-            ):
-                said = f"{host.node} is listed with the name and client URL of its copy on {member.listed_as}"
-                yield row, Coded("wrong-name", f"{said}: run `restart --node {host.node}`")
+                yield row, Coded("unit-disabled", f"{message}: {fix}")
+            member = listed(state, row)
+            if member and member.listed_as and len(state.serving) == len(state.voters):
+                message = (
+                    f"{host.node} is listed with the name and client URL of its copy on {member.listed_as}"
+                )
+                yield row, Coded("wrong-name", f"{message}: run `restart --node {host.node}`")
 
 
-def _copies(cluster: ClusterSpec, state: ClusterState, seen: Sequence[StatusRow]) -> _Found:
-    for row in seen:
+def _copies(cluster: ClusterSpec, state: ClusterState, all_rows: Sequence[StatusRow]) -> _AdviceByRow:
+    for row in all_rows:
         if row.role == "outside":
-            said = f"{row.node} is outside the cluster: {row.error}"
-            yield row, Coded("first-identity", f"{said}. {state.hints[row.name]}")
+            message = f"{row.node} is outside the cluster: {row.error}"
+            yield row, Coded("first-identity", f"{message}. {state.hints[row.name]}")
         elif copy := describe_clone(state, row.node or ""):
             yield row, Coded("cloned-host", f"{row.node} {copy}")
         elif (host := state.hosts.get(row.node or "")) and host.copy_of:
@@ -263,7 +264,7 @@ def _advise_rejoin(cluster: ClusterSpec, state: ClusterState, name: str) -> Code
     )
 
 
-def _learners(cluster: ClusterSpec, state: ClusterState, seen: Sequence[StatusRow]) -> _Found:
-    for row in seen:
+def _learners(cluster: ClusterSpec, state: ClusterState, all_rows: Sequence[StatusRow]) -> _AdviceByRow:
+    for row in all_rows:
         if row.node and row.role == "learner":
             yield row, Coded("learner", wording_of(cluster, state).say(Remedy.PROMOTE, row.node))

@@ -34,13 +34,13 @@ def started_alone(host: HostState) -> bool:
 
 
 def keeps_first_identity(state: ClusterState, node: str) -> bool:
-    """Whether that is why a node was left out of the observation."""
+    """Whether a node was left out of the observation because its etcd keeps the identity of its first start."""
     return code_of(state.why_unseen(node)) == "first-identity"
 
 
 @dataclass(frozen=True)
 class FirstIdentity:
-    """Such an etcd. `keys` is None if it does not say how many it has."""
+    """An etcd that keeps the identity of its first start. `keys` is None if it does not say how many it has."""
 
     node: str
     member: str

@@ -12,7 +12,7 @@ from enum import Enum, auto
 
 
 class Topic(Enum):
-    """What a cause is about, where that decides more than its words."""
+    """What a cause is about, so that code need not decide by its text."""
 
     OWN = auto()
     """Something on the member's own host."""

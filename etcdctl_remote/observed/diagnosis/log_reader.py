@@ -18,11 +18,12 @@ ENDING = re.compile("use of closed network connection|http: Server closed|contex
 RECENT = 60.0
 """Seconds before the end of a start, or before now, in which a warning can explain it."""
 _USUAL = {"level", "ts", "logger", "caller", "msg", "error", "reason", "stacktrace"}
+"""The fields that are not appended when a fatal line is shown."""
 _PLACES = {"remote-peer-id", "remote-addr", "ip-addresses", "dir", "path"}
-"""A fatal line is shown with all but the usual fields, a warning only with these."""
+"""The only fields that are appended when a warning is shown."""
 _FAILED = re.compile("Failed with result")
 _DIED = re.compile(r"panic: |fatal error: |.*(?:Main|Control) process exited")
-"""The last words that are not in etcd's JSON: Go's, and systemd's."""
+"""What Go and systemd log when etcd dies. These lines are not JSON."""
 
 
 @dataclass(frozen=True)
@@ -77,7 +78,9 @@ def find_failure(
     `new_data` is the task that gives this member new data, if it is not `replace-node`.
     """
     starts = _starts(journal)
-    for lines in starts[:1] if running_at else starts:
+    if running_at:
+        starts = starts[:1]
+    for lines in starts:
         ended = any(_FAILED.search(line.text) for line in lines)
         since = (running_at or max((line.at for line in lines), default=0)) - RECENT
         decisive = _decisive([line for line in lines if line.at >= since])
@@ -87,7 +90,14 @@ def find_failure(
             values["new_data"] = new_data or f"`replace-node --name {node}`"
             means = cause.means.format_map(values).rstrip(": ")
             fix = cause.fix.format_map(values)
-            return Failure(tuple(map(_short, hits[-SHOWN:])), means, fix, cause.kind, ended, hits[-1].at)
+            return Failure(
+                lines=tuple(map(_short, hits[-SHOWN:])),
+                means=means,
+                fix=fix,
+                kind=cause.kind,
+                ended=ended,
+                at=hits[-1].at,
+            )
         fatal = [
             line for line in decisive if line.level in (*FATAL, "error") and not ENDING.search(line.summary)
         ]
@@ -116,7 +126,9 @@ def _starts(journal: Iterable[str]) -> list[list[Line]]:
         if line:
             start = line.start or start
             starts.setdefault(start, []).append(line)
-    *before, last = starts.values() if starts else [[]]
+    if not starts:
+        return [[]]
+    *before, last = starts.values()
     failed = [lines for lines in before[-1:] if any(_FAILED.search(line.text) for line in lines)]
     return [last, *failed]
 
@@ -124,17 +136,17 @@ def _starts(journal: Iterable[str]) -> list[list[Line]]:
 def parse(entry: str) -> Line | None:
     """Read one journal entry; None if it carries no message."""
     try:
-        said = json.loads(entry)
-        message = said["MESSAGE"]
+        record = json.loads(entry)
+        message = record["MESSAGE"]
         if isinstance(message, list):  # not UTF-8: journald gives it as numbers
             message = bytes(message).decode("utf-8", "replace")
-        at = untrusted.digits(said.get("__REALTIME_TIMESTAMP", "0")) / 1e6
+        at = untrusted.digits(record.get("__REALTIME_TIMESTAMP", "0")) / 1e6
     except (ValueError, LookupError, TypeError, RecursionError):
         return None
     if not (message and isinstance(message, str)):
         return None
     # In systemd's own lines, the second id is that of pid 1.
-    start = str(said.get("INVOCATION_ID") or said.get("_SYSTEMD_INVOCATION_ID") or "")
+    start = str(record.get("INVOCATION_ID") or record.get("_SYSTEMD_INVOCATION_ID") or "")
     try:
         fields = json.loads(message) if message.startswith("{") else {}
     except (ValueError, RecursionError):
@@ -164,13 +176,13 @@ class _Blank(dict[str, str]):
 
 def _values(cause: Cause, hits: Sequence[Line], node: str) -> _Blank:
     """Collect the pattern's groups: `peers` from all lines, the others from the last line that has them."""
-    found = [match for line in hits if (match := cause.pattern.search(line.summary))]
+    matches = [match for line in hits if (match := cause.pattern.search(line.summary))]
     values = _Blank(node=node)
-    for match in found:
+    for match in matches:
         for name, value in match.groupdict().items():
             if value:
                 values[re.sub(r"\d$", "", name)] = _quoted(value, 200)
-    if peers := dict.fromkeys(match["peers"] for match in found if "peers" in match.groupdict()):
+    if peers := dict.fromkeys(match["peers"] for match in matches if "peers" in match.groupdict()):
         values["peers"] = _quoted(", ".join(peers), 200)
     return values
 

@@ -36,8 +36,8 @@ def find_cause(cluster: ClusterSpec, state: ClusterState, name: str) -> Obstacle
             damage,
             f"do not repair or delete it by hand: {data_loss.advise_replacement(cluster, state, name)}",
         )
-    if found := current_obstacle(host):
-        return found
+    if cause := current_obstacle(host):
+        return cause
     old = rebinding(cluster, state).get(name)
     outdated = old not in (None, "127.0.0.1", "::1") and allows(cluster, "readdress")
     if outdated and name not in data_loss.moved(cluster, state):
@@ -53,28 +53,28 @@ def find_cause(cluster: ClusterSpec, state: ClusterState, name: str) -> Obstacle
 def describe_cause(cluster: ClusterSpec, state: ClusterState, name: str) -> str:
     """Describe a member with its `find_cause`, to follow its name; empty if there is none."""
     host = state.hosts[name]
-    found = find_cause(cluster, state, name)
-    if found is None:
+    cause = find_cause(cluster, state, name)
+    if cause is None:
         return ""
     if host.unit.frozen:
-        return f"does not respond: {found}"
-    if found in host.overrides:
-        return f"{'is running but must not be restarted' if host.unit.running else 'must not be started'}: {found}"
+        return f"does not respond: {cause}"
+    if cause in host.overrides:
+        return f"{'is running but must not be restarted' if host.unit.running else 'must not be started'}: {cause}"
     if host.unit.running and host.unit.active == "active" and not obstacles(host):
-        return f"is running, but {found}"
+        return f"is running, but {cause}"
     if host.unit.running and host.unit.active == "active":
-        return f"is running but would not start again: {found.seen}. Do not restart it; {found.fix}"
+        return f"is running but would not start again: {cause.seen}. Do not restart it; {cause.fix}"
     if host.unit.active == "activating":
-        return f"keeps crashing: {found}"
-    return f"is down{' and cannot start' if obstacles(host) else ''}: {found}"
+        return f"keeps crashing: {cause}"
+    return f"is down{' and cannot start' if obstacles(host) else ''}: {cause}"
 
 
 def describe_unhealthy(cluster: ClusterSpec, state: ClusterState, name: str) -> str:
     """Describe a running but unhealthy member, and what to do. If the others have a quorum, a restart is harmless."""
     host = state.hosts[name]
     unit = state.hosts[name].unit
-    if found := describe_cause(cluster, state, name):
-        return found
+    if cause := describe_cause(cluster, state, name):
+        return cause
     if unit.active == "activating" and unit.crashes > EARLY_EXITS and (unit.age or 0) < YOUNG:
         return f"keeps exiting and restarting ({unit.crashes} times so far): `logs --node {name}` shows why"
     why = host.endpoint_error or host.members_error or f"etcd does not respond ({unit.active})"

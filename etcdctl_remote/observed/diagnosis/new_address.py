@@ -24,13 +24,13 @@ def lost_address(host: HostState) -> str:
 
 
 def describe_lost_address(node: NodeSpec, host: HostState) -> Coded | None:
-    """Such a member still answers on the loopback, and so looks healthy."""
+    """Describe a member whose host has lost its address. It still answers on the loopback, and so looks healthy."""
     lost = lost_address(host)
     if not (lost and host.health.ok):
         return None
     first = f"write the new one into `nodes.{node.name}`, then " if lost == node.address else ""
-    said = f"{node.name} does not have the address {lost}, so clients cannot reach its etcd there"
-    return Coded("new-address", f"{said}: {first}run `readdress`")
+    message = f"{node.name} does not have the address {lost}, so clients cannot reach its etcd there"
+    return Coded("new-address", f"{message}: {first}run `readdress`")
 
 
 def outdated_peer_urls(cluster: ClusterSpec, state: ClusterState) -> Iterator[Coded]:
@@ -40,5 +40,5 @@ def outdated_peer_urls(cluster: ClusterSpec, state: ClusterState) -> Iterator[Co
         if not member or node.name not in state.serving or other_port(cluster, node, member):
             continue
         if peer_url(cluster, node) not in ("", *member.peer_urls):
-            said = f"{node.name}: the member list still has its peer URL {','.join(member.peer_urls)}"
-            yield Coded("new-address", f"{said}: {advise_peer_url(cluster, node, member)}")
+            message = f"{node.name}: the member list still has its peer URL {','.join(member.peer_urls)}"
+            yield Coded("new-address", f"{message}: {advise_peer_url(cluster, node, member)}")

@@ -8,9 +8,10 @@ from dataclasses import dataclass, field
 
 from ...values import untrusted
 
-_OWNER = re.compile(r"([0-9]{1,10}) ([0-9]{1,10}) (\S+) (\S+)")
-_LIMIT = re.compile(r"(/.+)\|(MemoryMax|MemoryLimit|LimitNOFILE|TasksMax)\s*=\s*(.*)")
+_OWNER = re.compile(r"(?P<user_id>[0-9]{1,10}) (?P<group_id>[0-9]{1,10}) (?P<user>\S+) (?P<group>\S+)")
+_LIMIT = re.compile(r"(?P<file>/.+)\|(MemoryMax|MemoryLimit|LimitNOFILE|TasksMax)\s*=\s*(.*)")
 _AMOUNT = re.compile(r"([0-9]{1,18}(?:\.[0-9]{1,9})?) ?([KMGT]?)")
+_FACTORS = {"": 1, "K": 1 << 10, "M": 1 << 20, "G": 1 << 30, "T": 1 << 40}
 
 
 @dataclass(frozen=True)
@@ -47,14 +48,14 @@ class SystemAccount:
 
 @dataclass(frozen=True)
 class NextStart:
-    """The facts. The defaults stand in nobody's way."""
+    """What etcd's next start would find on its host. No default value is an obstacle."""
 
     user: SystemAccount = SystemAccount()
     group: SystemAccount = SystemAccount()
     denied: str = ""
     """The first path that etcd needs and its user may not use."""
     in_data: bool = False
-    """Whether that path is its data or log directory, or lies in one."""
+    """Whether the `denied` path is etcd's data or log directory, or lies in one."""
     read_only: str = ""
     """The mount point of its data or log, if that is mounted read-only."""
     limits: Mapping[str, Limit] = field(default_factory=dict)
@@ -72,34 +73,38 @@ class NextStart:
 def read_next_start(lines: Sequence[str]) -> NextStart:
     """Read the section. What is not understood is left at its default."""
     pairs = [(key, untrusted.clean(value)) for key, _, value in (line.partition("=") for line in lines)]
-    said = dict(pairs)
-    owner = _OWNER.fullmatch(said.get("owner", ""))
+    facts = dict(pairs)
+    owner = _OWNER.fullmatch(facts.get("owner", ""))
 
-    def account(kind: str, at: int) -> SystemAccount:
-        former = int(owner[at]) if owner and owner[at + 2] == "UNKNOWN" else None
-        name = untrusted.matching(untrusted.MEMBER, said.get(kind))
-        return SystemAccount(name, not name or kind not in said.get("absent", "").split(), former)
+    def account(kind: str) -> SystemAccount:
+        former = int(owner[f"{kind}_id"]) if owner and owner[kind] == "UNKNOWN" else None
+        name = untrusted.matching(untrusted.MEMBER, facts.get(kind))
+        return SystemAccount(name, not name or kind not in facts.get("absent", "").split(), former)
 
     return NextStart(
-        user=account("user", 1),
-        group=account("group", 2),
-        denied=said.get("denied") or said.get("denied-data", ""),
-        in_data="denied-data" in said,
-        read_only=said.get("read-only", ""),
+        user=account("user"),
+        group=account("group"),
+        denied=facts.get("denied") or facts.get("denied-data", ""),
+        in_data="denied-data" in facts,
+        read_only=facts.get("read-only", ""),
         limits=_limits(value for key, value in pairs if key == "limit"),
         needs=tuple(value.partition("|")[::2] for key, value in pairs if key == "needs"),
-        flags=tuple(flag.lstrip("-") for flag in said.get("flags", "").split()),
-        damaged="database" in said,
+        flags=tuple(flag.lstrip("-") for flag in facts.get("flags", "").split()),
+        damaged="database" in facts,
     )
 
 
 def _limits(lines: Iterable[str]) -> dict[str, Limit]:
-    """The last line counts, and systemd reads drop-ins by the order of their names. A percentage is not judged."""
-    found = [match.groups() for line in lines if (match := _LIMIT.fullmatch(line))]
-    found.sort(key=lambda each: (each[0].endswith(".conf"), each[0].rpartition("/")[2]))
-    last = {key.replace("MemoryLimit", "MemoryMax"): (file, key, value) for file, key, value in found}
-    return {
-        name: Limit(file, f"{key}={value}", int(float(amount[1]) * 1024 ** " KMGT".index(amount[2] or " ")))
-        for name, (file, key, value) in last.items()
-        if (amount := _AMOUNT.fullmatch(value.rpartition(":")[2]))  # Go raises the soft limit to the hard one
-    }
+    """Read the limits in force. The last line for each counts, and a percentage is left out."""
+    matches = [match for line in lines if (match := _LIMIT.fullmatch(line))]
+    # systemd reads the unit first, then the drop-ins in the order of their names.
+    matches.sort(key=lambda match: (match["file"].endswith(".conf"), match["file"].rpartition("/")[2]))
+    settings = (match.groups() for match in matches)
+    last = {key.replace("MemoryLimit", "MemoryMax"): (file, key, value) for file, key, value in settings}
+    limits = {}
+    for name, (file, key, value) in last.items():
+        hard_limit = value.rpartition(":")[2]  # Go raises the soft limit to the hard one
+        if amount := _AMOUNT.fullmatch(hard_limit):
+            number, suffix = amount.groups()
+            limits[name] = Limit(file, f"{key}={value}", int(float(number) * _FACTORS[suffix]))
+    return limits

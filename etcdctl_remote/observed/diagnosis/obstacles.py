@@ -1,7 +1,7 @@
 """What would keep a host's etcd from starting, whether or not it runs now. Pure.
 
-This is the one list of them. `status` and `check` show it, a failed start is explained by it, and no task stops a
-member that has one. One with `overrides` is not started either.
+This is the one list of obstacles. `status` and `check` show them, they explain a failed start, and no task stops a
+member that has one. A member with `overrides` is not started either.
 Lost data is in `data_loss`, because its fix depends on the other members.
 """
 
@@ -32,16 +32,21 @@ BACK_OFF = 300.0
 
 
 def obstacles(host: HostState) -> tuple[Obstacle, ...]:
-    """List them, a cause before its effects: on a read-only disk, no file is writable."""
-    others = (each for check in _CHECKS for each in check(host))
-    found = (*_flags(host), *host.overrides, *others, damaged_database(host))
-    return tuple(filter(None, found))
+    """List what would keep etcd from starting, a cause before its effects: on a read-only disk, no file is writable."""
+    in_the_way = [*_flags(host), *host.overrides]
+    for check in _CHECKS:
+        in_the_way += check(host)
+    if damage := damaged_database(host):
+        in_the_way.append(damage)
+    return tuple(in_the_way)
 
 
 def obstacles_to_stop(host: HostState) -> tuple[Obstacle, ...]:
-    """List those that forbid a stop. Without its files a member cannot be asked, but may still serve its clients."""
+    """List the obstacles that forbid a stop. A member without its files cannot be asked, but may still serve clients."""
     health = host.health
-    return tuple(each for each in obstacles(host) if health.ok or (health.uncertain and each.by_deploy))
+    return tuple(
+        obstacle for obstacle in obstacles(host) if health.ok or (health.uncertain and obstacle.by_deploy)
+    )
 
 
 def current_obstacle(host: HostState) -> Obstacle | None:
@@ -53,8 +58,8 @@ def current_obstacle(host: HostState) -> Obstacle | None:
     if host.unit.frozen:
         fix = f"run `sudo systemctl thaw {_unit_name(host)}` on {host.node}"
         return Obstacle("its process is frozen by the cgroup freezer", fix)
-    if found := obstacles(host):
-        return found[0]
+    if in_the_way := obstacles(host):
+        return in_the_way[0]
     if host.missing:
         return missing_files(host)
     failure = host.failure
@@ -108,11 +113,8 @@ def _unit(host: HostState) -> Iterator[Obstacle]:
         fix = f"`systemctl status etcd` on {host.node} names the line. Correct it if it is in a drop-in, and run `deploy`"
         yield Obstacle("systemd rejects a setting of etcd.service", fix, by_deploy=True)
     for path, drop_in in host.next_start.needs:
-        other = (
-            _disable(host, drop_in)
-            if drop_in
-            else "take it out of `service` in the inventory and run `deploy`"
-        )
+        by_inventory = "take it out of `service` in the inventory and run `deploy`"
+        other = _disable(host, drop_in) if drop_in else by_inventory
         seen = f"{drop_in or 'its unit'} requires {path}, which does not exist"
         yield Obstacle(seen, f"put back what it requires, or {other}", by_deploy=not drop_in)
 
@@ -131,36 +133,40 @@ def _disk(host: HostState) -> Iterator[Obstacle]:
     if host.installed is None:
         return
     start = wording_on(host).say(Remedy.START)
-    kept, then = ("", "") if host.health.serves_reads else ("its data is not lost: ", f", then {start}")
+    serves = host.health.serves_reads
+    reassurance = "" if serves else "its data is not lost: "
+    then_start = "" if serves else f", then {start}"
+    and_start = "" if serves else ", and `start`"
     if mount := host.next_start.read_only:
         yield Obstacle(
             f"the disk {mount} is mounted read-only",
             "the kernel does that after disk errors, so see `dmesg` and repair the file system first. Then run "
-            f"`sudo mount -o remount,rw {shlex.quote(mount)}` on {host.node}{then and ', and `start`'}. If the disk "
+            f"`sudo mount -o remount,rw {shlex.quote(mount)}` on {host.node}{and_start}. If the disk "
             f"is broken, mount a new one there and run {command_for_lost_data(host)}",
         )
     if (disk := host.disk) and full(host):
         share = 100 - 100 * disk.free // max(disk.size, 1)
-        at = shlex.quote(disk.mount)
+        quoted_mount = shlex.quote(disk.mount)
         yield Obstacle(
             f"the disk {disk.mount} on {host.node} is full ({share} %, {size(disk.free)} of {size(disk.size)} free), "
             f"and etcd exits without {size(SEGMENT)} for its log",
-            f"{kept}free some space{then} (`sudo du -axh -d 2 {at} | sort -h | tail` shows what uses the space)",
+            f"{reassurance}free some space{then_start} "
+            f"(`sudo du -axh -d 2 {quoted_mount} | sort -h | tail` shows what uses the space)",
         )
     if (inodes := host.inodes) and inodes.free < FEWEST_INODES:
-        at = shlex.quote(inodes.mount)
+        quoted_mount = shlex.quote(inodes.mount)
         yield Obstacle(
-            f"the disk {inodes.mount} on {host.node} has no inodes left for new files (`df -i {at}`)",
-            f"{kept}delete files that are not etcd's{then} (`sudo du --inodes -x -d 2 {at} | sort -n | tail` shows "
-            "where they are)",
+            f"the disk {inodes.mount} on {host.node} has no inodes left for new files (`df -i {quoted_mount}`)",
+            f"{reassurance}delete files that are not etcd's{then_start} "
+            f"(`sudo du --inodes -x -d 2 {quoted_mount} | sort -n | tail` shows where they are)",
         )
 
 
 def missing_account(host: HostState) -> Iterator[Obstacle]:
-    """An account that is created again must get its old id, which owns the data and the keys."""
+    """Report that etcd's user or group is missing. It must get its old id again, which owns the data and the keys."""
     user = host.next_start.user
     group = host.next_start.group
-    absent = [(kind, each) for kind, each in (("group", group), ("user", user)) if not each.exists]
+    absent = [(kind, account) for kind, account in (("group", group), ("user", user)) if not account.exists]
     if not absent or not (host.unit.running or host.data is Data.MEMBER):
         return
     gid = "" if group.former_id is None else f" -g {group.former_id}"
@@ -170,7 +176,7 @@ def missing_account(host: HostState) -> Iterator[Obstacle]:
         "user": f"sudo useradd -r{uid} -g {group.name} -s /bin/false {user.name}",
     }
     yield Obstacle(
-        f"the {' and the '.join(f'{kind} {each.name}' for kind, each in reversed(absent))} cannot be found",
+        f"the {' and the '.join(f'{kind} {account.name}' for kind, account in reversed(absent))} cannot be found",
         "if accounts come from a directory service, check that. If not, create what is missing: run "
         f"`{' && '.join(create[kind] for kind, _ in absent)}` on {host.node}",
     )
@@ -234,13 +240,13 @@ def _raise_limit(host: HostState, limit: Limit) -> str:
 
 
 def _disable(host: HostState, drop_in: str) -> str:
-    """We never edit the operator's drop-ins."""
+    """Advise how to disable a drop-in. We never edit the operator's drop-ins ourselves."""
     file = shlex.quote(drop_in)
     return f"disable it with `sudo mv {file} {file}.off` on {host.node}, then run `deploy`"
 
 
 def _files(host: HostState) -> Iterator[Obstacle]:
-    """etcd needs neither etcdctl nor its certificate."""
+    """Report missing or unusable files that etcd needs. It needs neither etcdctl nor etcdctl's certificate."""
     if any(not path.rpartition("/")[2].startswith("etcdctl") for path in host.missing):
         yield missing_files(host)
     if files := host.next_start.unusable:

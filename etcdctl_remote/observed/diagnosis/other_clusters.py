@@ -20,11 +20,13 @@ def inventory_cluster_id(state: ClusterState, nodes: int) -> int | None:
     if len(state.cluster_ids) < 2:
         return None
     hosts = state.hosts.values()
-    true = {host.cluster_id for host in hosts if host.marker and host.marker.cluster_id == host.cluster_id}
+    as_marked = {
+        host.cluster_id for host in hosts if host.marker and host.marker.cluster_id == host.cluster_id
+    }
     serving = Counter(host.cluster_id for host in state.serving.values())
-    used = {id for id, count in serving.items() if count >= quorum(nodes)}
-    found = (true & set(state.cluster_ids)) | used
-    return found.pop() if len(found) == 1 else None
+    on_majority = {id for id, count in serving.items() if count >= quorum(nodes)}
+    candidates = (as_marked & set(state.cluster_ids)) | on_majority
+    return candidates.pop() if len(candidates) == 1 else None
 
 
 def several_clusters(state: ClusterState) -> str:
@@ -92,27 +94,29 @@ def describe_other_data(state: ClusterState, host: HostState) -> str:
     """Warn if a host has the data of another member or cluster: with it, there would be two of them."""
     if host.copy_of:
         return describe_copy(state, host)
-    serving = {each.cluster_id for each in state.serving.values()}
+    serving_ids = {each.cluster_id for each in state.serving.values()}
     # With the data of another cluster, etcd waits for a quorum and does not respond, even if it runs.
     if host.endpoint or host.installed is None or host.data is not Data.MEMBER or host.written_by is None:
         return ""
-    if not host.unit.running and (owner := _owner(state, host, host.written_by[1])):
+    cluster_id, member_id = host.written_by
+    if not host.unit.running and (owner := _owner(state, host, member_id)):
         return (
             f"has the data of {owner}, so starting it would run that member twice. Put its own data back, or run "
             f"`replace-node --name {host.node}` to move this data aside and add it as a new member"
         )
-    if len(serving) != 1:
+    if len(serving_ids) != 1:
         return ""
-    id = host.written_by[0]
-    serves = sorted(state.serving)
-    if id in serving:
+    serving_nodes = sorted(state.serving)
+    if cluster_id in serving_ids:
         return ""
-    seen = f"has data of cluster {id:x}, but cluster {' '.join(f'{each:x}' for each in serving if each)} is running"
-    if len(serves) < quorum(len(state.hosts) + len(state.unreachable)):
+    running = " ".join(f"{id:x}" for id in serving_ids if id)
+    seen = f"has data of cluster {cluster_id:x}, but cluster {running} is running"
+    if len(serving_nodes) < quorum(len(state.hosts) + len(state.unreachable)):
         return (
-            f"{seen} on {' '.join(serves)} only. Check whether the running cluster has your keys: {_keys(state, serves[0])}. "
+            f"{seen} on {' '.join(serving_nodes)} only. "
+            f"Check whether the running cluster has your keys: {_keys(state, serving_nodes[0])}. "
             f"If it has them all, run `replace-node --name {host.node}` to add {host.node} to it. If not, leave the "
-            f"data on {host.node} untouched and run `sudo systemctl stop etcd` on {' '.join(serves)}"
+            f"data on {host.node} untouched and run `sudo systemctl stop etcd` on {' '.join(serving_nodes)}"
         )
     return f"{seen}: run `replace-node --name {host.node}` to move this data aside and add it as a new member"
 
@@ -121,8 +125,11 @@ def _owner(state: ClusterState, host: HostState, id: int) -> str:
     """Name the other host whose member has this id. Its data or its disk was copied."""
     if host.marker and host.marker.member_id == id:
         return ""
-    others = (each for each in state.hosts.values() if each.node != host.node)
-    return next((o.node for o in others if id in (o.holds, o.marker and o.marker.member_id)), "")
+    for other in state.hosts.values():
+        marked_id = other.marker.member_id if other.marker else None
+        if other.node != host.node and id in (other.holds, marked_id):
+            return other.node
+    return ""
 
 
 def _keys(state: ClusterState, node: str) -> str:

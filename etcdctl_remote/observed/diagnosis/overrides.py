@@ -42,7 +42,7 @@ FOUNDING = dict.fromkeys(
 )
 """The flags that etcd reads only if it has no data."""
 _OFF = ("", "0", "f", "false", "off", "existing", "not-yet", "write-only")
-"""The values with which these flags do nothing."""
+"""The values with which a flag of `NEVER`, `FIXED` or `FOUNDING` does nothing."""
 _RELOAD = "sudo systemctl daemon-reload"
 _MOVED_BY_ADOPTION = tuple(
     f"{place}/etcd.service.d/"
@@ -68,7 +68,7 @@ class _Change:
 def find_overrides(
     cluster: ClusterSpec, host: HostState, sources: Sequence[StartSource]
 ) -> tuple[Obstacle, ...]:
-    """Judge the start from the files on disk, and the start from what systemd has loaded. One for each file."""
+    """Judge a start from the files on disk, and from what systemd has loaded. Return one obstacle for each source."""
     if host.old_unit or (host.unit.running and not host.installed):
         sources = [each for each in sources if not each.file.startswith(_MOVED_BY_ADOPTION)]
     expected = _expected(cluster, host, in_order(sources, SourceKind.UNIT))
@@ -78,44 +78,44 @@ def find_overrides(
         loaded = launch(units, [each for each in sources if each.kind is not SourceKind.DEFAULTS])
         known = {each.setting for each in changes}
         changes += [each for each in _changes(host, loaded, expected) if each.setting not in known]
-    found: dict[StartSource, Obstacle] = {}
+    by_source: dict[StartSource, Obstacle] = {}
     for change in changes:
-        found.setdefault(change.given.source, _override(host, change, expected))
-    return tuple(found.values())
+        by_source.setdefault(change.given.source, _override(host, change, expected))
+    return tuple(by_source.values())
 
 
 def _expected(cluster: ClusterSpec, host: HostState, unit: Sequence[StartSource]) -> dict[str, str]:
     """Return the flags of our unit, without edits by hand; before there is a unit, those of the inventory."""
     node = cluster.node(host.node)
-    wanted = (
-        flags(cluster, node, Membership("", "existing", {}, initial_cluster=node.name))
-        if node.address
-        else {}
-    )
+    wanted = {}
+    if node.address:
+        wanted = flags(cluster, node, Membership("", "existing", {}, initial_cluster=node.name))
     if not unit:
         return wanted
-    found = {name: given.value for name, given in launch(unit, ()).flags.items() if name not in NEVER}
-    for name, value in _so_far(host, unit).items():
-        if found.get(name) != wanted.get(name):
-            found[name] = value
-    return found
+    expected = {name: given.value for name, given in launch(unit, ()).flags.items() if name not in NEVER}
+    for name, value in _as_written(host, unit).items():
+        if expected.get(name) != wanted.get(name):
+            expected[name] = value
+    return expected
 
 
-def _so_far(host: HostState, unit: Sequence[StartSource]) -> dict[str, str]:
+def _as_written(host: HostState, unit: Sequence[StartSource]) -> dict[str, str]:
     """Return what the unit said when we wrote it: by a process with its digest, or else by its guard and the marker."""
     if host.unit.flags and host.unit.digest and host.unit.digest in unit[0].text:
         running = dict(flag.lstrip("-").partition("=")[::2] for flag in host.unit.flags)
-        found = {name: running.get(name, "") for name in FIXED}
-        if host.installed and found["data-dir"] == host.installed.data:
-            del found["data-dir"]  # the same directory, though the unit may reach it by a link
+        written = {name: running.get(name, "") for name in FIXED}
+        if host.installed and written["data-dir"] == host.installed.data:
+            del written["data-dir"]  # the same directory, though the unit may reach it by a link
     else:
         logs = [line.value for line in option(unit, "AssertPathExistsGlob") if "/member/wal/" in line.value]
-        found = {"data-dir": logs[0][1:].partition("/member/wal/")[0], "wal-dir": ""} if logs else {}
-    return found | ({"name": host.marker.name} if host.marker and host.marker.name else {})
+        written = {"data-dir": logs[0][1:].partition("/member/wal/")[0], "wal-dir": ""} if logs else {}
+    if host.marker and host.marker.name:
+        written["name"] = host.marker.name
+    return written
 
 
 def _changes(host: HostState, start: Launch, expected: Mapping[str, str]) -> Iterator[_Change]:
-    """Yield the worst first. An edited path that leads to no data is `HostState.wrong_dir` already."""
+    """Yield what a start would change, the worst first. A path that leads to no data is left to `HostState.wrong_dir`."""
     if start.command and not start.runs_etcd:
         does = "starts another program than etcd, so the member's settings cannot be checked"
         yield _Change("ExecStart", Given("", start.command), does)

@@ -15,7 +15,7 @@ RESTORE = "`restore --from latest`"
 
 @unique
 class Remedy(Enum):
-    """Each has its words for our installation, and for an attached one."""
+    """Something that helps, with its words for our installation and for an attached one."""
 
     START = "run `start`", "{start}"
     REPAIR_OR_START = "run `deploy` or `start`", "{start}"
@@ -77,7 +77,7 @@ class Wording:
     """The words of our own installation."""
 
     def say(self, remedy: Remedy, node: str = "", confirm: str = "", **values: object) -> str:
-        """Without a `node`, the remedy is for all members. `confirm` is the cluster's name, for that flag."""
+        """Word a remedy for a `node`, or else for all members. `confirm` is the cluster's name for `--confirm`."""
         return remedy.ours.format(node=node, confirm=confirm and f" --confirm {confirm}", **values)
 
 

@@ -27,7 +27,7 @@ def several_serve_alone(state: ClusterState) -> bool:
 
 
 def _is_split(state: ClusterState) -> bool:
-    """Judge members that no unit of ours keeps from starting empty, or with `--force-new-cluster`."""
+    """Whether another tool's members are split. Nothing keeps those from starting empty, or as a new cluster."""
     nodes = len(state.hosts) + len(state.unreachable)
     # This sign needs no answer from the other side.
     minority_serves = any(2 * len(host.members) < nodes for host in state.hosts.values() if host.members)
@@ -69,18 +69,21 @@ def _describe_side(host: HostState) -> str:
     return f"{host.node} serves at revision {host.endpoint.revision} in a cluster of {len(host.members)}"
 
 
-def _has_left(one: HostState, other: HostState) -> bool:
-    """During a member change the lists differ for a moment too, but under one leader."""
-    if not (one.members and one.endpoint and other.endpoint) or one.endpoint.leader == other.endpoint.leader:
+def _has_left(host: HostState, other: HostState) -> bool:
+    """Whether `host` has left the cluster of `other`. During a member change the lists differ too, but not the leaders."""
+    if (
+        not (host.members and host.endpoint and other.endpoint)
+        or host.endpoint.leader == other.endpoint.leader
+    ):
         return False
-    if one.cluster_id != other.cluster_id:
+    if host.cluster_id != other.cluster_id:
         return True
-    dropped = all(member.id != other.member_id for member in one.members)
-    return dropped and any(member.id == one.member_id for member in other.own_members)
+    dropped = all(member.id != other.member_id for member in host.members)
+    return dropped and any(member.id == host.member_id for member in other.own_members)
 
 
 def lists_only_itself(host: HostState) -> bool:
-    """Whether its settings found a cluster of one when it has no data, and only then."""
+    """Whether a member's settings would create a cluster of one if it had no data, and only then."""
     flags = dict(flag.partition("=")[::2] for flag in host.unit.flags or ())
     names = {entry.partition("=")[0] for entry in flags.get("--initial-cluster", "").split(",")}
     return bool(flags) and len(names) == 1 and flags.get("--force-new-cluster") != "true"
@@ -92,13 +95,21 @@ def serves_alone(host: HostState) -> bool:
 
 
 def _unless_founded_again(state: ClusterState, host: HostState) -> HostState:
-    """A member that is ahead of the others did not start empty: it may be the side that clients have used."""
+    """Drop the answers of a member that has started empty, as a cluster of its own.
+
+    A member that is ahead of the others did not start empty: it may be the side that clients have used.
+    """
     alone = lists_only_itself(host) and [member.id for member in host.own_members] == [host.member_id]
-    others = max((each.revision for name, each in state.endpoints.items() if name != host.node), default=0)
-    if not (alone and host.endpoint and host.endpoint.revision <= others):
+    majority_revision = max(
+        (each.revision for name, each in state.endpoints.items() if name != host.node), default=0
+    )
+    if not (alone and host.endpoint and host.endpoint.revision <= majority_revision):
         return host
-    said = f"it runs as a cluster of its own at revision {host.endpoint.revision}, and the majority is at {others}"
-    return _without_answer(host, Coded(_ALONE, said))
+    error = (
+        f"it runs as a cluster of its own at revision {host.endpoint.revision}, "
+        f"and the majority is at {majority_revision}"
+    )
+    return _without_answer(host, Coded(_ALONE, error))
 
 
 def without_split(state: ClusterState) -> ClusterState:

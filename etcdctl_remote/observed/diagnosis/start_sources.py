@@ -74,29 +74,29 @@ class Launch:
 
 def read_sources(lines: Sequence[str]) -> tuple[StartSource, ...]:
     """Read the section. What is not understood is left out."""
-    found = []
+    sources = []
     for block in re.split(r"\n(?!\|)", "\n".join(lines)):
         head, *text = block.split("\n|")
         kind, _, name = head.partition("=")
         named, _, file = name.rpartition("|")
         if kind in set(SourceKind):
-            found.append(StartSource(SourceKind(kind), untrusted.clean(file), "\n".join(text), named))
-    return tuple(found)
+            sources.append(StartSource(SourceKind(kind), untrusted.clean(file), "\n".join(text), named))
+    return tuple(sources)
 
 
 def in_order(sources: Sequence[StartSource], *kinds: SourceKind) -> list[StartSource]:
     """Select files in the order in which systemd applies them: drop-ins last and by name, each name once."""
-    named = {basename(each.file): each for each in reversed(sources) if each.kind in kinds}
-    return sorted(named.values(), key=lambda each: (".d/" in each.file, basename(each.file)))
+    named = {basename(source.file): source for source in reversed(sources) if source.kind in kinds}
+    return sorted(named.values(), key=lambda source: (".d/" in source.file, basename(source.file)))
 
 
 def option(files: Iterable[StartSource], *keys: str) -> list[Given]:
     """Collect the lines of an option that may be repeated. An empty one drops those before it."""
-    found: list[Given] = []
+    lines: list[Given] = []
     for file in files:
         for value in (value for key, value in file.options if key in keys):
-            found = [*found, Given(value, file)] if value else []
-    return found
+            lines = [*lines, Given(value, file)] if value else []
+    return lines
 
 
 def launch(units: Sequence[StartSource], sources: Sequence[StartSource]) -> Launch:
@@ -117,20 +117,22 @@ def launch(units: Sequence[StartSource], sources: Sequence[StartSource]) -> Laun
 
 
 def _environment(units: Sequence[StartSource], sources: Sequence[StartSource]) -> dict[str, Given]:
-    """Later ones win: the manager's variables, `Environment=`, `EnvironmentFile=`, `UnsetEnvironment=`."""
-    lines = [Given(each.text, each) for each in sources if each.kind is SourceKind.MANAGER]
+    """Collect the variables. Later sources win: the manager, `Environment=`, `EnvironmentFile=`, `UnsetEnvironment=`."""
+    lines = [Given(source.text, source) for source in sources if source.kind is SourceKind.MANAGER]
     lines += option(in_order(sources, SourceKind.DEFAULTS), "DefaultEnvironment")
-    found = {}
+    environment = {}
     for line in (*lines, *option(units, "Environment")):
         for name, _, value in (word.partition("=") for word in _words(line.value)):
-            found[name] = Given(value, line.source, name)
+            environment[name] = Given(value, line.source, name)
     for line in option(units, "EnvironmentFile", "EnvironmentFiles"):
         named = line.value.removeprefix("-").partition(" (ignore_errors=")[0]
-        for file in (each for each in sources if each.kind is SourceKind.VARIABLES and each.named == named):
+        for file in (
+            source for source in sources if source.kind is SourceKind.VARIABLES and source.named == named
+        ):
             for name, *value in _ASSIGNMENT.findall(file.text.replace("\\\n", "")):
-                found[name] = Given("".join(value).strip(), file, name)
+                environment[name] = Given("".join(value).strip(), file, name)
     unset = {word for line in option(units, "UnsetEnvironment") for word in _words(line.value)}
-    return {name: given for name, given in found.items() if not unset & {name, f"{name}={given.value}"}}
+    return {name: given for name, given in environment.items() if not unset & {name, f"{name}={given.value}"}}
 
 
 def _words(line: str) -> list[str]:
@@ -146,11 +148,12 @@ def _expanded(command: Given, environment: Mapping[str, Given]) -> Iterator[Give
     def value(match: re.Match[str]) -> str:
         return environment[match[1]].value if match[1] in environment else ""
 
-    for word in command.value.rpartition("argv[]=")[2].partition(" ; ignore_errors=")[0].split():
+    command_line = command.value.rpartition("argv[]=")[2].partition(" ; ignore_errors=")[0]
+    for word in command_line.split():
         used = _VARIABLE.search(word)
-        by = environment.get(used[1], command) if used else command
+        origin = environment.get(used[1], command) if used else command
         for part in re.sub("[\"';]", "", _VARIABLE.sub(value, word)).split():
-            yield Given(part, by.source, by.variable)
+            yield Given(part, origin.source, origin.variable)
 
 
 def _flags(words: Sequence[Given]) -> Iterator[tuple[str, Given]]:

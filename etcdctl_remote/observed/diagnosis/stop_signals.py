@@ -36,7 +36,7 @@ class Kubelet:
 
 @dataclass(frozen=True)
 class StopEvidence:
-    """One member. All times are by its host's clock."""
+    """What is known about the stops of one member. All times are by its host's clock."""
 
     host: HostState
     runner: Runner
@@ -58,7 +58,7 @@ class ToldToStop:
 
 
 def told_to_stop(evidence: StopEvidence) -> ToldToStop | None:
-    """None if nothing keeps stopping the member, or that has ended."""
+    """Say what keeps stopping the member; None if nothing does, or if the stops have ended."""
     runner = evidence.runner
     if isinstance(runner, StaticPod):
         return _by_kubelet(evidence, runner)
@@ -163,7 +163,7 @@ def _ended_otherwise(log: Log, after: float) -> bool:
 
 
 def _is_loop(stops: Sequence[float]) -> bool:
-    """A person who tries out settings restarts etcd a few times too, but not at equal intervals."""
+    """Whether the stops are many, or regular. A person restarts etcd a few times too, but not at equal intervals."""
     if len(stops) < 3:
         return False
     first, second, third = stops[-3:]

@@ -20,7 +20,7 @@ class Vacancy:
     lost: str
     """A node that cannot be reached, or a member that no node of the inventory runs, by its name or its id."""
     named: bool
-    """Whether the inventory has it."""
+    """Whether the inventory has the lost member."""
     new: str
 
     @property
@@ -47,14 +47,16 @@ def vacancies(
     """Find the pairs, in the inventory's order; none without a member list."""
     if not (state.members and allows(cluster, "add-node")):
         return ()
-    found = seen or rows(cluster, state, {})
+    all_rows = seen or rows(cluster, state, {})
     listed = {member.id for member in state.members if member.started and not member.learner}
     lost = [
         (row.node or name_argument(cluster, state, row.id), row.node is not None)
-        for row in found
+        for row in all_rows
         if row.id is not None and row.id in listed and (row.node is None or row.node in state.unreachable)
     ]
-    new = [row.node for row in found if row.role == "not a member" and row.node and _blank(state, row.node)]
+    new = [
+        row.node for row in all_rows if row.role == "not a member" and row.node and _blank(state, row.node)
+    ]
     return tuple(Vacancy(name, named, other) for (name, named), other in zip(lost, new, strict=False))
 
 

@@ -22,7 +22,7 @@ _ENDINGS = re.compile(r"\b((?:soft-)?reboot|halt|poweroff|kexec|shutdown)\.targe
 
 @dataclass(frozen=True)
 class HostActivity:
-    """The fields of the same names in `HostState`, which documents them."""
+    """What else happens on a host. `HostState` has fields of the same names, and documents them."""
 
     booted: float | None = None
     halting: str = ""
@@ -33,57 +33,57 @@ class HostActivity:
 
 def read_activity(lines: Iterable[str]) -> HostActivity:
     """Read what the shell saw; what cannot be read is unknown."""
-    said: dict[str, list[str]] = {}
+    facts: dict[str, list[str]] = {}
     for line in lines:
         key, _, value = line.partition("=")
-        said.setdefault(key, []).append(value)
-    halting = untrusted.line(_halting(said))
-    packaging = untrusted.line("; ".join(_holders(said)))
-    release = re.match(r"[0-9]{1,4}", _first(said, "Version"))
-    up = _seconds(_first(said, "uptime"))
-    return HostActivity(_booted(said), halting, packaging, up, int(release[0]) if release else 0)
+        facts.setdefault(key, []).append(value)
+    halting = untrusted.line(_halting(facts))
+    packaging = untrusted.line("; ".join(_holders(facts)))
+    release = re.match(r"[0-9]{1,4}", _first(facts, "Version"))
+    up = _seconds(_first(facts, "uptime"))
+    return HostActivity(_booted(facts), halting, packaging, up, int(release[0]) if release else 0)
 
 
 def since(lines: Iterable[str], start: str) -> float | None:
     """Return the seconds since `start`, which is in microseconds of the machine's clock; None if unknown."""
     up = next((line.partition("=")[2] for line in lines if line.startswith("uptime=")), "")
-    now = _seconds(up)
+    uptime = _seconds(up)
     began = _seconds(start, 1_000_000)
-    return now - began if now is not None and began and began <= now else None
+    return uptime - began if uptime is not None and began and began <= uptime else None
 
 
-def _booted(said: Mapping[str, Sequence[str]]) -> float | None:
+def _booted(facts: Mapping[str, Sequence[str]]) -> float | None:
     """Return the seconds since the latest start of the kernel, PID 1 or userspace.
 
     PID 1 starts with a container, userspace with a soft reboot. A container may show its own uptime but the machine's
     clock. PID 1 then seems to start in the future.
     """
-    up = _seconds(_first(said, "uptime"))
-    fields = _first(said, "stat").split()
+    up = _seconds(_first(facts, "uptime"))
+    fields = _first(facts, "stat").split()
     began = _seconds(fields[19], TICKS) if len(fields) > 19 else None
-    userspace = _seconds(_first(said, "UserspaceTimestampMonotonic"), 1_000_000)
+    userspace = _seconds(_first(facts, "UserspaceTimestampMonotonic"), 1_000_000)
     starts = [start for start in (began, userspace) if start is not None]
     if up is None or not starts:
         return None
     return min([up, *(up - start for start in starts if start <= up)])
 
 
-def _first(said: Mapping[str, Sequence[str]], key: str) -> str:
-    return next(iter(said.get(key, ())), "")
+def _first(facts: Mapping[str, Sequence[str]], key: str) -> str:
+    return next(iter(facts.get(key, ())), "")
 
 
 def _seconds(text: str, units: int = 1) -> float | None:
     return float(text) / units if re.fullmatch(r"\d{1,18}(\.\d{1,9})?", text, re.ASCII) else None
 
 
-def _halting(said: Mapping[str, Sequence[str]]) -> str:
+def _halting(facts: Mapping[str, Sequence[str]]) -> str:
     """Describe a pending or running shutdown of the host."""
-    jobs = (_ENDINGS.search(job) for job in said.get("job", ()))
-    found = [f"a job for {job[0]} is queued" for job in jobs if job]
-    if _first(said, "SystemState") == "stopping":
-        found.append("systemd is shutting down")
-    found += _scheduled(said.get("scheduled", ()))
-    return "; ".join(found or [f"logins are blocked by {text.strip()}" for text in said.get("nologin", ())])
+    jobs = (_ENDINGS.search(job) for job in facts.get("job", ()))
+    signs = [f"a job for {job[0]} is queued" for job in jobs if job]
+    if _first(facts, "SystemState") == "stopping":
+        signs.append("systemd is shutting down")
+    signs += _scheduled(facts.get("scheduled", ()))
+    return "; ".join(signs or [f"logins are blocked by {text.strip()}" for text in facts.get("nologin", ())])
 
 
 def _scheduled(lines: Sequence[str]) -> list[str]:
@@ -99,17 +99,17 @@ def _scheduled(lines: Sequence[str]) -> list[str]:
     return [f"{mode} is scheduled for {at}"]
 
 
-def _holders(said: Mapping[str, Sequence[str]]) -> list[str]:
+def _holders(facts: Mapping[str, Sequence[str]]) -> list[str]:
     """Name each process that has a package manager's lock, once."""
-    found: dict[str, list[str]] = {}
-    for line in said.get("lock", ()):
+    locks: dict[str, list[str]] = {}
+    for line in facts.get("lock", ()):
         path, process, name = (*line.split("|", 2), "", "")[:3]
-        found.setdefault(_process(process, name), []).append(path)
-    for line in said.get("pid", ()):
+        locks.setdefault(_process(process, name), []).append(path)
+    for line in facts.get("pid", ()):
         path, process, name = (*line.split("|", 2), "", "")[:3]
         if re.match(r"dnf|yum|microdnf", name):
-            found.setdefault(_process(process, name), []).append(path)
-    return [f"{who} holds {' and '.join(dict.fromkeys(paths))}" for who, paths in found.items()]
+            locks.setdefault(_process(process, name), []).append(path)
+    return [f"{who} holds {' and '.join(dict.fromkeys(paths))}" for who, paths in locks.items()]
 
 
 def _process(number: str, name: str) -> str:

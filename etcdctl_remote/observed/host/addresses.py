@@ -88,8 +88,8 @@ class Addresses:
             for interface in self.network.interfaces
             if interface.version == old.version and interface.ip.is_private == old.is_private
         )
-        found = self._in_subnet_of(former) or alike
-        return found.pop() if len(found) == 1 else ""
+        candidates = self._in_subnet_of(former) or alike
+        return candidates.pop() if len(candidates) == 1 else ""
 
     def uncertified(self, flag: str, names: Collection[str]) -> tuple[str, ...]:
         """List the addresses of a setting, if a certificate with these names is for another address instead."""
@@ -110,11 +110,11 @@ class Addresses:
 
 def read_network(lines: Collection[str]) -> HostNetwork:
     """Read the output of `ip -o addr`, and the values of `ip_nonlocal_bind`."""
-    found = []
+    interfaces = []
     for text in re.findall(r" inet6? ([0-9a-f.:/]+)", "\n".join(lines)):
         with suppress(ValueError):
-            found.append(ip_interface(text))
-    return HostNetwork(tuple(found), binds_any="1" in lines)
+            interfaces.append(ip_interface(text))
+    return HostNetwork(tuple(interfaces), binds_any="1" in lines)
 
 
 def addresses_in(urls: Iterable[str]) -> set[str]:
@@ -123,10 +123,10 @@ def addresses_in(urls: Iterable[str]) -> set[str]:
 
 
 def _routable(names: Iterable[str]) -> set[str]:
-    found = set()
+    routable = set()
     for name in names:
         with suppress(ValueError):
             address = ip_address(name)
             if not (address.is_loopback or address.is_unspecified or address.is_link_local):
-                found.add(str(address))
-    return found
+                routable.add(str(address))
+    return routable

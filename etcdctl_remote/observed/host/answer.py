@@ -37,71 +37,79 @@ def parse(node: str, output: str) -> HostState:
 
     Never raises: what is missing or cannot be read is unknown, which is not the same as absent.
     """
-    said = sections(output)
-    state = replace(basics(node, said), **vars(read_activity(said.get("around", []))))
+    answer = sections(output)
+    state = replace(basics(node, answer), **vars(read_activity(answer.get("around", []))))
     for add in (_with_installation, _with_surroundings, with_answers):
-        state = add(state, said)
+        state = add(state, answer)
     return state
 
 
-def _with_installation(state: HostState, said: Mapping[str, list[str]]) -> HostState:
+def _with_installation(state: HostState, answer: Mapping[str, list[str]]) -> HostState:
     """Add what the unit says. If it points etcd away from its member's data, describe the real data."""
-    unit = said.get("installed", [])
+    unit = answer.get("installed", [])
     marker = state.marker
-    locations = places(said)
-    by = next((line[3:] for line in unit if line.startswith("by=")), "")
+    locations = places(answer)
+    drop_in = next((line.removeprefix("by=") for line in unit if line.startswith("by=")), "")
     marked = (marker.cluster_id, marker.member_id) if marker and marker.cluster else None
-    real, wrong_dir = found(locations, marked, by)
+    real, wrong_dir = found(locations, marked, drop_in)
     if real:
-        state = replace(state, data=real.holds[0], wal=real.holds[1], written_by=real.ids)
+        data, wal = real.holds
+        state = replace(state, data=data, wal=wal, written_by=real.ids)
+    missing = [untrusted.clean(path) for path in answer.get("missing", [])]
+    if wrong_dir:
+        missing.append(str(wrong_dir))
     return replace(
         state,
         installed=_unit_config(unit, real),
-        old_unit=untrusted.matching(untrusted.SERVICE, "".join(said.get("old unit", []))),
-        dropins_hash=_dropins(said.get("dropins", [])),
-        dropins=tuple(sorted({untrusted.clean(line.partition("  ")[2]) for line in said.get("dropins", [])})),
-        emptied=tuple(_emptied(line) for line in said.get("emptied", [])),
-        missing=(*map(untrusted.clean, said.get("missing", [])), *((str(wrong_dir),) if wrong_dir else ())),
+        old_unit=untrusted.matching(untrusted.SERVICE, "".join(answer.get("old unit", []))),
+        dropins_hash=_dropins(answer.get("dropins", [])),
+        dropins=tuple(
+            sorted({untrusted.clean(line.partition("  ")[2]) for line in answer.get("dropins", [])})
+        ),
+        emptied=tuple(_emptied(line) for line in answer.get("emptied", [])),
+        missing=tuple(missing),
         wrong_dir=wrong_dir,
-        scheduled="scheduled" in said,
+        scheduled="scheduled" in answer,
         former=former(locations, marked),
     )
 
 
-def _with_surroundings(state: HostState, said: Mapping[str, list[str]]) -> HostState:
+def _with_surroundings(state: HostState, answer: Mapping[str, list[str]]) -> HostState:
     return replace(
         state,
-        user_exists=bool(said.get("user")),
-        paths=_paths(said),
-        disk=disk(said.get("disk", [])),
-        inodes=inodes(said.get("inodes", [])),
-        unlinked_log="unlinked" in said.get("unmounted", []),
-        unmounted=mounts(said.get("unmounted", [])),
-        received=max(map(_size, said.get("takes", [])), default=0),
-        next_start=read_next_start(said.get("start", [])),
-        foreign=foreign(said.get("foreign", [])),
+        user_exists=bool(answer.get("user")),
+        paths=_paths(answer),
+        disk=disk(answer.get("disk", [])),
+        inodes=inodes(answer.get("inodes", [])),
+        unlinked_log="unlinked" in answer.get("unmounted", []),
+        unmounted=mounts(answer.get("unmounted", [])),
+        received=max(map(_size, answer.get("takes", [])), default=0),
+        next_start=read_next_start(answer.get("start", [])),
+        foreign=foreign(answer.get("foreign", [])),
     )
 
 
-def basics(node: str, said: Mapping[str, list[str]]) -> HostState:
+def basics(node: str, answer: Mapping[str, list[str]]) -> HostState:
     """Read the sections of `scripts/lib/basics.sh`, which the checks before a deploy get too."""
-    machine, clock, *_ = *said.get("host", []), "", ""
-    data, wal = read_contents(said.get("data", []))
+    host_lines = iter(answer.get("host", []))
+    machine = next(host_lines, "")
+    clock = next(host_lines, "")
+    data, wal = read_contents(answer.get("data", []))
     return HostState(
         node=node,
         arch=_arch(machine),
         clock=untrusted.seconds(clock) or 0.0,
-        unit=_unit(said),
-        releases=frozenset(filter(_VERSION.fullmatch, map(Layout.release_of, said.get("releases", [])))),
+        unit=_unit(answer),
+        releases=frozenset(filter(_VERSION.fullmatch, map(Layout.release_of, answer.get("releases", [])))),
         builds={
             Layout.release_of(path): build
-            for path, build in _pairs(said.get("releases", [])).items()
+            for path, build in _pairs(answer.get("releases", [])).items()
             if BUILD.fullmatch(build)
         },
         data=data,
         wal=wal,
-        written_by=log_ids(said.get("data", [])),
-        marker=_marker("\n".join(said.get("marker", []))),
+        written_by=log_ids(answer.get("data", [])),
+        marker=_marker("\n".join(answer.get("marker", []))),
     )
 
 
@@ -125,9 +133,10 @@ def _arch(machine: str) -> str:
     return arch_of(machine) or untrusted.matching(_MACHINE, machine)
 
 
-def _unit(said: Mapping[str, list[str]]) -> UnitState:
-    show = _fields(said.get("unit", []))
-    process = said.get("process", [])
+def _unit(answer: Mapping[str, list[str]]) -> UnitState:
+    show = _fields(answer.get("unit", []))
+    process = answer.get("process", [])
+    digest = untrusted.matching(untrusted.SHA256, process[1]) if len(process) > 1 else ""
     return UnitState(
         active=show.get("ActiveState", "inactive"),
         sub=show.get("SubState", "dead"),
@@ -138,17 +147,19 @@ def _unit(said: Mapping[str, list[str]]) -> UnitState:
         pid=_number(show.get("MainPID", "")),
         job=_number(show.get("Job", "")),
         crashes=_number(show.get("NRestarts", "")),
-        age=since(said.get("around", []), show.get("ExecMainStartTimestampMonotonic", "")),
+        age=since(answer.get("around", []), show.get("ExecMainStartTimestampMonotonic", "")),
         program=untrusted.clean(process[0]) if process else None,
-        digest=untrusted.matching(untrusted.SHA256, process[1]) or None if len(process) > 1 else None,
-        flags=None if said.get("commanded") else _flags(said.get("flags", [])),
+        digest=digest or None,
+        flags=None if answer.get("commanded") else _flags(answer.get("flags", [])),
         load=show.get("LoadState", ""),
-        frozen=_frozen(show.get("FreezerState", ""), said.get("state", [])),
+        frozen=_frozen(show.get("FreezerState", ""), answer.get("state", [])),
     )
 
 
 def _frozen(freezer: str, state: list[str]) -> str:
-    return "freezer" if freezer == "frozen" else "signal" if state == ["T"] else ""
+    if freezer == "frozen":
+        return "freezer"
+    return "signal" if state == ["T"] else ""
 
 
 def _fields(lines: Iterable[str]) -> dict[str, str]:
@@ -175,16 +186,29 @@ def _unit_config(lines: list[str], real: DataLocation | None) -> UnitConfig | No
         return None
     if real:
         fields |= {"data": real.data, "wal": real.wal}
+
+    def path(name: str) -> str:
+        text = fields.get(name, "")
+        return words.remote_path(untrusted.clean(text)) if text else ""
+
     try:
-        data, wal, config, etcdctl = (
-            (text := fields.get(name, "")) and words.remote_path(untrusted.clean(text))
-            for name in ("data", "wal", "config", "etcdctl")
-        )
+        data = path("data")
+        wal = path("wal")
+        config = path("config")
+        etcdctl = path("etcdctl")
     except ValueError:
         return None
     endpoint = untrusted.url(fields.get("endpoint"))
     token = untrusted.matching(untrusted.MEMBER, fields.get("token"))
-    return UnitConfig(data, wal, config, etcdctl, endpoint, token, _listed(fields.get("members", "")))
+    return UnitConfig(
+        data=data,
+        wal=wal,
+        config=config,
+        etcdctl=etcdctl,
+        endpoint=endpoint,
+        token=token,
+        listed=_listed(fields.get("members", "")),
+    )
 
 
 def _listed(members: str) -> tuple[str, ...]:
@@ -210,26 +234,26 @@ def _marker(text: str) -> Marker | None:
     if not text:
         return None
     try:
-        found = identity.Identity.decode(text.encode("utf-8", "replace"))
+        decoded = identity.Identity.decode(text.encode("utf-8", "replace"))
     except ValueError:
         # A marker we cannot read still says: a member lived here.
         return Marker(cluster="", cluster_id=0, member_id=0, name="")
-    return Marker(found.cluster, int(found.cluster_id, 16), int(found.member_id, 16), found.name)
+    return Marker(decoded.cluster, int(decoded.cluster_id, 16), int(decoded.member_id, 16), decoded.name)
 
 
-def _paths(said: Mapping[str, list[str]]) -> dict[str, PathState]:
-    sums = {path: digest for digest, _, path in (line.partition("  ") for line in said.get("sums", []))}
-    texts = _pairs(said.get("texts", []))
-    links = _pairs(said.get("links", []))
-    lists = _pairs(said.get("lists", []))
-    others = _pairs(said.get("others", []))
-    found: dict[str, PathState] = {}
-    for line in said.get("stat", []):
+def _paths(answer: Mapping[str, list[str]]) -> dict[str, PathState]:
+    sums = {path: digest for digest, _, path in (line.partition("  ") for line in answer.get("sums", []))}
+    texts = _pairs(answer.get("texts", []))
+    links = _pairs(answer.get("links", []))
+    lists = _pairs(answer.get("lists", []))
+    others = _pairs(answer.get("others", []))
+    paths: dict[str, PathState] = {}
+    for line in answer.get("stat", []):
         fields = line.rsplit("|", 4)
         if len(fields) != 5 or not re.fullmatch(r"[0-7]{1,5}", fields[2]):
             continue
         path, kind, mode, owner, group = map(untrusted.clean, fields)
-        found[path] = PathState(
+        paths[path] = PathState(
             kind=_kind(kind),
             mode=int(mode, 8),
             owner=owner,
@@ -240,7 +264,7 @@ def _paths(said: Mapping[str, list[str]]) -> dict[str, PathState]:
             content=untrusted.decoded(lists.get(path)),
             others=(untrusted.clean(others[path]),) if path in others else (),
         )
-    return found
+    return paths
 
 
 def _pairs(lines: Iterable[str]) -> dict[str, str]:
@@ -258,17 +282,17 @@ def _kind(described: str) -> str:
     return {"directory": "directory", "symbolic link": "link"}.get(described, "other")
 
 
-def with_answers(state: HostState, said: Mapping[str, list[str]]) -> HostState:
+def with_answers(state: HostState, answer: Mapping[str, list[str]]) -> HostState:
     """Add what etcdctl printed in the sections `status`, `read` and `members`."""
-    status = said.get("status")
-    members = said.get("members")
+    status = answer.get("status")
+    members = answer.get("members")
     if status:
-        found, error = _read(etcdctl.endpoint, status)
-        state = replace(state, endpoint=found, endpoint_error=error)
+        endpoint, error = _read(etcdctl.endpoint, status)
+        state = replace(state, endpoint=endpoint, endpoint_error=error)
     if not members:
         return state
     if _lists_from_memory(state):
-        read, error = _read(etcdctl.healthy, said.get("read") or [""])
+        read, error = _read(etcdctl.healthy, answer.get("read") or [""])
         if not read:
             return replace(state, members_error=error)
     listed, error = _read(etcdctl.members, members)
@@ -285,11 +309,11 @@ def _lists_from_memory(state: HostState) -> bool:
 def _read(reader: Callable[[str], T | None], lines: list[str]) -> tuple[T | None, str]:
     """Read the result of one call, or the reason why there is none. `lines` is the exit code, then the output."""
     try:
-        found = reader(_json(lines)) if lines[0] == "0" else None
+        result = reader(_json(lines)) if lines[0] == "0" else None
     except ValueError:
-        found = None
-    if found:
-        return found, ""
+        result = None
+    if result:
+        return result, ""
     return None, etcdctl.error_line("\n".join(lines[1:])) or "no response"
 
 

@@ -1,4 +1,4 @@
-"""A host's present boot, and whether it should and may end."""
+"""A host's present boot: its id, and whether a reboot is needed and safe."""
 
 from __future__ import annotations
 
@@ -27,5 +27,9 @@ def read_boot(host: Host, directories: tuple[str, ...] = ()) -> Boot:
     first, *lines = host.run(command).text.split("\n")
     in_memory = not {"filesystem tmpfs", "filesystem ramfs"}.isdisjoint(lines)
     return Boot(
-        first.removeprefix("boot "), "needed" in lines, in_memory, "booting" in lines, "unknown" in lines
+        id=first.removeprefix("boot "),
+        needs_reboot="needed" in lines,
+        data_in_memory=in_memory,
+        booting="booting" in lines,
+        cannot_tell="unknown" in lines,
     )

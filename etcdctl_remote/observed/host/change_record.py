@@ -71,11 +71,11 @@ class SharedCopy:
     name: Word
     sha256: Word
     number: Number
-    """Of the state that it holds."""
+    """The number of the store's state that the file holds."""
     content: Word
     """The hash of the store's files."""
     recipients: tuple[Word, ...]
-    """Their keys in `Record.inventory`."""
+    """The keys of the recipients in `Record.inventory`."""
 
 
 @dataclass(frozen=True)
@@ -118,10 +118,10 @@ def _adapter() -> TypeAdapter[Record]:
 def decode(text: str, cluster: str) -> Record | None:
     """Read a record; None if it is damaged, or another cluster's."""
     try:
-        found = _adapter().validate_json(text)
+        record = _adapter().validate_json(text)
     except ValueError:
         return None
-    return found if found.cluster == cluster else None
+    return record if record.cluster == cluster else None
 
 
 @dataclass(frozen=True)
@@ -139,10 +139,10 @@ def read(cluster: ClusterSpec, host: Host, seconds: float) -> HostRecord:
     paths = cluster.paths.certificates, cluster.paths.restore_note, Layout.LAST_CHANGE
     about = "read the record of the last change"
     command = Command(scripts.load("record/read"), paths, about=about, writes=False, timeout=seconds)
-    said = sections(host.run(command).text)
-    directory = "".join(said.get("certificates", ()))
-    before, *text = said.get("record") or [""]
+    answer = sections(host.run(command).text)
+    directory = "".join(answer.get("certificates", ()))
+    before, *text = answer.get("record") or [""]
     record = decode("".join(text), cluster.name)
     if record and record.store and directory not in ("", before, record.store.directories.get(host.name)):
         record = replace(record, store=None)
-    return HostRecord(directory, record, " ".join(said.get("note", ())))
+    return HostRecord(directory, record, " ".join(answer.get("note", ())))

@@ -25,24 +25,25 @@ def disk(lines: Sequence[str]) -> Disk | None:
 
 
 def inodes(lines: Sequence[str]) -> Disk | None:
-    """The same for inodes. Where their number is not fixed, `df` prints no percentage."""
+    """Read the inodes of the disk that has the fewest left. None: unknown, or their number is not fixed."""
     return _fullest(lines, 1)
 
 
 def _fullest(lines: Sequence[str], unit: int) -> Disk | None:
-    found = (_LINE.fullmatch(line) for line in lines)
-    disks = [
-        Disk(untrusted.clean(each[3]), int(each[1]) * unit, int(each[2]) * unit) for each in found if each
-    ]
+    disks = []
+    for line in lines:
+        if match := _LINE.fullmatch(line):
+            size, free, mount = match.groups()
+            disks.append(Disk(untrusted.clean(mount), int(size) * unit, int(free) * unit))
     return min(disks, key=lambda each: each.free, default=None)
 
 
 def mounts(lines: Sequence[str]) -> tuple[Mount, ...]:
     """Read which mounts a member's data waits for."""
-    found = (line.partition(" ") for line in dict.fromkeys(lines))
+    entries = (line.partition(" ") for line in dict.fromkeys(lines))
     return tuple(
         Mount(untrusted.clean(unit), untrusted.clean(path))
-        for unit, _, path in found
+        for unit, _, path in entries
         if unit.endswith(".mount")
     )
 
@@ -54,9 +55,11 @@ def hidden_data(host: HostState) -> str:
             f"the link to its log in {host.installed.wal} is gone. Run `sudo ln -sT . {host.installed.paths.log}` on "
             f"{host.node}, then `start`"
         )
+    if not host.unmounted:
+        return ""
     units = " ".join(shlex.quote(mount.unit) for mount in host.unmounted)
     places = " and ".join(mount.path for mount in host.unmounted)
-    return units and (
+    return (
         f"{places} is not mounted. Run `sudo systemctl start {units}` on {host.node}, then `start`. If that disk is "
         f"lost, run {command_for_lost_data(host)}"
     )
@@ -69,10 +72,11 @@ def full(host: HostState) -> bool:
 
 def few_inodes(host: HostState) -> str:
     """Warn before the inodes run out; empty if there are enough, or it is too late for a warning."""
-    seen = host.inodes
-    if seen is None or not FEWEST_INODES <= seen.free < seen.size // 20:
+    usage = host.inodes
+    if usage is None or not FEWEST_INODES <= usage.free < usage.size // 20:
         return ""
     return (
-        f"the disk {seen.mount} on {host.node} has only {seen.free} of {seen.size} inodes left "
-        f"(`df -i {shlex.quote(seen.mount)}`), and etcd exits when it cannot create a file: delete files that are not etcd's"
+        f"the disk {usage.mount} on {host.node} has only {usage.free} of {usage.size} inodes left "
+        f"(`df -i {shlex.quote(usage.mount)}`), and etcd exits when it cannot create a file: "
+        "delete files that are not etcd's"
     )

@@ -30,16 +30,20 @@ class PathState:
 
     def takes_files_of(self, user: str) -> bool:
         """Whether a user, with a group of the same name, can create files there. A link is assumed to allow it."""
-        shift = 6 if self.owner == user else 3 if self.group == user else 0
-        return self.kind == "link" or (
-            self.kind == "directory" and (self.orphan or self.mode >> shift & 0o3 == 0o3)
-        )
+        if self.owner == user:
+            needed = 0o300
+        elif self.group == user:
+            needed = 0o030
+        else:
+            needed = 0o003
+        may_create = self.orphan or (self.mode & needed) == needed
+        return self.kind == "link" or (self.kind == "directory" and may_create)
 
     def holds_files_for(self, user: str) -> bool:
         """Whether root's files there are safe, and a user with a group of the same name can reach them."""
-        shift = 3 if self.group == user else 0
+        may_enter = self.mode & (0o010 if self.group == user else 0o001)
         writable = self.mode & (0o002 if self.group == "root" else 0o022)
-        return self.owner == "root" and not writable and bool(self.mode >> shift & 0o1)
+        return self.owner == "root" and not writable and bool(may_enter)
 
 
 @dataclass(frozen=True)

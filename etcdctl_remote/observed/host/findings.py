@@ -42,10 +42,16 @@ def ordered(findings: Iterable[Finding]) -> tuple[Finding, ...]:
 
 def document(findings: Iterable[Finding]) -> dict[str, object]:
     """Return the JSON shape: `{"result": [{"node", "check", "result", "message"}]}`; some have `lines`, too."""
-    return {
-        "result": [
-            {"node": f.node, "check": f.check, "result": str(f.result), "message": f.message}
-            | ({"lines": list(f.lines)} if f.lines else {})
-            for f in ordered(findings)
-        ]
+    return {"result": [_as_json(finding) for finding in ordered(findings)]}
+
+
+def _as_json(finding: Finding) -> dict[str, object]:
+    entry: dict[str, object] = {
+        "node": finding.node,
+        "check": finding.check,
+        "result": str(finding.result),
+        "message": finding.message,
     }
+    if finding.lines:
+        entry["lines"] = list(finding.lines)
+    return entry

@@ -46,12 +46,13 @@ class Foreign:
     def __str__(self) -> str:
         """Describe what it is, where it is, and how much data it holds."""
         what = f"etcd {self.version}" if self.version else "an etcd"
-        is_ = "is running here and has data" if self.runs else "is stopped here and has data"
-        held = f" ({size(self.size)})" if self.size else ""
-        return f"{what} from another installation {is_}: {', '.join(filter(None, (self._by, f'{self.data}{held}')))}"
+        condition = "is running here and has data" if self.runs else "is stopped here and has data"
+        data = f"{self.data} ({size(self.size)})" if self.size else self.data
+        details = ", ".join(filter(None, (self._run_by, data)))
+        return f"{what} from another installation {condition}: {details}"
 
     @property
-    def _by(self) -> str:
+    def _run_by(self) -> str:
         if self.contained:
             inside = "a Kubernetes pod" if self.pod else "a container"
             return f"{self.unit}, in {inside}" if self.unit.endswith(".service") else inside
@@ -59,19 +60,19 @@ class Foreign:
 
     def in_the_way(self, cluster: ClusterSpec) -> bool:
         """Whether our etcd would need its unit, its data directory or one of its ports."""
-        mine = {cluster.ports.client, cluster.ports.peer}
+        our_ports = {cluster.ports.client, cluster.ports.peer}
         within = any(f"{self.data}/".startswith(f"{path}/") for path in cluster.paths.directories)
-        return self.unit == UNIT or (within and not self.elsewhere) or not mine.isdisjoint(self.ports)
+        return self.unit == UNIT or (within and not self.elsewhere) or not our_ports.isdisjoint(self.ports)
 
 
 def foreign(lines: Sequence[str]) -> tuple[Foreign, ...]:
     """Read what the shell saw. Each data directory appears once; the first record of it counts."""
-    found: dict[str, Foreign] = {}
-    for said in _records(lines):
-        data = next(iter(said.get("data") or said.get("idle") or ()), "")
-        if data and data not in found:
-            found[data] = _one(data, said)
-    return tuple(found.values())
+    by_directory: dict[str, Foreign] = {}
+    for record in _records(lines):
+        data = next(iter(record.get("data") or record.get("idle") or ()), "")
+        if data and data not in by_directory:
+            by_directory[data] = _from_record(data, record)
+    return tuple(by_directory.values())
 
 
 def _records(lines: Sequence[str]) -> list[dict[str, list[str]]]:
@@ -85,19 +86,19 @@ def _records(lines: Sequence[str]) -> list[dict[str, list[str]]]:
     return records
 
 
-def _one(data: str, said: dict[str, list[str]]) -> Foreign:
-    first = {key: values[0] for key, values in said.items()}
-    ports = frozenset(int(port) for port in said.get("port", ()) if re.fullmatch(r"[0-9]{1,5}", port))
+def _from_record(data: str, record: dict[str, list[str]]) -> Foreign:
+    first = {key: values[0] for key, values in record.items()}
+    ports = frozenset(int(port) for port in record.get("port", ()) if re.fullmatch(r"[0-9]{1,5}", port))
     bytes_ = first.get("size", "")
     return Foreign(
         data,
-        runs="process" in said,
+        runs="process" in record,
         version=untrusted.matching(untrusted.RELEASE, first.get("version")),
         unit=first.get("unit", ""),
         program=first.get("program", ""),
-        contained="contained" in said,
-        elsewhere="elsewhere" in said,
-        pod="pod" in said,
+        contained="contained" in record,
+        elsewhere="elsewhere" in record,
+        pod="pod" in record,
         size=int(bytes_) if re.fullmatch(r"[0-9]{1,18}", bytes_) else None,
-        ports=ports or (PORTS if first.get("unit") or "process" in said else frozenset()),
+        ports=ports or (PORTS if first.get("unit") or "process" in record else frozenset()),
     )

@@ -111,9 +111,9 @@ class UnitConfig:
     connect: Connect | None = field(default=None, compare=False, repr=False)
     """Set for a member that we do not manage. Its host has no `config` or `etcdctl` of ours, and `wal` is its `wal-dir`."""
     quota_source: str = ""
-    """For such a member: where its owner has to set the quota."""
+    """For a member that we do not manage: where its owner has to set the quota."""
     peer_url: str = ""
-    """For such a member: the first that its settings advertise."""
+    """For a member that we do not manage: the first peer URL that its settings advertise."""
 
     @property
     def client(self) -> Client:

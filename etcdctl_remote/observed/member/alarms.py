@@ -27,7 +27,7 @@ class Alarm:
 
     kind: str
     member: int
-    """Its id, or `NO_ID`."""
+    """The id of the member that raised the alarm, or `NO_ID`."""
     node: str | None
     """None: the member is not in the inventory, or the alarm names no member."""
     who: str
@@ -45,15 +45,17 @@ def standing(state: ClusterState, rows: Sequence[StatusRow]) -> Iterator[Alarm]:
         for kind in row.alarms:
             fix = _FIX.get(kind, "see `etcdctl -c 'alarm list'`")
             yield Alarm(kind, row.id or 0, row.node, row.name, fix)
-    left = raised(state)
-    for kind in left.pop(NO_ID, ()):
+    by_member = raised(state)
+    for kind in by_member.pop(NO_ID, ()):
         fix = (
             "the members hold different data, and etcd does not report which one is wrong. Run `alarms.resolve` to "
             "compare them and see what to do"
         )
         yield Alarm(kind, NO_ID, None, "the cluster", fix if kind == CORRUPT else _FIX[kind])
-    for id in sorted(left.keys() - {member.id for member in state.members}) if state.members else ():
-        for kind in left[id]:
+    if not state.members:
+        return
+    for id in sorted(by_member.keys() - {member.id for member in state.members}):
+        for kind in by_member[id]:
             fix = (
                 "the member was removed, but its alarm is still active and the cluster rejects writes. Run "
                 "`alarms.resolve`, which disarms the alarm if the other members hold the same data"

@@ -70,9 +70,9 @@ class Answers:
     """None for a learner, which serves no reads."""
     listed_by: tuple[int, int] | None = None
 
-    def of(self, seen: HostState) -> HostState:
+    def of(self, host: HostState) -> HostState:
         """Add the answers to the observation of the member's host."""
-        return replace(seen, **vars(self), endpoint_error="", members_error="")
+        return replace(host, **vars(self), endpoint_error="", members_error="")
 
 
 class MemberConnections:
@@ -166,24 +166,24 @@ def asked(gateway: MemberApi, *, quorum: bool = True) -> Answers:
     With `quorum`, the list proves one. etcd 3.4 returns it from memory, so there we also make a linearizable read.
     """
     try:
-        endpoint = etcdctl.status(_numbered(gateway.ask(STATUS, {})))
+        endpoint = etcdctl.status(_with_numbers(gateway.ask(STATUS, {})))
         if endpoint.learner:
             return Answers(endpoint)
         old = endpoint.version.startswith("3.4.")
         if old and quorum:
             gateway.ask(READ, {"key": encoded("health")})
-        listed = _numbered(gateway.ask(MEMBERS, {"linearizable": True} if quorum and not old else {}))
+        listed = _with_numbers(gateway.ask(MEMBERS, {"linearizable": True} if quorum and not old else {}))
         return Answers(endpoint, etcdctl.listed(listed), etcdctl.source(listed))
     except (LookupError, TypeError, AttributeError) as error:
         raise ValueError(f"not a valid etcd response: {error}") from error
 
 
-def _numbered(found: Any) -> Any:
-    if isinstance(found, list):
-        return list(map(_numbered, found))
-    if not isinstance(found, dict):
-        return found
+def _with_numbers(answer: Any) -> Any:
+    if isinstance(answer, list):
+        return list(map(_with_numbers, answer))
+    if not isinstance(answer, dict):
+        return answer
     return {
-        key: untrusted.digits(value) if key in _NUMBERS and isinstance(value, str) else _numbered(value)
-        for key, value in found.items()
+        key: untrusted.digits(value) if key in _NUMBERS and isinstance(value, str) else _with_numbers(value)
+        for key, value in answer.items()
     }

@@ -72,13 +72,15 @@ def listed(answer: dict[str, Any]) -> tuple[Member, ...]:
 
     A member whose name is another member's id could be mistaken for it, so it gets its own id as its name.
     """
-    found = sorted(map(_member, answer["members"]), key=lambda member: member.id)
-    ids = {f"{member.id:x}" for member in found}
-    return tuple(replace(member, name=f"{member.id:x}") if member.name in ids else member for member in found)
+    entries = sorted(map(_member, answer["members"]), key=lambda member: member.id)
+    ids = {f"{member.id:x}" for member in entries}
+    return tuple(
+        replace(member, name=f"{member.id:x}") if member.name in ids else member for member in entries
+    )
 
 
 def listed_by(text: str) -> tuple[int, int]:
-    """Read from the same answer which cluster and which member gave it. ValueError as above."""
+    """Read from `member list -w json` which cluster and member answered. ValueError on anything else."""
     with _strict("member list"):
         return source(json.loads(text))
 
@@ -118,14 +120,15 @@ def health(text: str) -> tuple[bool, float | None, str]:
 
 
 def asked(text: str) -> str:
-    """Read from the same answer which endpoint it is about; empty if that is no address."""
+    """Read from `endpoint health -w json` which endpoint was asked; empty if that is no address."""
     with _strict("endpoint health"):
         return untrusted.url(json.loads(text)[0].get("endpoint"))
 
 
 def healthy(text: str) -> bool:
-    """Read from the same answer whether a linearizable read succeeded. ValueError as above."""
-    return health(text)[0]
+    """Read from `endpoint health -w json` whether a linearizable read succeeded. ValueError on anything else."""
+    succeeded, _, _ = health(text)
+    return succeeded
 
 
 def hashed(text: str) -> tuple[int, int, int]:
@@ -186,20 +189,22 @@ def error_line(stderr: str) -> str:
     """Return the useful part of etcdctl's stderr: its last line, or the logged cause if that line is vague."""
     lines = [line.strip() for line in stderr.split("\n") if line.strip() not in ("", "null", "[]")]
     plain = [line for line in lines if not line.startswith(("{", "[{"))]
-    said = _said(plain[-1]) if plain else ""
-    if said not in VAGUE:
-        return said
-    logged = [cause for line in lines if (cause := _logged(line))]
-    return next((cause for cause in reversed(logged) if cause not in VAGUE), logged[-1] if logged else said)
+    last_line = _plain_cause(plain[-1]) if plain else ""
+    if last_line not in VAGUE:
+        return last_line
+    logged = [cause for line in lines if (cause := _logged_cause(line))]
+    if specific := [cause for cause in logged if cause not in VAGUE]:
+        return specific[-1]
+    return logged[-1] if logged else last_line
 
 
-def _said(line: str) -> str:
+def _plain_cause(line: str) -> str:
     """Return a plain line without the endpoint's name, which the caller knows."""
-    found = re.fullmatch(r"Failed to get the status of endpoint \S+ \((.*)\)", line)
-    return _unwrapped(found[1] if found else line.removeprefix("Error: "))
+    match = re.fullmatch(r"Failed to get the status of endpoint \S+ \((.*)\)", line)
+    return _unwrapped(match[1] if match else line.removeprefix("Error: "))
 
 
-def _logged(line: str) -> str:
+def _logged_cause(line: str) -> str:
     """Return the cause inside one line of JSON, a log entry or a health answer; empty if it has none."""
     try:
         entry = json.loads(line)
@@ -211,8 +216,8 @@ def _logged(line: str) -> str:
 
 def _unwrapped(cause: str) -> str:
     cause = untrusted.line(cause)
-    while found := _WRAPPING.match(cause):
-        cause = cause[found.end() :].removesuffix('"')
+    while match := _WRAPPING.match(cause):
+        cause = cause[match.end() :].removesuffix('"')
     return _PLAINLY.get(cause, cause)
 
 

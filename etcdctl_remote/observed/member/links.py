@@ -43,9 +43,9 @@ class PeerLink:
 
     node: str
     id: int
-    """Of the member that it leads to."""
+    """The id of the member that the link leads to."""
     urls: tuple[str, ...]
-    """The peer URLs of that member, as the members list them."""
+    """The peer URLs that the link leads to, as the members list them."""
     reported: bool
     """Whether the metrics of `node` say that it is up."""
 
@@ -67,7 +67,8 @@ def questionable(state: ClusterState) -> Iterator[PeerLink]:
             continue
         reported = other.member_id in host.wire.links
         had_time = all((each.unit.age or 0) > CONNECTED for each in (host, other))
-        if len(serving) <= MOST if reported else had_time:
+        worth_trying = (len(serving) <= MOST) if reported else had_time
+        if worth_trying:
             yield PeerLink(host.node, other.member_id, urls[other.member_id], reported)
 
 
@@ -78,11 +79,11 @@ class LinkProbe:
     fleet: Fleet
     trials: dict[PeerLink, LinkTrial] = field(default_factory=dict)
 
-    def corrected(self, held: Generation | None, state: ClusterState) -> ClusterState:
+    def corrected(self, generation: Generation | None, state: ClusterState) -> ClusterState:
         """Return the observation with its links as new connections find them."""
-        links = [link for link in questionable(state) if self._can_try(link, held)]
+        links = [link for link in questionable(state) if self._can_try(link, generation)]
         due = {f"{link.node} to {link.id:x}": link for link in links if self._due(link)}
-        answers = self.fleet.spread(due, lambda link: _up(self.fleet.hosts[link.node], link, held))
+        answers = self.fleet.spread(due, lambda link: _up(self.fleet.hosts[link.node], link, generation))
         for name, answer in answers.items():
             if isinstance(answer, Exception):
                 raise answer
@@ -92,8 +93,10 @@ class LinkProbe:
             hosts[link.node] = _with_link(hosts[link.node], link.id, up=self.trials[link].up)
         return replace(state, hosts=hosts)
 
-    def _can_try(self, link: PeerLink, held: Generation | None) -> bool:
-        return link.node in self.fleet.hosts and (link.reported or bool(own(held, (link.node, Kind.PEER))))
+    def _can_try(self, link: PeerLink, generation: Generation | None) -> bool:
+        return link.node in self.fleet.hosts and (
+            link.reported or bool(own(generation, (link.node, Kind.PEER)))
+        )
 
     def _due(self, link: PeerLink) -> bool:
         """Whether to try it now. A link that is up although the metrics say down is tried every time."""
@@ -101,13 +104,13 @@ class LinkProbe:
         return last is None or clock() - last.at >= AGAIN or (last.up and not link.reported)
 
 
-def _up(host: Host, link: PeerLink, held: Generation | None) -> bool:
+def _up(host: Host, link: PeerLink, generation: Generation | None) -> bool:
     if link.reported:
         return not link.urls or not all(_closed(host, url) for url in link.urls)
-    return held is not None and any(_accepted(host, url, held) for url in link.urls)
+    return generation is not None and any(_accepted(host, url, generation) for url in link.urls)
 
 
-def _accepted(host: Host, url: str, held: Generation) -> bool:
+def _accepted(host: Host, url: str, generation: Generation) -> bool:
     """Whether the peer accepts the host's certificate and presents a valid one."""
     parts = urlsplit(url)
     with suppress(Problem, OSError, EOFError):
@@ -115,7 +118,7 @@ def _accepted(host: Host, url: str, held: Generation) -> bool:
         try:
             call(
                 tunnel,
-                peer(held, host.name) if parts.scheme == "https" else None,
+                peer(generation, host.name) if parts.scheme == "https" else None,
                 parts.hostname or "",
                 LINK_SECONDS,
             )

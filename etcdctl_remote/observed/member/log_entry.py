@@ -30,8 +30,8 @@ class LogEntry:
     def read(cls, message: str) -> LogEntry:
         """Read any line of the unit's journal."""
         with suppress(ValueError, KeyError, TypeError, AttributeError, RecursionError):
-            found = json.loads(message)
-            return cls(str(found.pop("level")), str(found.pop("msg")), found)
+            fields = json.loads(message)
+            return cls(str(fields.pop("level")), str(fields.pop("msg")), fields)
         if old := _CAPNSLOG.fullmatch(message):
             return cls(_LETTERS.get(old[1], "info"), old[2])
         return cls("error" if _CRASH.match(message) else "info", message)

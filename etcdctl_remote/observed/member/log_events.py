@@ -16,9 +16,9 @@ from ..diagnosis import log_reader
 from .log_entry import LogEntry
 
 SECONDS = 5
-"""For reading a journal. What is older than that reaches is left out."""
+"""The time limit for reading a journal. Older lines, which are not reached in that time, are left out."""
 LINES = 5000
-"""Of a log that is not in the journal, and so is filtered on this computer."""
+"""How many lines are read of a log that is not in the journal, and so is filtered on this computer."""
 _LINE = re.compile(r"([0-9]{1,10}\.[0-9]{6}) \S+ (\S+?)\[[0-9]+\]: (.*)")
 _DURATION = re.compile(r"([0-9]{1,12}(?:\.[0-9]{1,9})?)(h|ms|m|s|µs|ns)")
 _UNITS = {"h": 3600.0, "m": 60.0, "s": 1.0, "ms": 1e-3, "µs": 1e-6, "ns": 1e-9}
@@ -108,12 +108,15 @@ def parse(text: str) -> Log:
 
 
 def _event(line: str) -> LogEvent | None:
-    found = _LINE.fullmatch(line)
-    return _event_at(float(found[1]), found[3], systemd=found[2] == "systemd") if found else None
+    match = _LINE.fullmatch(line)
+    if not match:
+        return None
+    at, program, text = match.groups()
+    return _event_at(float(at), text, systemd=program == "systemd")
 
 
 def _event_at(at: float, text: str, *, systemd: bool) -> LogEvent | None:
-    """Only the message decides: the fields may hold a client's keys."""
+    """Recognise an event by its message alone, because the fields may hold a client's keys."""
     entry = LogEntry.read(text)
     if _PLAIN_SIGNAL.fullmatch(entry.text):
         return LogEvent(at, EventKind.PLAIN_SIGNAL)

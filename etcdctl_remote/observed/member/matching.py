@@ -39,7 +39,7 @@ def case_matched(cluster: ClusterSpec, state: ClusterState) -> ClusterState:
     def listed(members: Sequence[Member]) -> tuple[Member, ...]:
         return tuple(replace(each, peer_urls=tuple(map(spelled, each.peer_urls))) for each in members)
 
-    def of(host: HostState) -> HostState:
+    def matched(host: HostState) -> HostState:
         host = replace(
             host, members=host.members and listed(host.members), own_members=listed(host.own_members)
         )
@@ -49,7 +49,7 @@ def case_matched(cluster: ClusterSpec, state: ClusterState) -> ClusterState:
             host = replace(host, installed=replace(host.installed, listed=initial))
         return host
 
-    return replace(state, hosts={name: of(host) for name, host in state.hosts.items()})
+    return replace(state, hosts={name: matched(host) for name, host in state.hosts.items()})
 
 
 def at(members: Sequence[Member], url: str) -> Member | None:
@@ -77,8 +77,10 @@ def member_of(cluster: ClusterSpec, state: ClusterState, node: NodeSpec) -> Memb
 def _by_name(cluster: ClusterSpec, state: ClusterState, node: NodeSpec) -> Member | None:
     """Find the only member that has the node's name and is not at another node's address."""
     others = {peer_url(cluster, other) for other in cluster.nodes if other.name != node.name}
-    same = [m for m in state.members if m.name == node.name and not others & set(m.peer_urls)]
-    return same[0] if len(same) == 1 else None
+    namesakes = [
+        member for member in state.members if member.name == node.name and not others & set(member.peer_urls)
+    ]
+    return namesakes[0] if len(namesakes) == 1 else None
 
 
 def name_argument(cluster: ClusterSpec, state: ClusterState, id: int) -> str:
@@ -105,10 +107,13 @@ def other_port(cluster: ClusterSpec, node: NodeSpec, member: Member) -> bool:
 def advise_peer_url(cluster: ClusterSpec, node: NodeSpec, member: Member) -> str:
     """Advise what to do when a member's peer URL differs from the inventory's."""
     if other_port(cluster, node, member):
-        same = all(urlsplit(url).port == cluster.ports.peer for url in member.peer_urls)
-        return f"`deploy` moves the members to the new peer {'scheme' if same else 'port'}, one at a time" + (
-            f", but run `promote --name {node.name}` first" if member.learner else ""
+        same_port = all(urlsplit(url).port == cluster.ports.peer for url in member.peer_urls)
+        advice = (
+            f"`deploy` moves the members to the new peer {'scheme' if same_port else 'port'}, one at a time"
         )
+        if member.learner:
+            advice += f", but run `promote --name {node.name}` first"
+        return advice
     first = f"`promote --name {node.name}`, then " if member.learner else ""
     return f"run {first}`readdress` to move the members to their addresses in the inventory"
 

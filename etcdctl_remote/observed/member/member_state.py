@@ -110,7 +110,7 @@ class Wire:
     client: Served
     peer: Served
     links: frozenset[int] | None = None
-    """Ids of the peers that it is connected to, by its metrics or a new connection (`observed.links`).
+    """Ids of the peers that it is connected to, by its metrics or a new connection (`links.py`).
 
     None if unknown."""
     cluster_version: str = ""

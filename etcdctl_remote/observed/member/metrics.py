@@ -20,21 +20,23 @@ def total(text: str, name: str, label: str = "") -> float:
 
 def buckets(text: str, name: str) -> Buckets:
     """Return a histogram, summed over its other labels."""
-    found: dict[float, float] = defaultdict(float)
+    counts: dict[float, float] = defaultdict(float)
     for bound, count in re.findall(
         rf'\n{name}_bucket\{{[^\n]*le="(\+Inf|[0-9]{{1,9}}(?:\.[0-9]{{1,30}})?)"\}} {_VALUE}', text
     ):
-        found[float(bound)] += float(count)
-    return dict(found)
+        counts[float(bound)] += float(count)
+    return dict(counts)
 
 
 def percentile(share: float, later: Buckets, earlier: Buckets) -> float | None:
     """Estimate a percentile of what was observed between two readings, as Prometheus does; None if nothing was."""
     counts = {bound: count - earlier.get(bound, 0) for bound, count in sorted(later.items())}
     rank = share * counts.get(math.inf, 0)
+    if rank <= 0:
+        return None
     low = 0.0
     below = 0.0
-    for bound, count in counts.items() if rank > 0 else ():
+    for bound, count in counts.items():
         if count >= rank:
             return low if bound == math.inf else low + (bound - low) * (rank - below) / (count - below)
         low = bound

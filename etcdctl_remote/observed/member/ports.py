@@ -16,31 +16,33 @@ _ADVERTISED = "--initial-advertise-peer-urls="
 
 
 def listening(host: HostState) -> dict[str, int]:
-    """Name its client and its peer port; one that is not known is left out."""
+    """Return a member's client and peer port. A port that is not known is left out."""
     client = host.installed.endpoint if host.installed else ""
-    found = {"client": _PORT.search(client), "peer": _PORT.search(_first_url(host, _PEERS))}
-    return {kind: int(port[1]) for kind, port in found.items() if port}
+    matches = {"client": _PORT.search(client), "peer": _PORT.search(_first_url(host, _PEERS))}
+    return {kind: int(port[1]) for kind, port in matches.items() if port}
 
 
 def ports_of(host: HostState, wanted: PortsSpec) -> PortsSpec:
-    """Return the ports that it uses, or the desired ones where they are unknown."""
-    now = listening(host)
-    return PortsSpec(now.get("client", wanted.client), now.get("peer", wanted.peer), wanted.metrics)
+    """Return the ports that a member uses, or the desired ones where they are unknown."""
+    in_use = listening(host)
+    return PortsSpec(in_use.get("client", wanted.client), in_use.get("peer", wanted.peer), wanted.metrics)
 
 
 def as_running(cluster: ClusterSpec, host: HostState) -> ClusterSpec:
     """Return the cluster with the current address, ports and schemes of this host's member, as far as they are known."""
-    bound, dialled = (_address(host, flag) for flag in (_PEERS, _ADVERTISED))
-    found = replace(cluster, ports=ports_of(host, cluster.ports), tls=host.unit.tls or cluster.tls)
+    bound = _address(host, _PEERS)
+    dialled = _address(host, _ADVERTISED)
+    current = replace(cluster, ports=ports_of(host, cluster.ports), tls=host.unit.tls or cluster.tls)
     if not bound:
-        return found
+        return current
     advertise = dialled if dialled not in ("", bound) else None
 
     def running(node: NodeSpec) -> NodeSpec:
         same = advertise == (node.advertise or "").lower()
         return replace(node, address=bound, advertise=node.advertise if same else advertise)
 
-    return replace(found, nodes=tuple(running(n) if n.name == host.node else n for n in cluster.nodes))
+    nodes = tuple(running(node) if node.name == host.node else node for node in cluster.nodes)
+    return replace(current, nodes=nodes)
 
 
 def rebinding(cluster: ClusterSpec, state: ClusterState) -> dict[str, str]:
@@ -48,22 +50,21 @@ def rebinding(cluster: ClusterSpec, state: ClusterState) -> dict[str, str]:
 
     If they advertise a name, the member list does not show that.
     """
-    return {
-        node.name: bound
-        for node in cluster.nodes
-        if node.address
-        and (host := state.hosts.get(node.name))
-        and host.installed
-        and host.data is Data.MEMBER
-        if (bound := _address(host, _PEERS) or urlsplit(host.installed.endpoint).hostname)
-        if bound != node.address
-    }
+    addresses = {}
+    for node in cluster.nodes:
+        host = state.hosts.get(node.name)
+        if not (node.address and host and host.installed and host.data is Data.MEMBER):
+            continue
+        bound = _address(host, _PEERS) or urlsplit(host.installed.endpoint).hostname
+        if bound and bound != node.address:
+            addresses[node.name] = bound
+    return addresses
 
 
 def _address(host: HostState, flag: str) -> str:
     """Read an address from the running process's command line; empty if it has none, or listens everywhere."""
-    found = urlsplit(_first_url(host, flag)).hostname or ""
-    return "" if found in ("0.0.0.0", "::") else found  # noqa: S104 (recognised, not bound)
+    address = urlsplit(_first_url(host, flag)).hostname or ""
+    return "" if address in ("0.0.0.0", "::") else address  # noqa: S104 (recognised, not bound)
 
 
 def _first_url(host: HostState, flag: str) -> str:
