@@ -17,13 +17,13 @@ class CanaryReport:
     """What one run's canary saw. Times in seconds."""
 
     acknowledged: int = 0
-    """Writes."""
+    """How many writes were acknowledged."""
     lost: int | None = None
-    """How many of those a linearizable read did not find at the end. None if it was not checked; see `why`."""
+    """How many acknowledged writes were missing at the end. None if that was not checked; see `why`."""
     stale: int = 0
     """Linearizable reads that did not see a write that was acknowledged before they began."""
     longest_gap: float = 0.0
-    """Between two acknowledged writes."""
+    """The longest time between two acknowledged writes."""
     election_timeout: float = 1.0
     leader_changes: int = 0
     stops: Mapping[str, float | None] = field(default_factory=dict)
@@ -62,7 +62,7 @@ class _Streak:
 
 
 class Tally:
-    """Counts for several threads."""
+    """Counts the canary's writes, reads and answers. Several threads may use it at once."""
 
     def __init__(self, nodes: Collection[str], clock: Callable[[], float]) -> None:
         self._clock = clock
@@ -70,9 +70,10 @@ class Tally:
         self._writes = _Streak()
         self._nodes = {name: _Streak() for name in nodes}
         self._stopped: dict[str, _Streak] = {}
-        """Of nodes that were down when the connection to them was lost, as in a reboot."""
+        """The streaks of nodes that were down when the connection to them was lost, as in a reboot."""
         self._leaders: dict[int, int] = {}
-        self.acknowledged = self.stale = 0
+        self.acknowledged = 0
+        self.stale = 0
 
     def asked(self) -> None:
         """Start the clock when a member can first be asked: the first write may have to wait, too."""
@@ -126,8 +127,8 @@ class Tally:
         with self._lock:
             now = self._clock()
             stops = {
-                node: None if beat.last is None else round(beat.until(now), 3)
-                for node, beat in self._nodes.items()
+                node: None if streak.last is None else round(streak.until(now), 3)
+                for node, streak in self._nodes.items()
             }
             return CanaryReport(
                 acknowledged=self.acknowledged,

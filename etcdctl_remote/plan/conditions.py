@@ -39,8 +39,10 @@ def caught_up(nodes: Collection[str], lag: int = LAG) -> Gate:
     def gate(state: ClusterState) -> str | None:
         if reason := serve(state) or denials(state):
             return reason
-        ends = {node: state.hosts[node].endpoint for node in nodes}
-        behind = {node: state.furthest - end.raft_applied for node, end in ends.items() if end}
+        endpoints = {node: state.hosts[node].endpoint for node in nodes}
+        behind = {
+            node: state.furthest - endpoint.raft_applied for node, endpoint in endpoints.items() if endpoint
+        }
         late = [f"{node} is {entries} entries behind" for node, entries in behind.items() if entries > lag]
         return "; ".join(late) or None
 
@@ -62,13 +64,15 @@ def none_runs(nodes: Collection[str]) -> Gate:
     """No etcd process is left on any of `nodes`."""
 
     def gate(state: ClusterState) -> str | None:
-        up = [f"{node}: {state.unreachable[node]}" for node in sorted(nodes) if node in state.unreachable]
-        up += [
+        reasons = [
+            f"{node}: {state.unreachable[node]}" for node in sorted(nodes) if node in state.unreachable
+        ]
+        reasons += [
             f"{node}: etcd is running"
             for node in sorted(nodes)
             if node in state.hosts and state.hosts[node].unit.running
         ]
-        return "; ".join(up) or None
+        return "; ".join(reasons) or None
 
     return gate
 
@@ -85,8 +89,8 @@ def would_start(node: str, *, gets_data: bool = False) -> Gate:
             return Coded("needs-repair", f"{node} must not start again: {host.overrides[0]}")
         if host and gets_data and host.next_start.in_data:
             host = replace(host, next_start=replace(host.next_start, denied=""))
-        found = obstacles_to_stop(host) if host else ()
-        return Coded("needs-repair", f"{node} would not start again: {found[0]}") if found else None
+        obstacles = obstacles_to_stop(host) if host else ()
+        return Coded("needs-repair", f"{node} would not start again: {obstacles[0]}") if obstacles else None
 
     return gate
 
@@ -114,10 +118,10 @@ def linked(node: str) -> Gate:
 
     Health alone does not show that: a member that cannot reach one peer stays healthy while it reaches another.
     """
-    return lambda now: _about(node, _unlinked(now, node))
+    return lambda state: _with_node(node, _why_unlinked(state, node))
 
 
-def _unlinked(state: ClusterState, node: str) -> str:
+def _why_unlinked(state: ClusterState, node: str) -> str:
     host = state.hosts.get(node)
     if host is None or host.wire is None or host.wire.links is None:
         return ""
@@ -148,7 +152,7 @@ def shows(node: str, client: str, peer: str) -> Gate:
 
     `client` and `peer` are fingerprints. A certificate that was not observed does not pass.
     """
-    return lambda now: _about(node, not_shown(now, node, client, peer))
+    return lambda state: _with_node(node, not_shown(state, node, client, peer))
 
 
 def not_shown(state: ClusterState, node: str, client: str, peer: str) -> str:
@@ -165,17 +169,24 @@ def not_shown(state: ClusterState, node: str, client: str, peer: str) -> str:
             return f"its {port} port still serves a different certificate"
         if not served.accepted:
             return f"its {port} port rejects this node's own certificate: {served.error}"
-    return _unlinked(state, node)
+    return _why_unlinked(state, node)
 
 
 def every(*gates: Gate) -> Gate:
-    """All of these hold; the first that does not says why."""
-    return lambda now: next((reason for gate in gates if (reason := gate(now))), None)
+    """All of these gates are open. The first closed gate gives the reason."""
+
+    def combined(state: ClusterState) -> str | None:
+        for gate in gates:
+            if reason := gate(state):
+                return reason
+        return None
+
+    return combined
 
 
 def name_unhealthy(state: ClusterState, node: str) -> str | None:
     """Name an unhealthy node and say why it is; None if it is healthy."""
-    return _about(node, why_unhealthy(state, node))
+    return _with_node(node, why_unhealthy(state, node))
 
 
 def why_unhealthy(state: ClusterState, node: str) -> str:
@@ -192,5 +203,5 @@ def why_unhealthy(state: ClusterState, node: str) -> str:
     return host.endpoint_error or host.members_error or "etcd does not respond yet"
 
 
-def _about(node: str, why: str) -> str | None:
+def _with_node(node: str, why: str) -> str | None:
     return f"{node}: {why}" if why else None

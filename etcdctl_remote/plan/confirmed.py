@@ -47,23 +47,23 @@ class ConfirmedPlan:
     def admit(self, part: Plan) -> Plan:
         """Return a part that is about to run, within the accepted risks. Refused if a step of it was not confirmed."""
         listed = Counter(map(_action, self.plan.steps))
-        outside = {}
+        unconfirmed = {}
         for step in part.steps:
             if isinstance(step, self.announced) or self._hands_over(step):
                 continue
             action = _action(step)
             if self.used[action] >= listed[action]:
-                outside[step.host] = f"{step} (once more)" if listed[action] else str(step)
+                unconfirmed[step.host] = f"{step} (once more)" if listed[action] else str(step)
             elif disturbance(step):
                 self.used[action] += 1
-        if outside:
+        if unconfirmed:
             raise Refused(
                 Coded(
                     "not-in-plan",
                     "the hosts changed during the run, and need steps that were not in the confirmed plan",
                 ),
                 "these steps were not run. See `status`, then run the task again to get a new plan",
-                outside,
+                unconfirmed,
                 rerun=True,
             )
         return replace(part, stages=tuple(map(self._with_risks, part.stages)))
@@ -81,7 +81,7 @@ class ConfirmedPlan:
         return replace(stage, gate=replace(stage.gate, accepted=kept | (shown & routine)))
 
     def _hands_over(self, step: Step) -> bool:
-        """Whether it takes the leadership from a member that the plan disturbs. Any of them may lead by its turn."""
+        """Whether a step takes the leadership from a member that the plan disturbs. Any member may lead by its turn."""
         disturbed = filter(None, map(disturbance, self.plan.steps))
         return isinstance(step, MoveLeader) and any(intent.target == step.host for intent in disturbed)
 

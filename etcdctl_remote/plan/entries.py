@@ -82,16 +82,17 @@ def saved(lines: Iterable[str]) -> tuple[tuple[str, ...], frozenset[str]]:
 
     An entry of `backup.verify` adds only a checksum: it does not show when that backup was taken.
     """
-    runs: set[str] = set()
-    made: list[str] = []
-    sums: set[str] = set()
+    backup_runs: set[str] = set()
+    names: list[str] = []
+    checksums: set[str] = set()
     for entry in entries(line for line in lines if '"backup"' in line):
         if entry["event"] == "start" and entry.get("task") == "backup":
-            runs.add(entry["run"])
+            backup_runs.add(entry["run"])
         elif entry["event"] == "backup":
-            sums.add(entry["manifest"])
-            made += [entry.get("name") or ""] if entry["run"] in runs else []
-    return tuple(made), frozenset(sums)
+            checksums.add(entry["manifest"])
+            if entry["run"] in backup_runs:
+                names.append(entry.get("name") or "")
+    return tuple(names), frozenset(checksums)
 
 
 def quiet(line: str) -> None:
@@ -106,10 +107,10 @@ def entries(lines: Iterable[str], tell: Tell = quiet) -> Iterator[Entry]:
     damaged: list[str] = []
     try:
         for line in lines:
-            found = entry(line)
-            if found is not None:
-                yield found
-            elif line.strip() and not (line.startswith(_BEGINS) and not line.endswith(_ENDS)):
+            parsed = entry(line)
+            if parsed is not None:
+                yield parsed
+            elif line.strip() and not _is_truncated(line):
                 damaged.append(line[:SHOWN])
     finally:
         if damaged:
@@ -117,13 +118,17 @@ def entries(lines: Iterable[str], tell: Tell = quiet) -> Iterator[Entry]:
             tell(f"skipped a damaged line of the journal: {damaged[0]!r}{more}")
 
 
+def _is_truncated(line: str) -> bool:
+    return line.startswith(_BEGINS) and not line.endswith(_ENDS)
+
+
 def entry(line: str) -> Entry | None:
     """Read one line; None if it is truncated, is not a JSON object, or has a field of the wrong type."""
     try:
-        found = json.loads(line)
+        parsed = json.loads(line)
     except (ValueError, RecursionError):
         return None
-    return found if isinstance(found, dict) and _sound(found) else None
+    return parsed if isinstance(parsed, dict) and _is_valid_entry(parsed) else None
 
 
 def backwards(path: Path) -> Iterator[str]:
@@ -132,11 +137,11 @@ def backwards(path: Path) -> Iterator[str]:
         if not path.exists():
             return
         with path.open("rb") as file:
-            at = file.seek(0, os.SEEK_END)
+            offset = file.seek(0, os.SEEK_END)
             rest = b""
-            while at:
-                size = min(at, max(BLOCK, len(rest)))
-                at = file.seek(at - size)
+            while offset:
+                size = min(offset, max(BLOCK, len(rest)))
+                offset = file.seek(offset - size)
                 rest, *whole_lines = (file.read(size) + rest).split(b"\n")
                 yield from (line.decode("utf-8", "replace") for line in reversed(whole_lines))
             yield rest.decode("utf-8", "replace")
@@ -146,31 +151,32 @@ def backwards(path: Path) -> Iterator[str]:
         ) from error
 
 
-def _sound(found: Mapping[str, Any]) -> bool:
-    for name, value in found.items():
+def _is_valid_entry(fields: Mapping[str, Any]) -> bool:
+    for name, value in fields.items():
         if value is not None and name in _FIELDS and not isinstance(value, _FIELDS[name]):
             return False
-    if found.get("run") is None or (event := found.get("event")) is None or not _timed(found.get("at")):
+    event = fields.get("event")
+    if fields.get("run") is None or event is None or not _is_valid_time(fields.get("at")):
         return False
-    if any(found.get(name) is None for name in _NEEDED.get(event, ())):
+    if any(fields.get(name) is None for name in _NEEDED.get(event, ())):
         return False
-    asked = (found.get("arguments") or {}).values()
-    return all(map(_argument, asked)) and all(map(_stage, found.get("stages") or ()))
+    arguments = (fields.get("arguments") or {}).values()
+    return all(map(_is_valid_argument, arguments)) and all(map(_is_valid_stage, fields.get("stages") or ()))
 
 
-def _timed(at: str | None) -> bool:
+def _is_valid_time(at: str | None) -> bool:
     try:
         return at is None or datetime.fromisoformat(at).tzinfo is not None
     except ValueError:
         return False
 
 
-def _argument(value: object) -> bool:
-    return not isinstance(value, dict) and (
-        not isinstance(value, list) or all(isinstance(one, str) for one in value)
-    )
+def _is_valid_argument(value: object) -> bool:
+    if isinstance(value, list):
+        return all(isinstance(item, str) for item in value)
+    return not isinstance(value, dict)
 
 
-def _stage(found: object) -> bool:
-    steps = found.get("steps") if isinstance(found, dict) else None
+def _is_valid_stage(stage: object) -> bool:
+    steps = stage.get("steps") if isinstance(stage, dict) else None
     return isinstance(steps, list) and all(isinstance(step, dict) for step in steps)

@@ -37,7 +37,7 @@ SETTLE = 15.0
 """Seconds for which a closed gate is asked again: an election takes one or two, a full disk queue ten."""
 
 TRANSIENT = 60.0
-"""The same limit for a reason that goes away by itself: a host that has just booted, or is busy."""
+"""Seconds for which a gate is asked again if its reason goes away by itself, as on a busy or just booted host."""
 
 BEGUN = 5.0
 """Seconds after the observation within which a disturbing step must start on its host: a connection may stall."""
@@ -67,7 +67,7 @@ class Executor:
     observe: Callable[[Collection[str]], ClusterState]
     """Observes all hosts, and connects to the ports of the named nodes."""
     tell: Listener
-    explain: Callable[[ClusterState, str], Problem] = lambda now, reason: TimedOut(reason)
+    explain: Callable[[ClusterState, str], Problem] = lambda state, reason: TimedOut(reason)
     """Turns a wait that timed out into an error that says why."""
     still_ours: Callable[[], None] = lambda: None
     """Raises if the lock on some host was lost: another run may be working there."""
@@ -79,7 +79,7 @@ class Executor:
     """The clock of `ClusterState.taken_at`."""
     sleep: Callable[[float], None] = time.sleep
     before_stage: Callable[[Stage], None] = lambda stage: None
-    refresh: Callable[[ClusterState], ClusterState | None] = lambda seen: None
+    refresh: Callable[[ClusterState], ClusterState | None] = lambda state: None
     """Asks only the members again; None if that is not enough."""
 
     def execute(self, plan: Plan, seen: ClusterState | None = None) -> ClusterState | None:
@@ -89,22 +89,23 @@ class Executor:
         """
         refuse_unpermitted(plan)
         refuse_recorded(self.fleet, plan)
-        last = seen
-        after = None
-        following = [*(isinstance(stage.gate, Permit) for stage in plan.stages[1:]), False]
-        for number, (stage, permit) in enumerate(zip(plan.stages, following, strict=False), 1):
+        last_valid = seen
+        after_stage = None
+        for number, stage in enumerate(plan.stages, 1):
+            permit_follows = number < len(plan.stages) and isinstance(plan.stages[number].gate, Permit)
             self.still_ours()
             self.before_stage(stage)
             self.tell(StageStarted(number, len(plan.stages), stage.title, stage.hosts, stage.kind))
-            recent = last if isinstance(stage.gate, Permit) else after
-            opened = recent if recent and self._opens(recent, stage) else self._check(stage, after)
-            if starting(stage.steps) and (refusal := unsafe_start(stage.steps, opened or self.observe(()))):
+            recent = last_valid if isinstance(stage.gate, Permit) else after_stage
+            at_gate = recent if recent and self._opens(recent, stage) else self._check(stage, after_stage)
+            if starting(stage.steps) and (refusal := unsafe_start(stage.steps, at_gate or self.observe(()))):
                 raise refusal
-            self._run(stage, opened)
+            self._run_stage(stage, at_gate)
             disturbed = any(self.disturbs(step) for step in stage.steps)
-            after = self._wait(stage.until, stage, whole=permit) if stage.until else None
-            last = after or (None if disturbed else opened)
-        return after
+            after_stage = self._wait(stage.until, stage, all_links=permit_follows) if stage.until else None
+            still_valid = None if disturbed else at_gate
+            last_valid = after_stage or still_valid
+        return after_stage
 
     def _check(self, stage: Stage, last: ClusterState | None = None) -> ClusterState | None:
         """Ask the gate until it is open. Return the observation that opened it; None if there is no gate.
@@ -114,22 +115,22 @@ class Executor:
         if stage.gate is None:
             return None
         began = self.clock()
-        end = began + SETTLE
-        latest = began + TRANSIENT
-        asked = itertools.count(1)
+        deadline = began + SETTLE
+        latest_deadline = began + TRANSIENT
+        attempts = itertools.count(1)
         while True:
-            now, reason = self._asked(stage.gate, last)
+            state, reason = self._ask_gate(stage.gate, last)
             if reason is None:
-                return now
+                return state
             if isinstance(reason, Transient):
-                end = max(end, min(self.clock() + reason.seconds, latest))
-            if next(asked) >= ATTEMPTS and self.clock() > end:
+                deadline = max(deadline, min(self.clock() + reason.seconds, latest_deadline))
+            if next(attempts) >= ATTEMPTS and self.clock() > deadline:
                 raise Refused(
                     quoting(reason, f"{stage.title}: {reason}"),
                     "fix that first, then run the task again: it continues from here",
                     rerun=True,
                 )
-            self._pause(reason, began, now)
+            self._pause(reason, began, state)
             last = None
 
     def _pause(self, reason: str, began: float, state: ClusterState) -> None:
@@ -138,8 +139,9 @@ class Executor:
         The pause is as long as the last observation took, or a tenth of the wait so far if that is longer.
         """
         self.tell(Waiting(reason))
-        clock = self.clock()
-        self.sleep(max(self.interval, min(LONGEST_PAUSE, max(clock - state.taken_at, (clock - began) / 10))))
+        now = self.clock()
+        pause = max(now - state.taken_at, (now - began) / 10)
+        self.sleep(max(self.interval, min(LONGEST_PAUSE, pause)))
 
     def _opens(self, state: ClusterState, stage: Stage) -> bool:
         """Whether an observation from just before a stage opens its gate.
@@ -150,7 +152,7 @@ class Executor:
             return False
         return self.clock() - state.taken_at < JUST_NOW and stage.gate(state) is None
 
-    def _look(self, gate: Gate, last: ClusterState | None) -> ClusterState:
+    def _observe_for(self, gate: Gate, last: ClusterState | None) -> ClusterState:
         """Read the hosts, unless that was just done. If it takes long, ask the members again afterwards."""
         if last and isinstance(gate, Permit) and _has_links(last):
             read_at = max((host.read_at for host in last.hosts.values()), default=0.0)
@@ -162,31 +164,33 @@ class Executor:
     def _is_old(self, state: ClusterState) -> bool:
         return self.clock() - state.taken_at > FRESH
 
-    def _asked(self, gate: Gate, last: ClusterState | None) -> tuple[ClusterState, str | None]:
+    def _ask_gate(self, gate: Gate, last: ClusterState | None) -> tuple[ClusterState, str | None]:
         """Observe, and say why the gate is closed. Slow answers open no gate; the next may be quicker."""
-        state = self._look(gate, last)
+        state = self._observe_for(gate, last)
         reason = gate(state)
         if reason is None and self._is_old(state) and not _confirmed_outage(gate, state):
-            said = f"the hosts took more than {FRESH:g} s to respond, which is too slow for a reliable safety check"
-            reason = Transient(Coded("too-slow", said), TRANSIENT)
+            message = f"the hosts took more than {FRESH:g} s to respond, which is too slow for a reliable safety check"
+            reason = Transient(Coded("too-slow", message), TRANSIENT)
         return state, reason
 
-    def _run(self, stage: Stage, opened: ClusterState | None) -> None:
-        work: dict[str, list[Step]] = {}
+    def _run_stage(self, stage: Stage, at_gate: ClusterState | None) -> None:
+        steps_by_host: dict[str, list[Step]] = {}
         for step in stage.steps:
-            work.setdefault(step.host, []).append(step)
+            steps_by_host.setdefault(step.host, []).append(step)
         self.fleet.each(
-            lambda host: self._steps(host, work[host.name], stage, opened), tuple(work), doing=stage.title
+            lambda host: self._run_steps(host, steps_by_host[host.name], stage, at_gate),
+            tuple(steps_by_host),
+            doing=stage.title,
         )
 
-    def _steps(self, host: Host, steps: list[Step], stage: Stage, seen: ClusterState | None) -> None:
+    def _run_steps(self, host: Host, steps: list[Step], stage: Stage, state: ClusterState | None) -> None:
         """Run one host's steps. The gate is asked again if the journal or an earlier step has delayed us."""
         for step in steps:
             self.tell(StepStarted(step.host, str(step), stops(step)))
             began = self.clock()
             try:
                 gated = step is steps[0] or bool(self.disturbs(step))
-                said, seen = self._step(step, host, stage, seen, gated=gated)
+                remark, state = self._run_step(step, host, stage, state, gated=gated)
             except BaseException as error:
                 why = in_full(step.host, error)
                 self.tell(
@@ -194,59 +198,59 @@ class Executor:
                 )
                 raise
             self.tell(StepDone(step.host, str(step), self.clock() - began))
-            if said:
-                self.tell(Said(step.host, said))
+            if remark:
+                self.tell(Said(step.host, remark))
 
-    def _step(
-        self, step: Step, host: Host, stage: Stage, seen: ClusterState | None, *, gated: bool
+    def _run_step(
+        self, step: Step, host: Host, stage: Stage, state: ClusterState | None, *, gated: bool
     ) -> tuple[str | None, ClusterState | None]:
         """Run one step on a fresh observation. Return the step's remark, and the latest observation."""
-        tried = itertools.count(1)
+        attempts = itertools.count(1)
         while True:
             self.still_ours()
-            if gated and seen and self._is_old(seen):
-                seen = self._check(stage, seen)
-            if seen and isinstance(step, MoveLeader) and step.needless(seen):
-                return None, seen
-            urgent = seen and self.disturbs(step) and not _confirmed_outage(stage.gate, seen)
-            there = due(host, seen) if urgent else host
+            if gated and state and self._is_old(state):
+                state = self._check(stage, state)
+            if state and isinstance(step, MoveLeader) and step.needless(state):
+                return None, state
+            urgent = state and self.disturbs(step) and not _confirmed_outage(stage.gate, state)
+            fenced = due(host, state) if urgent else host
             try:
-                return step.run(there, partial(self._transferred, step.host)), seen
+                return step.run(fenced, partial(self._report_transfer, step.host)), state
             except (Overdue, TooSoon) as error:
-                if next(tried) >= ATTEMPTS:
+                if next(attempts) >= ATTEMPTS:
                     raise
                 self.sleep(AGAIN if isinstance(error, TooSoon) else 0)
-                seen = self._check(stage)
+                state = self._check(stage)
 
-    def _transferred(self, host: str, done: int, total: int, remark: str = "") -> None:
+    def _report_transfer(self, host: str, done: int, total: int, remark: str = "") -> None:
         self.tell(Transferred(host, done, total))
         if remark:
             self.tell(Said(host, remark))
 
-    def _wait(self, gate: Gate, stage: Stage, *, whole: bool) -> ClusterState:
+    def _wait(self, gate: Gate, stage: Stage, *, all_links: bool) -> ClusterState:
         """Observe until the gate holds; at the deadline, explain why it does not.
 
-        With `whole`, every node is asked for its links, because the next stage has a permit that needs them.
+        With `all_links`, every node is asked for its links, because the next stage has a permit that needs them.
 
         The wait ends early if a process stays gone or keeps crashing, if a learner is silent on a full disk, or if a
         host is unreachable: a run never reconnects.
         """
         began = self.clock()
-        end = began + stage.deadline
-        gone: dict[str, float] = {}
-        before: dict[str, int] = {}
+        deadline = began + stage.deadline
+        gone_since: dict[str, float] = {}
+        initial_crashes: dict[str, int] = {}
         while True:
-            last_try = self.clock() > end
-            state = self.observe(AllLinks(self.fleet.hosts, stage.dials) if whole else stage.dials)
+            last_try = self.clock() > deadline
+            state = self.observe(AllLinks(self.fleet.hosts, stage.dials) if all_links else stage.dials)
             reason = gate(state)
             if reason is None:
                 return state
-            asked = {*stage.hosts, *stage.dials}
-            lost = {node: why for node, why in state.unreachable.items() if node in asked}
+            awaited = {*stage.hosts, *stage.dials}
+            lost = {node: why for node, why in state.unreachable.items() if node in awaited}
             down = {node for node in stage.hosts if (host := state.hosts.get(node)) and _is_down(host, state)}
-            gone = {node: gone.get(node, state.taken_at) for node in (*down, *lost)}
-            crashed = any(state.taken_at - since > PATIENCE for since in gone.values())
-            if crashed and lost:
+            gone_since = {node: gone_since.get(node, state.taken_at) for node in (*down, *lost)}
+            stays_gone = any(state.taken_at - since > PATIENCE for since in gone_since.values())
+            if stays_gone and lost:
                 raise Unreachable(
                     f"{stage.title}: {reason}",
                     "fix the connection, then run the task again: it continues from here",
@@ -254,10 +258,13 @@ class Executor:
                     rerun=True,
                 )
             crashes = {node: state.hosts[node].unit.crashes for node in stage.hosts if node in state.hosts}
-            before = crashes | before
-            if looping := sorted(node for node, count in crashes.items() if count - before[node] >= CRASHES):
+            initial_crashes = crashes | initial_crashes
+            looping = sorted(
+                node for node, count in crashes.items() if count - initial_crashes[node] >= CRASHES
+            )
+            if looping:
                 raise self.explain(state, f"{stage.title}: etcd keeps crashing on {', '.join(looping)}")
-            if crashed or last_try:
+            if stays_gone or last_try:
                 raise self.explain(state, f"{stage.title}: {reason}")
             self._pause(reason, began, state)
 
@@ -282,10 +289,11 @@ def _is_down(host: HostState, state: ClusterState) -> bool:
     return not host.unit.preparing
 
 
-def due(host: Host, seen: ClusterState | None) -> Host:
-    """Return the host with a deadline: its first write must start soon after the cluster was `seen`."""
-    state = seen.hosts.get(host.name) if seen else None
-    if seen is None or state is None or state.up is None:
+def due(host: Host, state: ClusterState | None) -> Host:
+    """Return the host with a deadline: its first write must start soon after the observation `state`."""
+    host_state = state.hosts.get(host.name) if state else None
+    if state is None or host_state is None or host_state.up is None:
         return host
-    asked_later = max(0.0, seen.taken_at - state.read_at)
-    return Fenced(host.name, host, StartBy(state.up + asked_later + BEGUN, halting=bool(state.halting)))
+    asked_later = max(0.0, state.taken_at - host_state.read_at)
+    start_by = StartBy(host_state.up + asked_later + BEGUN, halting=bool(host_state.halting))
+    return Fenced(host.name, host, start_by)

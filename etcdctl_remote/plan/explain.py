@@ -12,19 +12,23 @@ FIX = "fix the error in etcd's log (`logs` shows all of it; settings are in the 
 
 
 def explain(cluster: ClusterSpec, state: ClusterState, reason: str) -> Problem:
-    """Explain an examined observation. Members that only wait for the others give a fix if nobody else does."""
-    hosts = dict(state.unreachable)
+    """Explain an examined observation. The advice for members that only wait is used if no member has a cause."""
+    reasons = dict(state.unreachable)
     fixes = []
-    effects = []
+    fallback_fixes = []
     for name, host in state.hosts.items():
         if host.health.serves_reads:
             continue
-        if found := find_cause(cluster, state, name):
-            hosts[name] = found.seen
-            fixes.append(found.fix)
+        if cause := find_cause(cluster, state, name):
+            reasons[name] = cause.seen
+            fixes.append(cause.fix)
+        elif host.failure:
+            reasons[name] = host.failure.seen
+            if host.failure.fix:
+                fallback_fixes.append(host.failure.fix)
         else:
-            hosts[name] = host.failure.seen if host.failure else why_unhealthy(state, name) or "it is healthy"
-            effects += [host.failure.fix] if host.failure and host.failure.fix else []
+            reasons[name] = why_unhealthy(state, name) or "it is healthy"
     failed = any(host.unit.active == "failed" for host in state.hosts.values())
-    hint = "; ".join(dict.fromkeys(fixes or effects)) or FIX
-    return (Failed if failed else TimedOut)(reason, hint, dict(sorted(hosts.items())))
+    hint = "; ".join(dict.fromkeys(fixes or fallback_fixes)) or FIX
+    error_class = Failed if failed else TimedOut
+    return error_class(reason, hint, dict(sorted(reasons.items())))

@@ -31,14 +31,14 @@ def broken_links(state: ClusterState) -> tuple[BrokenLink, ...]:
     """Name the pairs of healthy voters that have no link, in at least one direction."""
     live = [voter for voter in quorum_view(state).voters if voter.live]
     return tuple(
-        BrokenLink(*sorted((one.name, other.name)))
-        for one, other in combinations(live, 2)
-        if _apart(one, other)
+        BrokenLink(*sorted((first.name, second.name)))
+        for first, second in combinations(live, 2)
+        if _lack_link(first, second)
     )
 
 
-def _apart(one: MemberView, other: MemberView) -> bool:
-    return other.name in one.cut or one.name in other.cut
+def _lack_link(first: MemberView, second: MemberView) -> bool:
+    return second.name in first.cut or first.name in second.cut
 
 
 def tolerates(state: ClusterState) -> int | None:
@@ -60,10 +60,14 @@ def tolerates(state: ClusterState) -> int | None:
 
 def describe(state: ClusterState) -> str:
     """Say which members have no link, and what that costs; empty if all are linked."""
-    pairs = ", ".join(f"{cut.one} and {cut.other}" for cut in broken_links(state))
+    pairs = ", ".join(f"{link.one} and {link.other}" for link in broken_links(state))
     if not pairs:
         return ""
     spare = tolerates(state)
-    seen = state.tolerates
-    costs = "" if spare == seen else f", so the cluster's failure tolerance is {spare} instead of {seen}"
+    spare_if_linked = state.tolerates
+    costs = (
+        ""
+        if spare == spare_if_linked
+        else f", so the cluster's failure tolerance is {spare} instead of {spare_if_linked}"
+    )
     return f"{pairs} are healthy but cannot reach each other on the peer port{costs}"

@@ -84,7 +84,7 @@ class Journal:
             {
                 "title": stage.title,
                 "kind": stage.kind.value,
-                "steps": [{"host": s.host, "step": str(s)} for s in stage.steps],
+                "steps": [{"host": step.host, "step": str(step)} for step in stage.steps],
             }
             for stage in plan.stages
         ]
@@ -141,15 +141,15 @@ class Journal:
         with self._lock:
             descriptor = os.open(self._path, os.O_RDWR | os.O_APPEND | os.O_CREAT, 0o600)
             try:
-                _hold(descriptor, 0.0 if self._warned else PATIENCE)
-                os.write(descriptor, _after_torn(descriptor) + line.encode())
+                _lock_file(descriptor, 0.0 if self._warned else PATIENCE)
+                os.write(descriptor, _missing_newline(descriptor) + line.encode())
                 if event != "done":
                     durable.sync(descriptor)
             finally:
                 os.close(descriptor)
 
 
-def _hold(descriptor: int, patience: float) -> None:
+def _lock_file(descriptor: int, patience: float) -> None:
     """Take the file's lock; OSError if another run holds it for long, because it is suspended or stuck."""
     end = time.monotonic() + patience
     while True:
@@ -165,7 +165,7 @@ def _hold(descriptor: int, patience: float) -> None:
             return
 
 
-def _after_torn(descriptor: int) -> bytes:
+def _missing_newline(descriptor: int) -> bytes:
     """End a line that a full disk or a crash has truncated, so that it does not damage the next."""
     size = os.fstat(descriptor).st_size
     return b"" if size == 0 or os.pread(descriptor, 1, size - 1) == b"\n" else b"\n"

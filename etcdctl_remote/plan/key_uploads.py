@@ -10,14 +10,16 @@ from .steps.node import WriteFiles
 
 def refuse_recorded(fleet: Fleet, plan: Plan) -> None:
     """Refuse a plan that sends keys through a sudo that records them. All hosts are checked before the first step."""
-    sent = {
+    recipients = {
         step.host
         for step in plan.steps
         if isinstance(step, WriteFiles) and any(file.secret for file in step.files)
     }
-    if sent:
+    if recipients:
         try:
-            fleet.each(lambda host: host.refuse_recorded(), sent, "checking whether keys can be sent safely")
+            fleet.each(
+                lambda host: host.refuse_recorded(), recipients, "checking whether keys can be sent safely"
+            )
         except Refused as refused:
             raise Refused(
                 "private keys cannot be sent safely; nothing was changed", refused.hint, refused.by_host

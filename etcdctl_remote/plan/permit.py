@@ -47,8 +47,8 @@ def disturbance(step: Step) -> Intent | None:
 
 def stops(step: Step) -> bool:
     """Whether a step makes the etcd on its own host unavailable, briefly or permanently."""
-    found = disturbance(step)
-    return found is not None and found.act in ABSENT and found.target == step.host
+    intent = disturbance(step)
+    return intent is not None and intent.act in ABSENT and intent.target == step.host
 
 
 @dataclass(frozen=True)
@@ -63,19 +63,23 @@ class Permit:
     """Refusals seen during planning that will not end by themselves, so the gate would stay closed."""
 
     def __call__(self, state: ClusterState) -> str | None:
-        """Say why it must not be done now; None if it may."""
+        """Say why the gate is closed; None if it is open."""
         if self.also and (reason := self.also(state)):
             return reason
         verdict = may(self.intents, state)
-        new = [risk.value for risk in verdict.risks if risk not in self.accepted]
-        if not (verdict.refusals or new):
+        new_risks = [risk.value for risk in verdict.risks if risk not in self.accepted]
+        if verdict.refusals:
+            reason = quoting(verdict.refusals[0], "; ".join(verdict.refusals))
+        elif new_risks:
+            reason = quoting(
+                new_risks[0], f"{'; '.join(new_risks)} (this risk was not in the confirmed plan)"
+            )
+        else:
             return None
-        said = "; ".join(verdict.refusals) or f"{'; '.join(new)} (this risk was not in the confirmed plan)"
-        said = quoting((verdict.refusals or new)[0], said)
-        return Transient(said, verdict.waits) if verdict.waits else said
+        return Transient(reason, verdict.waits) if verdict.waits else reason
 
     def covers(self, intent: Intent) -> bool:
-        """Whether this gate was asked about such a step."""
+        """Whether the intent is among those that this gate judges."""
         return intent in self.intents
 
 
@@ -102,22 +106,21 @@ def planned(
     `repaired` are the nodes that earlier stages will have made healthy. A host that has just booted
     counts as reliable, because it will be by then.
     """
-    seen = quorum_view(without_recent_boots(state))
-    assumed = replace(seen, members=_repaired(seen, repaired))
+    view = quorum_view(without_recent_boots(state))
+    assumed = replace(view, members=_as_repaired(view, repaired))
     verdicts = [judge(intent.act, (intent.target,), assumed) for intent in intents]
-    lasting = replace(assumed, members=tuple(map(_settled, assumed.members)))
+    lasting = replace(assumed, members=tuple(map(_without_temporary_problems, assumed.members)))
     lasting_refusals = [
         line
         for intent in intents
         if intent.act in (Act.RESTART, Act.REMOVE, Act.DEFRAGMENT)
         for line in judge(intent.act, (intent.target,), lasting).refusals
     ]
-    return Permit(
-        intents, frozenset(risk for each in verdicts for risk in each.risks), also, tuple(lasting_refusals)
-    )
+    accepted = frozenset(risk for verdict in verdicts for risk in verdict.risks)
+    return Permit(intents, accepted, also, tuple(lasting_refusals))
 
 
-def _settled(member: MemberView) -> MemberView:
+def _without_temporary_problems(member: MemberView) -> MemberView:
     """Return a live member without its temporary problems, such as lag or a missing link."""
     return replace(member, lag=0, cut=frozenset(), host_trouble="", leaving="") if member.live else member
 
@@ -125,9 +128,9 @@ def _settled(member: MemberView) -> MemberView:
 def refuse_closed_gates(plan: Plan) -> None:
     """Refuse a plan before its first step if one of its gates is certain to stay closed."""
     for stage in plan.stages:
-        if isinstance(stage.gate, Permit) and (found := stage.gate.lasting_refusals):
+        if isinstance(stage.gate, Permit) and (refusals := stage.gate.lasting_refusals):
             raise Refused(
-                quoting(found[0], f"{stage.title}: {'; '.join(found)}; nothing was changed"),
+                quoting(refusals[0], f"{stage.title}: {'; '.join(refusals)}; nothing was changed"),
                 "fix that first, then run the task again",
             )
 
@@ -137,17 +140,19 @@ def without_recent_boots(state: ClusterState) -> ClusterState:
     return replace(state, hosts={name: replace(host, booted=None) for name, host in state.hosts.items()})
 
 
-def _repaired(on: QuorumView, nodes: Collection[str]) -> tuple[MemberView, ...]:
+def _as_repaired(view: QuorumView, nodes: Collection[str]) -> tuple[MemberView, ...]:
     return tuple(
         replace(member, live=True, started=True, lag=0, host_trouble="") if member.name in nodes else member
-        for member in on.members
+        for member in view.members
     )
 
 
 def risks(plan: Plan) -> tuple[Risk, ...]:
     """List what a plan may cost, the worst last."""
-    found = {risk for stage in plan.stages if isinstance(stage.gate, Permit) for risk in stage.gate.accepted}
-    return tuple(risk for risk in Risk if risk in found)
+    accepted = {
+        risk for stage in plan.stages if isinstance(stage.gate, Permit) for risk in stage.gate.accepted
+    }
+    return tuple(risk for risk in Risk if risk in accepted)
 
 
 def dangers(plan: Plan) -> tuple[Coded, ...]:

@@ -1,4 +1,4 @@
-"""The gate: may this be done to that member, in the cluster's present state? Pure.
+"""The gate: may an act be done to a member, in the cluster's present state? Pure.
 
 It counts every member in the member list: voters, learners, members that never started, dead members
 and members that are not in the inventory. The remaining voters must be reliable (`MemberView.counts_for_quorum`) and
@@ -50,7 +50,7 @@ class Risk(Enum):
 
     @property
     def severe(self) -> bool:
-        """Whether it is one of a plan's dangers. Not `SPARE`: every restart of one member in three has it."""
+        """Whether the risk is a danger of its plan. `SPARE` is not: it comes with every restart among three members."""
         return self is not Risk.SPARE
 
 
@@ -79,114 +79,122 @@ class Verdict:
 
 def may(intents: Collection[Intent], state: ClusterState) -> Verdict:
     """Judge acts by a fresh observation. Acts of the same kind count as simultaneous."""
-    on = quorum_view(state)
+    view = quorum_view(state)
     acts: dict[Act, list[str]] = {}
     for intent in intents:
         acts.setdefault(intent.act, []).append(intent.target)
-    found = [judge(act, targets, on) for act, targets in acts.items()]
-    ages = [host.booted for host in state.hosts.values() if host.booted is not None]
+    verdicts = [judge(act, targets, view) for act, targets in acts.items()]
+    uptimes = [host.booted for host in state.hosts.values() if host.booted is not None]
     return Verdict(
-        tuple(dict.fromkeys(line for verdict in found for line in verdict.refusals)),
-        tuple(dict.fromkeys(risk for verdict in found for risk in verdict.risks)),
-        max((0.0, *(JUST_BOOTED - age for age in ages))),
+        refusals=tuple(dict.fromkeys(line for verdict in verdicts for line in verdict.refusals)),
+        risks=tuple(dict.fromkeys(risk for verdict in verdicts for risk in verdict.risks)),
+        waits=max((0.0, *(JUST_BOOTED - age for age in uptimes))),
     )
 
 
-def judge(act: Act, targets: Collection[str], on: QuorumView) -> Verdict:
+def judge(act: Act, targets: Collection[str], view: QuorumView) -> Verdict:
     """Judge one act on one member, or on several at the same time."""
-    if _whole(act, targets, on):
-        answers = on.undecidable or on.uncertain or any(voter.live for voter in on.voters)
-        return Verdict(risks=(Risk.OUTAGE,) if answers else ())
-    if on.undecidable:
-        return Verdict((on.undecidable,))
-    taken = tuple(found for target in targets if (found := on.find(target)))
-    if not any(voter.live for voter in on.voters):
-        return _without_quorum(act, on)
-    if act in ABSENT and not _costs(act, taken) and (act is Act.STOP or len(taken) == len(targets)):
+    if _affects_whole_cluster(act, targets, view):
+        may_be_serving = view.undecidable or view.uncertain or any(voter.live for voter in view.voters)
+        return Verdict(risks=(Risk.OUTAGE,) if may_be_serving else ())
+    if view.undecidable:
+        return Verdict((view.undecidable,))
+    affected = tuple(member for target in targets if (member := view.find(target)))
+    if not any(voter.live for voter in view.voters):
+        return _judge_without_quorum(act, view)
+    valid_targets = act is Act.STOP or len(affected) == len(targets)  # only a stop may concern a non-member
+    if act in ABSENT and not _costs_a_vote(act, affected) and valid_targets:
         return Verdict()
-    if said := [line for target in targets for line in _unfit(act, target, on)]:
-        return Verdict(tuple(said))
-    return _against_quorum(act, taken, on)
+    if refusals := [line for target in targets for line in _refusals(act, target, view)]:
+        return Verdict(tuple(refusals))
+    return _judge_against_quorum(act, affected, view)
 
 
-def _whole(act: Act, targets: Collection[str], on: QuorumView) -> bool:
+def _affects_whole_cluster(act: Act, targets: Collection[str], view: QuorumView) -> bool:
     """Whether the act stops the whole cluster, or restarts all of it at once."""
-    everyone = bool(on.nodes) and set(targets).issuperset(on.nodes)
+    all_nodes = bool(view.nodes) and set(targets).issuperset(view.nodes)
     if act is Act.RESTART:
-        elsewhere = (voter for voter in on.voters if voter.name not in targets)
-        return everyone and all(voter.known and not voter.live for voter in elsewhere)
-    return everyone and act is Act.STOP
+        other_voters = (voter for voter in view.voters if voter.name not in targets)
+        return all_nodes and all(voter.known and not voter.live for voter in other_voters)
+    return all_nodes and act is Act.STOP
 
 
-def _against_quorum(act: Act, taken: tuple[MemberView, ...], on: QuorumView) -> Verdict:
+def _judge_against_quorum(act: Act, affected: tuple[MemberView, ...], view: QuorumView) -> Verdict:
     """Compare the remaining voters with the quorum. Only reliable voters that reach each other count."""
-    others = tuple(voter for voter in on.voters if voter not in taken)
-    left, voters = _afterwards(act, taken, others, on)
-    need = quorum(voters)
-    count = len(together(left))
-    if count > need or (count == need and not _costs(act, taken)):
+    others = tuple(voter for voter in view.voters if voter not in affected)
+    remaining, voter_count = _voters_afterwards(act, affected, others, view)
+    needed = quorum(voter_count)
+    available = len(together(remaining))
+    if available > needed or (available == needed and not _costs_a_vote(act, affected)):
         return Verdict()
-    if count == need:
-        whole = act in TEMPORARY and all(voter.counts_for_quorum for voter in others)
-        return Verdict(risks=(Risk.SPARE if whole else Risk.THIN,))
-    if act in TEMPORARY and len(on.voters) <= 2 and all(voter.counts_for_quorum for voter in others):
+    if available == needed:
+        only_spare_used = act in TEMPORARY and all(voter.counts_for_quorum for voter in others)
+        return Verdict(risks=(Risk.SPARE if only_spare_used else Risk.THIN,))
+    if act in TEMPORARY and len(view.voters) <= 2 and all(voter.counts_for_quorum for voter in others):
         return Verdict(risks=(Risk.OUTAGE,))
-    said = f"only {count} of {voters} voters would be available, but a quorum needs {need}"
-    return Verdict((Coded("too-few-voters", _short(taken, others, said)),))
+    shortage = f"only {available} of {voter_count} voters would be available, but a quorum needs {needed}"
+    return Verdict((Coded("too-few-voters", _describe_shortage(affected, others, shortage)),))
 
 
-def _costs(act: Act, taken: Collection[MemberView]) -> bool:
+def _costs_a_vote(act: Act, affected: Collection[MemberView]) -> bool:
     """Whether an act takes away a voter that responds, or one that may be voting without responding to us."""
-    return act in (*ABSENT, Act.REMOVE) and any(m.voter and (m.live or m.votes) for m in taken)
+    any_votes = any(member.voter and (member.live or member.votes) for member in affected)
+    return act in (*ABSENT, Act.REMOVE) and any_votes
 
 
-def _short(taken: Collection[MemberView], others: Collection[MemberView], said: str) -> str:
+def _describe_shortage(
+    affected: Collection[MemberView], others: Collection[MemberView], shortage: str
+) -> str:
     """Word the refusal for too few voters: which of the others do not count, and why."""
-    names = ", ".join(sorted(member.name for member in taken))
-    why = [voter.why for voter in others if not voter.counts_for_quorum]
-    why += [f"{voter.name} has no link to {', '.join(sorted(voter.cut))}" for voter in others if voter.cut]
-    return f"without {names}, {said} ({'; '.join(why)})" if why else f"without {names}, {said}"
+    names = ", ".join(sorted(member.name for member in affected))
+    reasons = [voter.why for voter in others if not voter.counts_for_quorum]
+    reasons += [
+        f"{voter.name} has no link to {', '.join(sorted(voter.cut))}" for voter in others if voter.cut
+    ]
+    return (
+        f"without {names}, {shortage} ({'; '.join(reasons)})" if reasons else f"without {names}, {shortage}"
+    )
 
 
-def _without_quorum(act: Act, on: QuorumView) -> Verdict:
+def _judge_without_quorum(act: Act, view: QuorumView) -> Verdict:
     """Without a quorum, a stop or restart interrupts no client. All other acts are impossible."""
     if act not in (Act.RESTART, Act.STOP):
-        said = "the cluster has no quorum (no member answers a linearizable read)"
-        return Verdict((Coded("no-quorum", f"{said}: {on.wording.say(Remedy.START)}, or see `status`"),))
-    if not on.uncertain:
+        reason = "the cluster has no quorum (no member answers a linearizable read)"
+        return Verdict((Coded("no-quorum", f"{reason}: {view.wording.say(Remedy.START)}, or see `status`"),))
+    if not view.uncertain:
         return Verdict()
-    said = f"etcd is running on {', '.join(on.uncertain)} but does not report whether it has a quorum"
-    return Verdict((Coded("quorum-unknown", f"{said}: see `health` and `logs`"),))
+    reason = f"etcd is running on {', '.join(view.uncertain)} but does not report whether it has a quorum"
+    return Verdict((Coded("quorum-unknown", f"{reason}: see `health` and `logs`"),))
 
 
-def _unfit(act: Act, name: str, on: QuorumView) -> Iterator[Coded]:
+def _refusals(act: Act, name: str, view: QuorumView) -> Iterator[Coded]:
     """Yield the reasons against an act that do not depend on the number of voters."""
-    target = on.find(name)
+    target = view.find(name)
     if target is None:
         if act is not Act.STOP:
             yield Coded("not-a-member", f"{name} is not a member of the cluster: see `members`")
         return
-    others = [member for member in on.members if member is not target]
+    others = [member for member in view.members if member is not target]
     if corrupt := [member.name for member in others if member.corrupt]:
         yield Coded("corrupt", f"{', '.join(corrupt)} raised the alarm {CORRUPT}: see `status` first")
     if target.corrupt and act not in (Act.REMOVE, Act.MOVE_LEADER):
-        repair = on.wording.say(Remedy.REPLACE, name) if others else RESTORE
-        way = f"run {repair}, and do nothing else to it"
-        yield Coded("corrupt", f"{name} raised the alarm {CORRUPT}: {way}")
-    if act is Act.REMOVE and target.voter and len(on.voters) == 1:
-        way = on.wording.say(Remedy.DESTROY)
-        yield Coded("only-voter", f"{name} is the only voter: to remove the whole cluster, use {way}")
+        repair = view.wording.say(Remedy.REPLACE, name) if others else RESTORE
+        advice = f"run {repair}, and do nothing else to it"
+        yield Coded("corrupt", f"{name} raised the alarm {CORRUPT}: {advice}")
+    if act is Act.REMOVE and target.voter and len(view.voters) == 1:
+        advice = view.wording.say(Remedy.DESTROY)
+        yield Coded("only-voter", f"{name} is the only voter: to remove the whole cluster, use {advice}")
     if act is not Act.REMOVE and target.leaving:
         yield Coded("host-busy", f"{target.leaving}: wait until that has finished")
     if act in ABSENT:
-        yield from _absent_voters(others)
+        yield from _absent_voter_refusals(others)
     if act is Act.PROMOTE:
-        yield from _unpromotable(target, on.wording)
+        yield from _promotion_refusals(target, view.wording)
     if act is Act.MOVE_LEADER and not any(other.voter and other.counts_for_quorum for other in others):
         yield Coded("no-other-leader", "no other voter is healthy enough to become the leader")
 
 
-def _absent_voters(others: Collection[MemberView]) -> Iterator[Coded]:
+def _absent_voter_refusals(others: Collection[MemberView]) -> Iterator[Coded]:
     """Refuse because of voters that count for the quorum but cannot respond: a rollout would lose the quorum."""
     for member in others:
         name = member.name
@@ -194,40 +202,40 @@ def _absent_voters(others: Collection[MemberView]) -> Iterator[Coded]:
         if member.voter and not member.started:
             yield Coded("never-started", f"{name} is a voter that never started: {remove}, or start it")
         elif member.voter and not member.known:
-            said = f"{name} is a voter but is not in the inventory"
-            yield Coded("not-in-inventory", f"{said}: add it there, or {remove}")
+            reason = f"{name} is a voter but is not in the inventory"
+            yield Coded("not-in-inventory", f"{reason}: add it there, or {remove}")
 
 
-def _unpromotable(target: MemberView, wording: Wording) -> Iterator[Coded]:
+def _promotion_refusals(target: MemberView, wording: Wording) -> Iterator[Coded]:
     if target.voter:
         yield Coded("already-voter", f"{target.name} is already a voter")
     elif not target.started or not target.live:
-        way = f"{wording.say(Remedy.START_LEARNER)}, or see `logs --node {target.name}`"
-        yield Coded("no-response", f"{target.name} does not respond: {way}")
+        advice = f"{wording.say(Remedy.START_LEARNER)}, or see `logs --node {target.name}`"
+        yield Coded("no-response", f"{target.name} does not respond: {advice}")
     elif target.lag > LAG:
-        said = f"{target.name} is {target.lag} entries behind the leader"
-        yield Coded("behind", f"{said}: wait until it has caught up")
+        reason = f"{target.name} is {target.lag} entries behind the leader"
+        yield Coded("behind", f"{reason}: wait until it has caught up")
 
 
-def _afterwards(
-    act: Act, taken: Collection[MemberView], others: Collection[MemberView], on: QuorumView
+def _voters_afterwards(
+    act: Act, affected: Collection[MemberView], others: Collection[MemberView], view: QuorumView
 ) -> tuple[tuple[MemberView, ...], int]:
     """Return the reliable voters that remain, and the number of voters in the member list afterwards."""
     if act is Act.REMOVE:
-        return _counted(others), len(others)
+        return _reliable(others), len(others)
     if act is Act.PROMOTE:
-        return _counted((*others, *taken)), len(others) + len(taken)
-    return _counted(others if act in ABSENT else on.voters), len(on.voters)
+        return _reliable((*others, *affected)), len(others) + len(affected)
+    return _reliable(others if act in ABSENT else view.voters), len(view.voters)
 
 
-def _counted(members: Collection[MemberView]) -> tuple[MemberView, ...]:
+def _reliable(members: Collection[MemberView]) -> tuple[MemberView, ...]:
     return tuple(member for member in members if member.counts_for_quorum)
 
 
 def together(members: Collection[MemberView]) -> tuple[MemberView, ...]:
     """Return the largest group that one member could lead: itself and the members it has links with."""
     groups = [
-        tuple(each for each in members if each.name not in lead.cut and lead.name not in each.cut)
-        for lead in members
+        tuple(member for member in members if member.name not in leader.cut and leader.name not in member.cut)
+        for leader in members
     ]
     return max(groups, key=len, default=())

@@ -52,19 +52,19 @@ def owners(state: ClusterState) -> dict[int, str]:
 
     The name is the last resort, and is used only if exactly one member and one node have it.
     """
-    found: dict[int, str] = {}
+    nodes: dict[int, str] = {}
     for name, host in state.hosts.items():
         if host.member_id is not None:
-            found[host.member_id] = name
+            nodes[host.member_id] = name
     for name, host in state.hosts.items():
         if host.member_id is None and host.marker:
-            found.setdefault(host.marker.member_id, name)
-    left = [member for member in state.members if member.id not in found]
-    for member in left:
-        silent = member.name in state.unreachable or _blank(member, state)
+            nodes.setdefault(host.marker.member_id, name)
+    unmatched = [member for member in state.members if member.id not in nodes]
+    for member in unmatched:
+        silent = member.name in state.unreachable or _host_is_blank(member, state)
         if silent and sum(other.name == member.name for other in state.members) == 1:
-            found[member.id] = member.name
-    return found
+            nodes[member.id] = member.name
+    return nodes
 
 
 def _undecidable(state: ClusterState) -> Coded | Literal[""]:
@@ -73,8 +73,8 @@ def _undecidable(state: ClusterState) -> Coded | Literal[""]:
     if len(state.cluster_ids) > 1:
         return Coded("several-clusters", several_clusters(state))
     if _corrupt_ids(state) == {NO_ID}:
-        said = f"the members hold different data, and the alarm {CORRUPT} does not name the faulty one"
-        return Coded("corrupt", f"{said}: see `alarms`")
+        reason = f"the members hold different data, and the alarm {CORRUPT} does not name the faulty one"
+        return Coded("corrupt", f"{reason}: see `alarms`")
     return ""
 
 
@@ -84,20 +84,20 @@ def _corrupt_ids(state: ClusterState) -> set[int]:
     If one alarm names a member, the unnamed ones are about that member too. etcd before 3.6 keeps raising them
     until it is replaced.
     """
-    said = (alarm for host in state.hosts.values() if host.endpoint for alarm in host.endpoint.alarms)
-    return {id for id, kind in said if kind == CORRUPT}
+    alarms = (alarm for host in state.hosts.values() if host.endpoint for alarm in host.endpoint.alarms)
+    return {id for id, kind in alarms if kind == CORRUPT}
 
 
-def _blank(member: Member, state: ClusterState) -> bool:
-    """Whether the host of that name has no member of its own."""
+def _host_is_blank(member: Member, state: ClusterState) -> bool:
+    """Whether the host with the member's name reports no member and has no marker."""
     host = state.hosts.get(member.name)
     return host is not None and host.member_id is None and host.marker is None
 
 
 def _member_view(member: Member, node: str | None, state: ClusterState) -> MemberView:
     host = state.hosts.get(node) if node else None
-    seen = MemberView(
-        node or _called(member, state),
+    view = MemberView(
+        node or _unique_name(member, state),
         voter=not member.learner,
         started=member.started,
         known=node is not None,
@@ -106,19 +106,19 @@ def _member_view(member: Member, node: str | None, state: ClusterState) -> Membe
         corrupt=member.id in _corrupt_ids(state),
     )
     if host is None:
-        return seen
+        return view
     return replace(
-        seen,
+        view,
         live=_live(member, host),
-        votes=seen.votes or host.health.may_vote,
+        votes=view.votes or host.health.may_vote,
         lag=_lag(host, state),
-        cut=_cut(seen.name, host, state),
-        host_trouble=_host_trouble(seen.name, host),
-        leaving=_leaving(seen.name, host),
+        cut=_unlinked_peers(view.name, host, state),
+        host_trouble=_host_trouble(view.name, host),
+        leaving=_why_leaving(view.name, host),
     )
 
 
-def _called(member: Member, state: ClusterState) -> str:
+def _unique_name(member: Member, state: ClusterState) -> str:
     """Give a unique name to a member that has no node."""
     others = [other.name for other in state.members if other is not member]
     taken = member.name in (*others, *state.hosts)
@@ -141,24 +141,26 @@ def _live(member: Member, host: HostState) -> bool:
     return host.health.serves_reads
 
 
-def _cut(name: str, host: HostState, state: ClusterState) -> frozenset[str]:
-    """Name the live members to which it has no link; none if its links were not observed."""
+def _unlinked_peers(name: str, host: HostState, state: ClusterState) -> frozenset[str]:
+    """Name the live members to which a host has no link; none if its links were not observed."""
     if host.wire is None or host.wire.links is None:
         return frozenset()
     links = host.wire.links
     return frozenset(
-        other for other, seen in state.serving.items() if other != name and seen.member_id not in links
+        other
+        for other, other_host in state.serving.items()
+        if other != name and other_host.member_id not in links
     )
 
 
-def _leaving(name: str, host: HostState) -> str:
+def _why_leaving(name: str, host: HostState) -> str:
     if host.halting:
         return f"{name} is shutting down ({host.halting})"
     return f"packages are being changed on {name} ({host.packaging})" if host.packaging else ""
 
 
 def _host_trouble(name: str, host: HostState) -> str:
-    if leaving := _leaving(name, host):
+    if leaving := _why_leaving(name, host):
         return Coded("host-busy", leaving)
     if host.unit.ending:
         return Coded("restarting", f"etcd is about to restart on {name}")

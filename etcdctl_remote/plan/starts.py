@@ -24,10 +24,12 @@ def starting(steps: Iterable[Step]) -> set[str]:
 def unsafe_start(steps: Sequence[Step], state: ClusterState) -> Refused | None:
     """Return a refusal if the steps start a member with an override that they do not remove."""
     rewritten = {step.host for step in steps if isinstance(step, InstallUnit | LoadUnit | TakeOver)}
-    found = {}
+    reasons = {}
     for name in sorted(starting(steps) & state.hosts.keys()):
         overrides = state.hosts[name].overrides
-        if left := [each for each in overrides if not (each.by_deploy and name in rewritten)]:
-            found[name] = "; ".join(map(str, left))
-    said = Coded("needs-repair", f"{', '.join(found)} must not be started")
-    return Refused(said, "follow the advice for each host above", found) if found else None
+        if remaining := [
+            override for override in overrides if not (override.by_deploy and name in rewritten)
+        ]:
+            reasons[name] = "; ".join(map(str, remaining))
+    message = Coded("needs-repair", f"{', '.join(reasons)} must not be started")
+    return Refused(message, "follow the advice for each host above", reasons) if reasons else None

@@ -63,7 +63,7 @@ class Step(Protocol):
         ...
 
     def __str__(self) -> str:
-        """Say it as a present-tense verb phrase: "restart etcd"."""
+        """Describe the step as a present-tense verb phrase: "restart etcd"."""
         ...
 
     def run(self, host: Host, progress: Progress) -> str | None:
@@ -150,19 +150,19 @@ class Plan:
 
     def with_dangers(self, dangers: Iterable[Coded]) -> Plan:
         """Return the plan with more dangers. They are shown as notes too."""
-        found = tuple(dangers)
-        return replace(self.with_notes(found), dangers=(*self.dangers, *found))
+        added = tuple(dangers)
+        return replace(self.with_notes(added), dangers=(*self.dangers, *added))
 
     def then(self, other: Plan) -> Plan:
         """Return this plan followed by another one, under this title."""
         return Plan(
             self.title,
-            (*self.stages, *other.stages),
-            (*self.notes, *other.notes),
-            (*self.left_out, *other.left_out),
-            self.incomplete or other.incomplete,
-            (*self.dangers, *other.dangers),
-            self.if_empty,
+            stages=(*self.stages, *other.stages),
+            notes=(*self.notes, *other.notes),
+            left_out=(*self.left_out, *other.left_out),
+            incomplete=self.incomplete or other.incomplete,
+            dangers=(*self.dangers, *other.dangers),
+            if_empty=self.if_empty,
         )
 
     @property

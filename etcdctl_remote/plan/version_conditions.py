@@ -39,14 +39,18 @@ def _all_on(ask: Callable[[ClusterState, str], str], what: str, line: str, nodes
 
 def no_downgrade(state: ClusterState) -> str | None:
     """No member reports a downgrade in progress."""
-    versions = {name: end.downgrade for name, end in state.endpoints.items()}
-    under = [f"{name}: a downgrade to {to} is in progress" for name, to in sorted(versions.items()) if to]
-    return "; ".join(under) or None
+    versions = {name: endpoint.downgrade for name, endpoint in state.endpoints.items()}
+    reasons = [
+        f"{name}: a downgrade to {target} is in progress"
+        for name, target in sorted(versions.items())
+        if target
+    ]
+    return "; ".join(reasons) or None
 
 
 def going_back(state: ClusterState) -> str:
     """Return the target of the downgrade that any member reports; empty if there is none."""
-    return max((end.downgrade for end in state.endpoints.values()), default="")
+    return max((endpoint.downgrade for endpoint in state.endpoints.values()), default="")
 
 
 def agreed(state: ClusterState, node: str) -> str:

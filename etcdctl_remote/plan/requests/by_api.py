@@ -33,7 +33,7 @@ _KEY = {"key": encoded("etcdctl-remote")}
 
 @dataclass(frozen=True)
 class ByApi:
-    """Each request has its own connection."""
+    """Requests to one member through etcd's API. Each request has its own connection."""
 
     host: Host
     connect: Connect
@@ -84,10 +84,10 @@ class ByApi:
     def disarm(self, never: str) -> None:
         with self._changing() as etcd:
             raised = etcd.ask(ALARM, {}).get("alarms", [])
-            if any(_ALARMS.get(each.get("alarm")) == never for each in raised):
+            if any(_ALARMS.get(alarm.get("alarm")) == never for alarm in raised):
                 raise CommandFailed(self.host.name, self.about, RAISED, f"the alarm {never} is active")
-            for each in raised:
-                etcd.ask(ALARM, {"action": _DEACTIVATE, **each})
+            for alarm in raised:
+                etcd.ask(ALARM, {"action": _DEACTIVATE, **alarm})
 
     def try_write(self) -> None:
         with self._changing() as etcd:
@@ -110,21 +110,23 @@ class ByApi:
             etcd.ask("/v3/cluster/member/remove", {"ID": member_id})
 
     def add_learner(self, name: str, peer_urls: Sequence[str]) -> None:
-        self._patiently(
+        self._ask_with_retries(
             "/v3/cluster/member/add", {"peerURLs": peer_urls, "isLearner": True}, UNHEALTHY, LINKED
         )
 
     def promote_member(self, member_id: int) -> None:
-        self._patiently("/v3/cluster/member/promote", {"ID": member_id}, BEHIND, IN_SYNC)
+        self._ask_with_retries("/v3/cluster/member/promote", {"ID": member_id}, BEHIND, IN_SYNC)
 
-    def _patiently(self, path: str, request: Mapping[str, object], passing: str, seconds: int) -> None:
-        """Ask again each second while etcd answers with the error `passing`."""
-        for left in range(seconds, -1, -1):
+    def _ask_with_retries(
+        self, path: str, request: Mapping[str, object], transient_error: str, seconds: int
+    ) -> None:
+        """Ask again each second while etcd answers with the error `transient_error`."""
+        for tries_left in range(seconds, -1, -1):
             try:
                 with self._changing() as etcd:
                     etcd.ask(path, request)
             except CommandFailed as error:
-                if not left or passing not in error.stderr:
+                if not tries_left or transient_error not in error.stderr:
                     raise
                 time.sleep(1)
             else:
@@ -145,7 +147,7 @@ class ByApi:
 
     @contextmanager
     def _changing(self, wait: float = WAIT) -> Iterator[Grpc]:
-        """The host checks first that this is no dry run, that we have its lock, and that the gate's time is not up."""
+        """Connect for a change. First check that this is no dry run, that the lock is ours, and that the gate is recent."""
         with self._reading(wait) as etcd:
             self.host.run(Command(scripts.load("lock/check"), about=self.about))
             yield etcd

@@ -24,7 +24,7 @@ _LONG_TIMEOUT = f"--command-timeout={MAX_WAIT}s"
 
 @dataclass(frozen=True)
 class ByEtcdctl:
-    """`argv` is the call up to the sub-command."""
+    """Requests to one member through etcdctl. `argv` is the call up to the sub-command."""
 
     host: Host
     argv: tuple[str, ...]
@@ -41,14 +41,8 @@ class ByEtcdctl:
             return etcdctl.listed_by(text)[0]
 
     def count(self, key: str, *, prefix: bool = False, revision: int = 0, wait: int = 5) -> int:
-        words = (
-            "get",
-            key,
-            *(["--prefix"] if prefix else []),
-            "--limit=1",
-            "--keys-only",
-            f"--rev={revision}",
-        )
+        selection = (key, "--prefix") if prefix else (key,)
+        words = ("get", *selection, "--limit=1", "--keys-only", f"--rev={revision}")
         with self._explaining():
             text = self._read(*words, "-w", "json", f"--command-timeout={wait}s", timeout=wait + 30)
         with self._parsing("get", text):
@@ -66,7 +60,7 @@ class ByEtcdctl:
     def snapshot(self, take: Callable[[bytes], None], size: int) -> str:
         errors = ErrorTail()
         command = Command(scripts.load("backups/snapshot"), (Layout.TEMPORARY, *self.argv), self.about)
-        compression.download(self.host, command, size, take, errors.take, None)
+        compression.download(self.host, command, size, out=take, err=errors.take)
         return str(errors)
 
     def defragment(self) -> None:
@@ -103,13 +97,13 @@ class ByEtcdctl:
 
     def add_learner(self, name: str, peer_urls: Sequence[str]) -> None:
         words = ("member", "add", name, "--learner", f"--peer-urls={','.join(peer_urls)}")
-        self._patiently(words, UNHEALTHY, LINKED)
+        self._run_with_retries(words, UNHEALTHY, LINKED)
 
     def promote_member(self, member_id: int) -> None:
-        self._patiently(("member", "promote", f"{member_id:x}"), BEHIND, IN_SYNC)
+        self._run_with_retries(("member", "promote", f"{member_id:x}"), BEHIND, IN_SYNC)
 
-    def _patiently(self, words: Sequence[str], passing: str, seconds: int) -> None:
-        values = (passing, str(seconds), *self.argv, *words)
+    def _run_with_retries(self, words: Sequence[str], transient_error: str, seconds: int) -> None:
+        values = (transient_error, str(seconds), *self.argv, *words)
         self.host.run(
             Command(scripts.load("etcdctl/patiently"), values, self.about, timeout=seconds * 3 + 30.0)
         )
@@ -131,16 +125,16 @@ class ByEtcdctl:
         try:
             yield
         except CommandFailed as error:
-            said = etcdctl.error_line(error.stderr) or error.stderr
-            fix = auth.advise_users([self.host.name], self.argv[0]) if DENIAL.search(said) else hint
-            raise CommandFailed(error.host, error.about, error.exit_status, said, fix) from error
+            message = etcdctl.error_line(error.stderr) or error.stderr
+            fix = auth.advise_users([self.host.name], self.argv[0]) if DENIAL.search(message) else hint
+            raise CommandFailed(error.host, error.about, error.exit_status, message, fix) from error
 
     @contextmanager
-    def _parsing(self, asked: str, text: str) -> Iterator[None]:
+    def _parsing(self, subcommand: str, text: str) -> Iterator[None]:
         try:
             yield
         except (ValueError, TypeError, AttributeError, RecursionError) as error:
             raise Failed(
-                f"{self.host.name}: unexpected output from `etcdctl {asked}`: {untrusted.line(text, 200) or 'none'}",
+                f"{self.host.name}: unexpected output from `etcdctl {subcommand}`: {untrusted.line(text, 200) or 'none'}",
                 "see `health`, then run the task again",
             ) from error

@@ -12,13 +12,13 @@ from ...remote.runners import API_SERVER
 from ..step import Progress
 
 SECONDS = 120
-"""kubelet may need 20 to notice, and gives a pod 30 to end."""
+"""Seconds to wait for the API server. kubelet may need 20 to notice a change, and gives a pod 30 to end."""
 SEE_KUBELET = "`sudo journalctl -u kubelet -n 50` on that host shows why"
 
 
 @dataclass(frozen=True)
 class StopApiServer:
-    """Stop its static pod, and wait until the process has ended."""
+    """Stop the API server's static pod, and wait until the process has ended."""
 
     host: str
     diff: str = ""
@@ -34,7 +34,7 @@ class StopApiServer:
 
 @dataclass(frozen=True)
 class StartApiServer:
-    """Put its manifest back, and wait for the process."""
+    """Put the API server's manifest back, and wait for the process."""
 
     host: str
     diff: str = ""
@@ -49,7 +49,7 @@ class StartApiServer:
 
 
 def api_server_becomes(host: Host, state: Literal["running", "ended"]) -> bool:
-    """Wait for its process; False if the time is up."""
+    """Wait until the API server's process is in this state; False if the time is up."""
     values = ("kube-apiserver", state, str(SECONDS))
     wait = Command(
         scripts.load("attach/await_process"), values, "wait for kubelet", writes=False, timeout=3 * SECONDS

@@ -20,7 +20,7 @@ from .node import WriteFiles
 READY_SECONDS = 120
 RELOAD_SECONDS = 300
 NOT_READY = 69
-"""The script's exit code."""
+"""Exit code of `scripts/clients/reload.sh` if `ready` does not succeed in time."""
 MANIFEST = "/etc/kubernetes/manifests/kube-apiserver.yaml"
 
 
@@ -71,7 +71,7 @@ class Reload:
     host: str
     client: ClientSpec = field(repr=False)
     files: str
-    """The name of the set that it then uses."""
+    """The name of the set of files that the client uses afterwards."""
     diff: str = ""
 
     def __str__(self) -> str:

@@ -33,7 +33,7 @@ class MoveAside:
     whose: Identity | None = None
     """The member that the data belongs to. It is recorded beside the data, so that the move can be undone."""
     within: bool = False
-    """Whether it was seen to be a link, or to hold other files. As in a mount point, etcd's files then move within it."""
+    """Whether the directory is a link or holds other files. Then etcd's files move within it, as in a mount point."""
     holds: Holds = "member"
     diff: str = ""
 
@@ -43,12 +43,12 @@ class MoveAside:
         return f"move {self.path} aside to {self.path}.{self.stamp}"
 
     def run(self, host: Host, progress: Progress) -> None:
-        whose = self.whose.encode().decode() if self.whose else ""
+        identity = self.whose.encode().decode() if self.whose else ""
         values = (
             self.path,
             f"{self.path}.{self.stamp}",
             f"{self.path}/{ASIDE}.{self.stamp}",
-            whose,
+            identity,
             self.holds,
         )
         host.run(Command(scripts.load("data/move_aside"), values, about=str(self)))
@@ -56,7 +56,7 @@ class MoveAside:
 
 @dataclass(frozen=True)
 class DeleteData:
-    """Delete etcd's files in a directory, and the directory if that is all."""
+    """Delete etcd's files in a directory, and the directory if it is empty then."""
 
     host: str
     title: str
@@ -101,8 +101,10 @@ class SetAside:
 
     def run(self, host: Host, progress: Progress) -> None:
         about = "inspect the data directory"
-        seen = host.run(Command(scripts.load("data/holds"), (self.data, self.wal), about=about, writes=False))
-        if Data.NO_LOG in read_contents(seen.text.splitlines()):
+        listing = host.run(
+            Command(scripts.load("data/holds"), (self.data, self.wal), about=about, writes=False)
+        )
+        if Data.NO_LOG in read_contents(listing.text.splitlines()):
             places = (self.data, self.wal) if self.wal else (self.data,)
             try:
                 host.run(Command(scripts.load("data/set_aside"), places, about=str(self)))

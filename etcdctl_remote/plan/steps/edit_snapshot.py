@@ -32,7 +32,7 @@ class EditSnapshot:
     snapshot: Path
     into: Path
     requests: Callable[[Path], Iterable[str]] = field(repr=False, compare=False)
-    """Given the snapshot, which an earlier step may have yet to make."""
+    """Returns the lines of the transaction for a snapshot, which may not exist yet when the plan is made."""
     data: str
     user: str
     tool: str
@@ -54,11 +54,11 @@ class EditSnapshot:
         command = Command(
             scripts.load("restore/edit"), values, about=self.title, timeout=restore_timeout(size)
         )
-        with tempfile.TemporaryFile(dir=self.into.parent) as given, self.snapshot.open("rb") as snapshot:
+        with tempfile.TemporaryFile(dir=self.into.parent) as payload, self.snapshot.open("rb") as snapshot:
             if self.login:
-                given.write(f"{self.login.user} ".encode() + self.login.password.reveal)
-            given.write(f"\n{lines}\n".encode())
-            shutil.copyfileobj(snapshot, given)
-            given.seek(0)
-            received(host, command, self.into, adding_up(progress, size), size, given)
+                payload.write(f"{self.login.user} ".encode() + self.login.password.reveal)
+            payload.write(f"\n{lines}\n".encode())
+            shutil.copyfileobj(snapshot, payload)
+            payload.seek(0)
+            received(host, command, self.into, adding_up(progress, size), size=size, stdin=payload)
         return None

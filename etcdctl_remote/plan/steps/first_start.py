@@ -14,7 +14,7 @@ from .restore import PREPARED, SwapData
 CATCH_UP = 3600.0
 """Seconds for a learner to receive a whole database: 8 GB over a slow link."""
 STALLED = 300
-"""Seconds in which its files may not grow: it loads the database after receiving it."""
+"""Seconds for which a learner's files need not grow: it loads the database after receiving it."""
 
 
 @dataclass(frozen=True)

@@ -18,10 +18,11 @@ from ..step import Progress, adding_up
 BAD_ARCHIVE = 65
 """Exit code of the script if the archive has no usable etcd (EX_DATAERR)."""
 LONG = 20.0
-"""Seconds of an upload from which we name the faster way."""
+"""If an upload takes more seconds than this, the operator is told that hosts can download etcd."""
 SETTLED = 3.0
+"""Seconds after which an upload's speed can be judged."""
 WINDOW = 2 << 20
-"""An upload's speed shows after these seconds, and without the bytes that SSH takes before it has sent any."""
+"""Bytes that SSH accepts before it has sent any. They do not count for an upload's speed."""
 
 
 @dataclass(frozen=True)
@@ -65,14 +66,14 @@ class InstallRelease:
         try:
             host.run(Command(scripts.load("install/unpack"), (archive, release), about=about, timeout=300))
         except CommandFailed as error:
-            raise self._explained(error) from error
+            raise self._with_hint(error) from error
 
     def _upload(self, host: Host, to: str, progress: Callable[[int, int], None]) -> None:
         files.upload(
             host, self.archive, to, self.sha256, sent=adding_up(progress, self.archive.stat().st_size)
         )
 
-    def _explained(self, error: CommandFailed) -> CommandFailed:
+    def _with_hint(self, error: CommandFailed) -> CommandFailed:
         """Add a hint for a wrong archive or a full disk."""
         hint = (
             f"{self.archive} is not a release archive of etcd {self.version} for this host: check `release` in the "
@@ -86,15 +87,16 @@ class InstallRelease:
 def _naming_fetch(progress: Progress) -> Callable[[int, int], None]:
     """Pass progress on, and say once that hosts can download if the upload will take long."""
     began = time.monotonic()
-    said = False
+    advised = False
 
     def report(done: int, total: int) -> None:
-        nonlocal said
+        nonlocal advised
         took = time.monotonic() - began
-        if said or took < SETTLED or took * (total - WINDOW) <= LONG * (done - WINDOW):
+        fast_enough = took * (total - WINDOW) <= LONG * (done - WINDOW)
+        if advised or took < SETTLED or fast_enough:
             progress(done, total)
             return
-        said = True
+        advised = True
         faster = "with `release: {fetch: hosts}` in the inventory, each host downloads etcd itself"
         progress(done, total, f"this upload takes more than {LONG:g} s; {faster}")
 

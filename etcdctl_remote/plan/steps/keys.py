@@ -15,7 +15,7 @@ from ..step import Progress, adding_up
 
 KEYS = 64
 BYTES = 1 << 19
-"""The most in a transaction of several keys. By default etcd accepts twice as many, and three times as much."""
+"""The limits for a transaction of several keys. By default etcd accepts twice the keys, and three times the bytes."""
 MOD_REVISION = 2
 """What a transaction compares. It is 0 for a key that does not exist."""
 _TOO_MUCH = ("too many operations", "request is too large", "larger than max")
@@ -45,7 +45,7 @@ class WriteKeys:
             raise Failed(f"{self.host}: {self}: {in_full(self.host, error)}", hint, rerun=True) from error
 
     def _write(self, etcd: MemberApi, keys: Sequence[KeyValue], sent: Callable[[int], None]) -> None:
-        """Write them in one transaction, or else in halves. A single key that is left shows in the verification."""
+        """Write keys in one transaction, or else in halves. A single key that is left shows in the verification."""
         fits = len(keys) == 1 or (len(keys) <= KEYS and _size(keys) <= BYTES)
         if (fits and write_unchanged(etcd, keys)) or len(keys) == 1:
             sent(_size(keys))
@@ -55,11 +55,11 @@ class WriteKeys:
 
 
 def write_unchanged(etcd: MemberApi, keys: Sequence[KeyValue]) -> bool:
-    """Write all in one transaction, unless one has changed since it was `modified`, or they are too much."""
+    """Write keys in one transaction. False if one has changed since `modified`, or the request is too large."""
     unchanged = [
-        {"target": MOD_REVISION, "key": text(each.key), "mod_revision": each.modified} for each in keys
+        {"target": MOD_REVISION, "key": text(pair.key), "mod_revision": pair.modified} for pair in keys
     ]
-    puts = [{"request_put": {"key": text(each.key), "value": text(each.value)}} for each in keys]
+    puts = [{"request_put": {"key": text(pair.key), "value": text(pair.value)}} for pair in keys]
     try:
         return bool(etcd.ask("/v3/kv/txn", {"compare": unchanged, "success": puts}).get("succeeded"))
     except ConnectionError as answer:
@@ -69,4 +69,4 @@ def write_unchanged(etcd: MemberApi, keys: Sequence[KeyValue]) -> bool:
 
 
 def _size(keys: Sequence[KeyValue]) -> int:
-    return sum(2 * len(each.key) + len(each.value) for each in keys)
+    return sum(2 * len(pair.key) + len(pair.value) for pair in keys)

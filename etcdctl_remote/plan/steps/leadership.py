@@ -34,41 +34,41 @@ class MoveLeader:
         return f"transfer leadership to {self.to}, if {self.host} is the leader"
 
     def needless(self, state: ClusterState) -> bool:
-        """Whether it was just seen as a follower, and stops next. If it is the leader after all, etcd handles that."""
+        """Whether the member was just seen as a follower, and stops next. If it leads after all, etcd hands over itself."""
         host = state.hosts.get(self.host)
-        seen = host.endpoint if host else None
-        return self.stops and seen is not None and seen.leader not in (0, seen.member_id)
+        endpoint = host.endpoint if host else None
+        return self.stops and endpoint is not None and endpoint.leader not in (0, endpoint.member_id)
 
     def run(self, host: Host, progress: Progress) -> str | None:
         try:
             member_on(host, self.client, str(self)).move_leader(self.member_id)
         except CommandFailed as error:
-            said = untrusted.line((error.stderr.strip() or "no message").split("\n")[-1])
+            message = untrusted.line((error.stderr.strip() or "no message").split("\n")[-1])
             if error.exit_status == LEADERLESS and self.stops:
-                return f"{said}; the safety check runs again before {self.host} is stopped"
+                return f"{message}; the safety check runs again before {self.host} is stopped"
             if error.exit_status != STILL_LEADER:
                 raise
-            if DENIAL.search(said) and not self.stops:
-                raise self._denied(error, said) from error
-            if DENIAL.search(said):
-                return f"etcd's auth denies `move-leader` ({said}); etcd transfers leadership by itself when it stops"
+            if DENIAL.search(message) and not self.stops:
+                raise self._denied(error, message) from error
+            if DENIAL.search(message):
+                return f"etcd's auth denies `move-leader` ({message}); etcd transfers leadership by itself when it stops"
             raise CommandFailed(
                 self.host,
                 str(self),
                 error.exit_status,
-                said,
+                message,
                 f"{self.host} is still the leader, and its etcd is unchanged. Make sure that {self.to} is healthy, then "
                 "run the task again; or choose another member with `move-leader --to NODE`",
             ) from error
         return None
 
-    def _denied(self, error: CommandFailed, said: str) -> CommandFailed:
+    def _denied(self, error: CommandFailed, message: str) -> CommandFailed:
         etcdctl = f"{self.client[0]}.sh" if isinstance(self.client, tuple) else "etcdctl"
         return CommandFailed(
             self.host,
             str(self),
             error.exit_status,
-            f"etcd's auth denies `move-leader` ({said})",
+            f"etcd's auth denies `move-leader` ({message})",
             f"{self.host} is still the leader, and nothing was stopped. This needs an etcd user with the role root: "
             f"on {self.host}, run "
             f"`sudo {etcdctl} --user root move-leader {self.member_id:x}`",

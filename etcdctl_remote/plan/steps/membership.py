@@ -34,10 +34,10 @@ class AddLearner:
         return f"add {self.target} ({' '.join(self.peer_urls)}) to the member list as a learner"
 
     def run(self, host: Host, progress: Progress) -> None:
-        self.added(host)
+        self.add(host)
 
-    def added(self, host: Host) -> Member:
-        """Do the step, and return the member's entry."""
+    def add(self, host: Host) -> Member:
+        """Add the learner unless it is listed, and return its entry in the member list."""
         if entry := self._entry(host):
             return entry
         try:
@@ -45,7 +45,7 @@ class AddLearner:
         except CommandFailed as error:
             if entry := self._entry(host):
                 return entry
-            raise _explained(error, _WHY_NOT_ADDED) from error
+            raise _with_hint(error, _WHY_NOT_ADDED) from error
         if entry := self._entry(host):
             return entry
         raise Failed(
@@ -54,7 +54,7 @@ class AddLearner:
         )
 
     def _entry(self, host: Host) -> Member | None:
-        return _at(listed(host, self.client), self.peer_urls[0])
+        return _member_at(listed(host, self.client), self.peer_urls[0])
 
 
 @dataclass(frozen=True)
@@ -81,14 +81,14 @@ class JoinAsLearner:
         return f"add {self.host} ({self.peer_url}) to the member list as a learner"
 
     def run(self, host: Host, progress: Progress) -> None:
-        mine = AddLearner(self.host, self.host, (self.peer_url,), self.etcdctl).added(host)
-        if mine.started:
+        entry = AddLearner(self.host, self.host, (self.peer_url,), self.etcdctl).add(host)
+        if entry.started:
             raise Refused(
-                f"{self.host}: {self.peer_url} already belongs to member {mine.id:x}, which has run before",
+                f"{self.host}: {self.peer_url} already belongs to member {entry.id:x}, which has run before",
                 f"see `members`; if its data is lost, run `replace-node --name {self.host}`",
             )
-        whose = ByEtcdctl(host, self.etcdctl, "read the member list").cluster_id()
-        marker = Identity(self.cluster, f"{whose:x}", f"{mine.id:x}", self.host)
+        cluster_id = ByEtcdctl(host, self.etcdctl, "read the member list").cluster_id()
+        marker = Identity(self.cluster, f"{cluster_id:x}", f"{entry.id:x}", self.host)
         files.write(host, files=(FileSpec(self.identity, marker.encode()),))
 
 
@@ -117,17 +117,17 @@ class PromoteMember:
         return f"promote {self.target} to a voter"
 
     def run(self, host: Host, progress: Progress) -> None:
-        mine = _at(listed(host, self.client), self.peer_url)
-        if mine is None:
+        entry = _member_at(listed(host, self.client), self.peer_url)
+        if entry is None:
             raise Failed(f"{self.target}: {self.peer_url} is no longer in the member list", "see `members`")
-        if not mine.learner:
+        if not entry.learner:
             return
         try:
-            member_on(host, self.client, str(self)).promote_member(mine.id)
+            member_on(host, self.client, str(self)).promote_member(entry.id)
         except CommandFailed as error:
-            again = _at(listed(host, self.client), self.peer_url)
-            if again is None or again.learner:
-                raise _explained(error, _WHY_NOT_PROMOTED) from error
+            entry_afterwards = _member_at(listed(host, self.client), self.peer_url)
+            if entry_afterwards is None or entry_afterwards.learner:
+                raise _with_hint(error, _WHY_NOT_PROMOTED) from error
 
 
 _WHY_NOT_PROMOTED = {
@@ -152,13 +152,13 @@ class RemoveMember:
         return f"remove {self.target}{named} from the member list"
 
     def run(self, host: Host, progress: Progress) -> None:
-        if not _has(listed(host, self.client), self.member_id):
+        if not _is_listed(listed(host, self.client), self.member_id):
             return
         try:
             member_on(host, self.client, str(self)).remove_member(self.member_id)
         except CommandFailed as error:
-            if _has(listed(host, self.client), self.member_id):
-                raise _explained(error, _WHY_NOT_REMOVED) from error
+            if _is_listed(listed(host, self.client), self.member_id):
+                raise _with_hint(error, _WHY_NOT_REMOVED) from error
 
 
 _WHY_NOT_REMOVED = {
@@ -185,17 +185,17 @@ class MoveMember:
 
     def run(self, host: Host, progress: Progress) -> None:
         members = listed(host, self.etcdctl)
-        mine = next((member for member in members if member.id == self.member_id), None)
-        if mine is None or mine.learner:
-            what = "a learner" if mine else "no longer a member"
+        entry = next((member for member in members if member.id == self.member_id), None)
+        if entry is None or entry.learner:
+            what = "a learner" if entry else "no longer a member"
             raise Refused(f"{self.target} is {what}: nothing was changed", "see `members`")
-        if self.peer_url in mine.peer_urls:
+        if self.peer_url in entry.peer_urls:
             return
         words = (*self.etcdctl, "member", "update", f"{self.member_id:x}", f"--peer-urls={self.peer_url}")
         try:
             host.run(Command(scripts.load("etcdctl/change"), words, about=str(self), timeout=30))
         except CommandFailed as error:
-            raise _explained(
+            raise _with_hint(
                 error, {"Peer URLs already exists": "another member has this peer URL: see `members`"}
             ) from error
 
@@ -205,17 +205,19 @@ def listed(host: Host, client: Client) -> tuple[Member, ...]:
     return member_on(host, client, "read the member list").members()
 
 
-def _explained(error: CommandFailed, why: dict[str, str]) -> CommandFailed:
+def _with_hint(error: CommandFailed, hints: dict[str, str]) -> CommandFailed:
     """Say what etcd said, without its log, and what to do about it."""
-    hint = next((hint for said, hint in why.items() if said in error.stderr), "see `members` and `status`")
-    kind = TooSoon if why is _WHY_NOT_REMOVED and UNHEALTHY in error.stderr else CommandFailed
-    said = answers.error_line(error.stderr) or error.stderr
-    return kind(error.host, error.about, error.exit_status, said, hint)
+    hint = next(
+        (hint for phrase, hint in hints.items() if phrase in error.stderr), "see `members` and `status`"
+    )
+    kind = TooSoon if hints is _WHY_NOT_REMOVED and UNHEALTHY in error.stderr else CommandFailed
+    message = answers.error_line(error.stderr) or error.stderr
+    return kind(error.host, error.about, error.exit_status, message, hint)
 
 
-def _at(members: Sequence[Member], peer_url: str) -> Member | None:
+def _member_at(members: Sequence[Member], peer_url: str) -> Member | None:
     return next((member for member in members if peer_url.lower() in map(str.lower, member.peer_urls)), None)
 
 
-def _has(members: Sequence[Member], member_id: int) -> bool:
+def _is_listed(members: Sequence[Member], member_id: int) -> bool:
     return any(member.id == member_id for member in members)

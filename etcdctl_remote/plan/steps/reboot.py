@@ -71,7 +71,7 @@ class Reboot:
     reconnect: Callable[[str], None] = field(repr=False, compare=False)
     lock_again: Callable[[str], None] = field(repr=False, compare=False)
     needed: Callable[[], bool] | None = field(default=None, repr=False, compare=False)
-    """Asks the host first. It must remember its answer: if that is slow, the gate is asked again and the step repeated."""
+    """Asks whether the host needs a reboot. It must cache the answer: after a slow one, the step is repeated."""
     diff: str = ""
 
     def __str__(self) -> str:
@@ -84,7 +84,7 @@ class Reboot:
         with suppress(ConnectionLost):  # sshd may be gone before it answers
             host.run(Command(scripts.load("reboot/reboot"), about="reboot"))
         end = time.monotonic() + self.within
-        while why := self._not_back(host, before.id):
+        while why := self._try_reconnect(host, before.id):
             if time.monotonic() > end:
                 raise Unreachable(
                     f"{self.host} is not back {self.within:g} s after its reboot: {why}",
@@ -93,12 +93,13 @@ class Reboot:
             time.sleep(PAUSE)
         return None
 
-    def _not_back(self, host: Host, boot: str) -> str:
+    def _try_reconnect(self, host: Host, old_boot_id: str) -> str:
+        """Reconnect, and lock the host if it has booted. Return why it is not back yet; empty if it is."""
         try:
             self.reconnect(self.host)
-            now = read_boot(host)
-            if now.id == boot or now.booting:
-                return "it is still booting" if now.booting else "it has not shut down yet"
+            boot = read_boot(host)
+            if boot.id == old_boot_id or boot.booting:
+                return "it is still booting" if boot.booting else "it has not shut down yet"
             self.lock_again(self.host)
         except HostKeyRefused:
             raise

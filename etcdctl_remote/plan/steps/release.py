@@ -64,7 +64,7 @@ class SaveSnapshot:
     keep: int = 5
     """How many snapshots of one etcd version are kept; the oldest are deleted."""
     size: int = 0
-    """Of the database, in bytes."""
+    """The size of the database, in bytes."""
     diff: str = ""
 
     def __str__(self) -> str:
@@ -84,8 +84,8 @@ class SaveSnapshot:
     def _fetch(self, host: Host) -> None:
         folder = self.into.parent
         folder.mkdir(mode=0o700, parents=True, exist_ok=True)
-        for left in folder.glob("*.db.part"):  # of runs that were killed
-            left.unlink(missing_ok=True)
+        for leftover in folder.glob("*.db.part"):  # of runs that were killed
+            leftover.unlink(missing_ok=True)
         gitignore.ignore(folder)
         part = self.into.with_name(f"{self.into.name}.part")
         values = (Layout.OWN, str(self.size + self.size // ROOM), *self.etcdctl)
@@ -98,8 +98,8 @@ class SaveSnapshot:
         finally:
             part.unlink(missing_ok=True)
         durable.sync_folder(folder)
-        alike = folder.glob(f"*-etcd-{self.into.name.rpartition('-')[2]}")
-        for old in sorted(alike, key=lambda path: path.stat().st_mtime)[: -self.keep]:
+        same_version = folder.glob(f"*-etcd-{self.into.name.rpartition('-')[2]}")
+        for old in sorted(same_version, key=lambda path: path.stat().st_mtime)[: -self.keep]:
             old.unlink()
 
 

@@ -124,7 +124,7 @@ class SwapData:
         return f"move {data}/member aside{where}, and put the restored data in its place"
 
     def run(self, host: Host, progress: Progress) -> None:
-        _moved(host, Command(scripts.load("restore/swap"), (*self.places.words, self.mark), str(self)))
+        _move_data(host, Command(scripts.load("restore/swap"), (*self.places.words, self.mark), str(self)))
 
 
 @dataclass(frozen=True)
@@ -139,10 +139,10 @@ class PutBack:
         return f"put {self.places.data}/{ASIDE}.{self.places.kept} back in its place"
 
     def run(self, host: Host, progress: Progress) -> None:
-        _moved(host, Command(scripts.load("restore/put_back"), self.places.words, str(self)))
+        _move_data(host, Command(scripts.load("restore/put_back"), self.places.words, str(self)))
 
 
-def _moved(host: Host, command: Command) -> None:
+def _move_data(host: Host, command: Command) -> None:
     try:
         host.run(command)
     except CommandFailed as error:

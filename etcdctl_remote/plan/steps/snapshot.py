@@ -90,28 +90,28 @@ class SnapshotSource:
     run: Callable[[Callable[[bytes], None]], str]
     """Passes on the pieces, and returns the sender's errors."""
     size: int | None
-    """Of the database, if that is known."""
+    """The size of the database, if that is known."""
 
 
 def members(path: Path) -> dict[str, str]:
     """Return the peer URLs of a snapshot's members, by name. Free pages are read too, so removed members may appear."""
-    found: dict[str, str] = {}
+    peer_urls: dict[str, str] = {}
     tail = b""
     with path.open("rb") as file:
         while piece := file.read(1 << 20):
             for urls, name in _MEMBER.findall(tail + piece):
-                found[name.decode("utf-8", "replace")] = urls.replace(b'"', b"").decode("utf-8", "replace")
+                peer_urls[name.decode("utf-8", "replace")] = urls.replace(b'"', b"").decode(
+                    "utf-8", "replace"
+                )
             tail = piece[-_LONGEST:]
-    return dict(sorted(found.items()))
+    return dict(sorted(peer_urls.items()))
 
 
 def fetch(host: Host, client: Client, into: Path, sent: Callable[[int], None], size: int) -> Sums:
     """Write a member's snapshot to a new file that only its owner can read; Failed unless it is complete."""
     about = "save a snapshot"
     member = member_on(host, client, about)
-    return _saved(
-        SnapshotSource(host.name, about, lambda take: member.snapshot(take, size), size), into, sent
-    )
+    return _save(SnapshotSource(host.name, about, lambda take: member.snapshot(take, size), size), into, sent)
 
 
 def fetch_file(host: Host, data: str, into: Path, sent: Callable[[int], None]) -> Sums:
@@ -142,19 +142,19 @@ def received(
 
     def run(take: Callable[[bytes], None]) -> str:
         errors = ErrorTail()
-        compression.download(host, command, size, take, errors.take, stdin)
+        compression.download(host, command, size, out=take, err=errors.take, stdin=stdin)
         return str(errors)
 
-    return _saved(SnapshotSource(host.name, command.about, run, size), into, sent)
+    return _save(SnapshotSource(host.name, command.about, run, size), into, sent)
 
 
-def _saved(download: SnapshotSource, into: Path, sent: Callable[[int], None]) -> Sums:
-    """Limit the size to what the database can have grown to, and to the free space on this disk."""
+def _save(download: SnapshotSource, into: Path, sent: Callable[[int], None]) -> Sums:
+    """Save a snapshot, limited to the size that the database can have grown to, and to the free space on this disk."""
     try:
         free = shutil.disk_usage(into.parent).free
         room = free - free // 20
-        most = room if download.size is None else min(room, 2 * download.size + GROWTH)
-        return _written(download, into, sent, most)
+        limit = room if download.size is None else min(room, 2 * download.size + GROWTH)
+        return _write(download, into, sent, limit)
     except OSError as error:
         raise Failed(
             f"{into.parent}: the snapshot cannot be written: {error.strerror or error}",
@@ -162,16 +162,16 @@ def _saved(download: SnapshotSource, into: Path, sent: Callable[[int], None]) ->
         ) from error
 
 
-def _written(download: SnapshotSource, into: Path, sent: Callable[[int], None], most: int) -> Sums:
-    trailed = TrailerCheck()
+def _write(download: SnapshotSource, into: Path, sent: Callable[[int], None], limit: int) -> Sums:
+    check = TrailerCheck()
     errors = ""
     with os.fdopen(os.open(into, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb") as file:
 
         def take(data: bytes) -> None:
-            trailed.take(data)
-            if trailed.size > most:
+            check.take(data)
+            if check.size > limit:
                 raise Failed(
-                    f"{download.host}: {download.about}: the download exceeded its limit of {size(most)}",
+                    f"{download.host}: {download.about}: the download exceeded its limit of {size(limit)}",
                     f"if `status` shows that the database is that large, free some space in {into.parent}, or set "
                     f"XDG_CACHE_HOME to another folder; otherwise see `logs --node {download.host}`, and use another member",
                 )
@@ -180,10 +180,10 @@ def _written(download: SnapshotSource, into: Path, sent: Callable[[int], None], 
 
         with suppress(zlib.error):  # the snapshot's own checksum decides
             errors = download.run(take)
-    if not trailed.sound:
-        why = said(errors) if trailed.size < _LEAST else "the download is incomplete or damaged"
-        raise Incomplete(download.host, download.about, why, trailed.size)
-    return Sums(trailed.size, trailed.whole)
+    if not check.sound:
+        why = said(errors) if check.size < _LEAST else "the download is incomplete or damaged"
+        raise Incomplete(download.host, download.about, why, check.size)
+    return Sums(check.size, check.whole)
 
 
 _LEAST = 512
@@ -202,28 +202,28 @@ class Incomplete(Failed):
 
 def read(path: Path) -> Sums:
     """Return the size and checksum of a local snapshot; Damaged unless it is complete."""
-    trailed = TrailerCheck()
+    check = TrailerCheck()
     try:
         with path.open("rb") as file:
             while piece := file.read(1 << 20):
-                trailed.take(piece)
+                check.take(piece)
     except OSError as error:
         raise Refused(
             f"{path}: cannot be read: {error.strerror}", "name a snapshot that your user can read"
         ) from error
-    return require_complete(path, trailed)
+    return require_complete(path, check)
 
 
-def require_complete(path: Path, trailed: TrailerCheck) -> Sums:
-    """Return the size and checksum of a snapshot whose bytes `trailed` has taken; Damaged unless it is complete."""
-    if not trailed.sound:
+def require_complete(path: Path, check: TrailerCheck) -> Sums:
+    """Return the size and checksum of a snapshot whose bytes `check` has taken; Damaged unless it is complete."""
+    if not check.sound:
         raise unchanged(
             Damaged(
-                f"{path.name} is not a complete snapshot: the checksum at its end does not match its {trailed.size} bytes",
+                f"{path.name} is not a complete snapshot: the checksum at its end does not match its {check.size} bytes",
                 "the file is damaged or truncated; choose another backup from `backup.list`",
             )
         )
-    return Sums(trailed.size, trailed.whole)
+    return Sums(check.size, check.whole)
 
 
 _PREFIX = re.compile(r"^(?:Error: |[-\d]+ [:.\d]+ C \| )")
@@ -248,4 +248,7 @@ def _error(line: str) -> str:
         return ""
     if not isinstance(entry, dict) or entry.get("level") == "info":
         return ""
-    return str(entry.get("error") or (entry.get("level") == "fatal" and entry.get("msg")) or "")
+    message = entry.get("error")
+    if not message and entry.get("level") == "fatal":
+        message = entry.get("msg")
+    return str(message or "")

@@ -29,7 +29,7 @@ UNIT = "etcdctl-remote-trial.service"
 CLIENTS = 81
 MEMBERS = 82
 OTHERS = 83
-"""Exit codes of the script: etcd runs, but the handshake with these fails."""
+"""Exit codes of the script: etcd runs, but its handshake with clients, new members or running members fails."""
 REASONS = {
     CLIENTS: "would start, but no client could use it",
     MEMBERS: "would start, but no member could connect",
@@ -86,7 +86,7 @@ class TrialStart:
     release: str
     name: str
     address: str
-    """In the form used in a URL."""
+    """The host's address, in the form used in a URL."""
     words: tuple[str, ...]
     """The flags that are not about addresses or members."""
     alone: tuple[str, ...] = ()
@@ -94,7 +94,7 @@ class TrialStart:
     pki: str = PKI
     """The directory of its certificates."""
     certificates: tuple[FileSpec, ...] = field(default=(), repr=False)
-    """Those that are not on the host yet."""
+    """The certificates that are not on the host yet."""
     writes: tuple[str, ...] = ()
     """Files that etcd must be able to write or create. A directory ends in `/.`, and need not exist yet."""
     peers: tuple[str, ...] = ()
@@ -118,7 +118,7 @@ class TrialStart:
         try:
             host.run(replace(command, about=str(self)), payload)
         except CommandFailed as error:
-            raise self._explained(error) from error
+            raise self._refusal(error) from error
 
     @property
     def arguments(self) -> tuple[str, ...]:
@@ -130,7 +130,8 @@ class TrialStart:
         texts = {
             "play": scripts.load("install/trial_etcd"),
             "unit": self.unit,
-            "last": f"{TRIAL_SERVICE}{'' if self.first else NO_OTHER_COMMANDS}UnsetEnvironment={' '.join(self._unset())}\n"
+            "last": f"{TRIAL_SERVICE}{'' if self.first else NO_OTHER_COMMANDS}"
+            f"UnsetEnvironment={' '.join(self._variables_to_unset())}\n"
             f"WorkingDirectory={Layout.TRIAL}/work\n"
             f"ExecStart=/bin/sh {Layout.TRIAL}/play {' '.join(map(systemd, self.arguments))}\n",
         }
@@ -139,16 +140,16 @@ class TrialStart:
             *self.certificates,
         )
 
-    def _unset(self) -> list[str]:
+    def _variables_to_unset(self) -> list[str]:
         """Name the variables that etcd would refuse beside flags that only the trial has."""
-        own, set_ = ({word[2:].partition("=")[0] for word in words} for words in (self.alone, self.words))
-        return sorted(f"ETCD_{name.upper().replace('-', '_')}" for name in (own | _OURS) - set_)
+        only_in_trial = (_flag_names(self.alone) | _OURS) - _flag_names(self.words)
+        return sorted(f"ETCD_{name.upper().replace('-', '_')}" for name in only_in_trial)
 
     def _dirs(self) -> tuple[DirSpec, ...]:
         own = (DirSpec(PKI, 0o750, group=self.user),) if self.certificates else ()
         return (DirSpec(Layout.TRIAL, 0o711), *own)
 
-    def _explained(self, error: CommandFailed) -> Refused:
+    def _refusal(self, error: CommandFailed) -> Refused:
         why = REASONS.get(error.exit_status, "would not start")
         done = "nothing was started" if self.first else "nothing was stopped"
         hint = "" if error.exit_status in REASONS else _fix(self.host, error.stderr.splitlines())
@@ -164,7 +165,11 @@ class TrialStart:
         )
 
 
+def _flag_names(flags: Iterable[str]) -> set[str]:
+    return {flag[2:].partition("=")[0] for flag in flags}
+
+
 def _fix(node: str, lines: Iterable[str]) -> str:
     """Return the fix if the cause is a known one."""
-    found = find_failure(node, [json.dumps({"MESSAGE": line}) for line in lines])
-    return found.fix if found else ""
+    failure = find_failure(node, [json.dumps({"MESSAGE": line}) for line in lines])
+    return failure.fix if failure else ""

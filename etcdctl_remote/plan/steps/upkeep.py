@@ -68,11 +68,11 @@ class Defragment:
             about = "sync the directory of the defragmented database"
             host.run(Command(scripts.load("data/sync_database"), (self.data,), about=about))
 
-    def refuse_full(self, found: database_copies.DatabaseCopies) -> None:
+    def refuse_full(self, copies: database_copies.DatabaseCopies) -> None:
         """Refuse if the copy would not fit. etcd 3.4 would exit, and all versions leave half a copy on the full disk."""
-        if found.free + found.left < self.used + LOG:
+        if copies.free + copies.left < self.used + LOG:
             raise Refused(
-                f"{self.host}: {self.data} has {size(found.free)} free, but the database copy and the log need up to "
+                f"{self.host}: {self.data} has {size(copies.free)} free, but the database copy and the log need up to "
                 f"{size(self.used + LOG)}; the member was not defragmented",
                 f"free some space on that host: see `df -h {self.data}`",
             )
@@ -122,7 +122,7 @@ class DisarmAlarms:
 
 _ACTIVATE = 1
 _CORRUPT = 2
-"""etcd's numbers for that action and that alarm."""
+"""etcd's numbers for raising an alarm, and for the alarm CORRUPT."""
 
 
 @dataclass(frozen=True)

@@ -35,16 +35,19 @@ class RemoveV2Keys:
     def run(self, host: Host, progress: Progress) -> None:
         self._save()
         refuse_written(self.keys, self.api.listed())
-        for key in (each.key for each in self.keys if each.key.count("/") == 1):
+        top_level = [entry.key for entry in self.keys if entry.key.count("/") == 1]
+        for key in top_level:
             path = f"/v2/keys{quote(key)}?recursive=true"
-            self.api.ask("DELETE", path, lambda said: said.get("errorCode") == NOT_FOUND or said["action"])
+            self.api.ask(
+                "DELETE", path, lambda answer: answer.get("errorCode") == NOT_FOUND or answer["action"]
+            )
 
     def _save(self) -> None:
         try:
             self.into.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
             gitignore.ignore(self.into.parent)
             with durable.atomic(self.into) as file:
-                file.write(json.dumps([asdict(each) for each in self.keys], indent=1).encode())
+                file.write(json.dumps([asdict(entry) for entry in self.keys], indent=1).encode())
         except OSError as error:
             raise Failed(
                 f"{self.into}: {error.strerror or error}; no key was removed",
@@ -54,8 +57,8 @@ class RemoveV2Keys:
 
 def written(before: Iterable[V2Key], after: Iterable[V2Key]) -> list[V2Key]:
     """List the keys that are new or have changed."""
-    known = {(each.key, each.modified) for each in before}
-    return [each for each in after if (each.key, each.modified) not in known]
+    known = {(entry.key, entry.modified) for entry in before}
+    return [entry for entry in after if (entry.key, entry.modified) not in known]
 
 
 def refuse_written(before: Iterable[V2Key], after: Iterable[V2Key]) -> None:
