@@ -45,13 +45,17 @@ def observe(
     observed too, so that the plan can show the risks that a gate would find in them. On the node that is `leaving`,
     all that must be uninstalled is observed.
     """
-    asked = paths(desired)
+    wanted_paths = paths(desired)
     if before:
-        asked = {name: tuple(dict.fromkeys((*asked[name], *more))) for name, more in paths(before).items()}
-    if leaving in asked:
-        asked[leaving] = tuple(dict.fromkeys((*asked[leaving], *installed(desired.cluster)[leaving])))
+        wanted_paths = {
+            name: tuple(dict.fromkeys((*wanted_paths[name], *more))) for name, more in paths(before).items()
+        }
+    if leaving in wanted_paths:
+        wanted_paths[leaving] = tuple(
+            dict.fromkeys((*wanted_paths[leaving], *installed(desired.cluster)[leaving]))
+        )
     dials = AllLinks(session.fleet.hosts) if links else ()
-    return session.observer.examined(settled(session, asked, dials))
+    return session.observer.examined(settled(session, wanted_paths, dials))
 
 
 def refuse(desired: DesiredState, state: ClusterState) -> None:
@@ -67,16 +71,16 @@ def with_archives(
     return replace(desired, archives=archives(session, desired.cluster.version, state, dry_run))
 
 
-def check(session: Session, desired: DesiredState, state: ClusterState, todo: Plan) -> None:
+def check(session: Session, desired: DesiredState, state: ClusterState, plan: Plan) -> None:
     """Refuse a plan that would fail: test its certificates, hosts, network and settings. Not for a dry run."""
-    check_leaves(session, desired, state, todo)
-    _refuse_unready(session, desired, state, todo)
+    check_leaves(session, desired, state, plan)
+    _refuse_unready(session, desired, state, plan)
 
 
-def check_leaves(session: Session, desired: DesiredState, state: ClusterState, todo: Plan) -> None:
+def check_leaves(session: Session, desired: DesiredState, state: ClusterState, plan: Plan) -> None:
     """Refuse certificates that running members would reject. Stand-ins cannot be tested: call again once signed."""
     if not desired.generation.pending:
-        refuse_rejected_leaves(session, desired, state, switching(todo), restarting(todo))
+        refuse_rejected_leaves(session, desired, state, switching(plan), restarting(plan))
 
 
 def signed(session: Session, desired: DesiredState) -> DesiredState:
@@ -84,13 +88,13 @@ def signed(session: Session, desired: DesiredState) -> DesiredState:
     return replace(desired, generation=session.certs.signed(desired.generation))
 
 
-def execute(session: Session, desired: DesiredState, state: ClusterState, todo: Plan) -> None:
+def execute(session: Session, desired: DesiredState, state: ClusterState, plan: Plan) -> None:
     """Run the plan behind its gates. The certificates are saved first, so no host gets what the store lacks."""
     session.guards.begin()
     session.certs.remember(desired.generation, state)
     session.certs.save(desired.generation)
-    if todo:
-        session.execute(todo)
+    if plan:
+        session.execute(plan)
 
 
 def verify(session: Session, desired: DesiredState) -> ClusterState:
@@ -101,22 +105,24 @@ def verify(session: Session, desired: DesiredState) -> ClusterState:
     return state
 
 
-def execute_and_verify(session: Session, desired: DesiredState, state: ClusterState, todo: Plan) -> None:
+def execute_and_verify(session: Session, desired: DesiredState, state: ClusterState, plan: Plan) -> None:
     """Run the plan, and see that the hosts have reached `desired`."""
-    execute(session, desired, state, todo)
+    execute(session, desired, state, plan)
     verify(session, desired)
 
 
-def _refuse_unready(session: Session, desired: DesiredState, state: ClusterState, todo: Plan) -> None:
+def _refuse_unready(session: Session, desired: DesiredState, state: ClusterState, plan: Plan) -> None:
     """Refuse hosts, units and networks on which the plan would not succeed."""
-    written = {step.host for step in todo.steps if isinstance(step, InstallUnit)}
-    away = bool(moving(desired, state))
-    scope = checks.Scope(not state.formed or away, away, units=unit.customised(desired.cluster, written))
+    written = {step.host for step in plan.steps if isinstance(step, InstallUnit)}
+    members_move = bool(moving(desired, state))
+    scope = checks.Scope(
+        not state.formed or members_move, members_move, units=unit.customised(desired.cluster, written)
+    )
     checks.refuse_failing(desired.cluster, desired.generation, session.fleet, scope)
-    refuse_recorded(session.fleet, todo)
+    refuse_recorded(session.fleet, plan)
     if state.formed:
         refuse_partitioned(session, desired.generation, state)
-        started = {s.host for s in todo.steps if isinstance(s, StartEtcd | RestartEtcd)}
+        started = {s.host for s in plan.steps if isinstance(s, StartEtcd | RestartEtcd)}
         refuse_unstartable(session, desired, state, written & started)
 
 
@@ -131,22 +137,20 @@ def all_archives(
 
     `why` explains each intermediate version, which the operator did not ask for.
     """
-    found: dict[tuple[str, Version], Source] = {}
-    absent: list[UsageError] = []
+    sources: dict[tuple[str, Version], Source] = {}
+    errors: list[UsageError] = []
     for version in releases:
         try:
-            there = archives(session, version, state, dry_run)
+            by_arch = archives(session, version, state, dry_run)
         except UsageError as error:
-            about = (
-                f"intermediate version {version} is required because {why[version]}: "
-                if why and why.get(version)
-                else ""
-            )
-            absent.append(UsageError(f"{about}{error.message}", error.hint, error.hosts))
+            about = ""
+            if why and why.get(version):
+                about = f"intermediate version {version} is required because {why[version]}: "
+            errors.append(UsageError(f"{about}{error.message}", error.hint, error.hosts))
         else:
-            found |= {(arch, version): archive for arch, archive in there.items()}
-    refuse_mistakes(absent)
-    return found
+            sources |= {(arch, version): archive for arch, archive in by_arch.items()}
+    refuse_mistakes(errors)
+    return sources
 
 
 def _unpublished(session: Session, version: Version, arch: str) -> UsageError | None:
@@ -163,20 +167,20 @@ def _unpublished(session: Session, version: Version, arch: str) -> UsageError | 
 def archives(session: Session, version: Version, state: ClusterState, dry_run: bool) -> Mapping[str, Source]:
     """Get a release for every architecture that some host still lacks it for, or ask the hosts for their packages."""
     if session.cluster.release.distribution:
-        has = {
+        builds = {
             name: host.builds.get(str(version), "") if str(version) in host.releases else None
             for name, host in state.hosts.items()
         }
-        offered = packages(session.fleet, version, has, refresh=not dry_run)
+        offered = packages(session.fleet, version, builds, refresh=not dry_run)
         return {host.arch: offered for host in state.hosts.values()}
     lacking = {host.arch for host in state.hosts.values() if str(version) not in host.releases}
     if dry_run:
         refuse_mistakes(filter(None, (_unpublished(session, version, arch) for arch in sorted(lacking))))
         return {arch: planned(session.cluster.release, version, arch) for arch in lacking}
-    found: dict[str, Archive] = {}
-    absent: list[UsageError] = []
+    by_arch: dict[str, Archive] = {}
+    errors: list[UsageError] = []
     for arch in sorted(lacking):
-        with collecting(absent):
-            found[arch] = for_hosts(session.cluster.release, version, arch, cache_dir(), session.ui.tell)
-    refuse_mistakes(absent)
-    return found
+        with collecting(errors):
+            by_arch[arch] = for_hosts(session.cluster.release, version, arch, cache_dir(), session.ui.tell)
+    refuse_mistakes(errors)
+    return by_arch

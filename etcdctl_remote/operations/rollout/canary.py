@@ -74,7 +74,7 @@ class MemberClient:
                 self._open[role] = self._connect()
 
     def open(self, role: Role) -> bool:
-        """Whether it can be asked now."""
+        """Whether the role has an open connection to the member."""
         return role in self._open
 
     def ask(self, role: Role, path: str, body: Mapping[str, object]) -> dict[str, Any]:
@@ -103,7 +103,7 @@ class MemberClient:
 
 
 class Canary:
-    """The threads of one run."""
+    """The threads that write, read and watch the members during one run."""
 
     def __init__(self, session: Session, *, reconnects: bool = False) -> None:
         """`reconnects`: whether a lost SSH connection comes back, as after a reboot."""
@@ -117,7 +117,7 @@ class Canary:
         self._over = threading.Event()
         self._done = threading.Event()
         self._lease = str(secrets.randbits(62) | 1)
-        self._kept = 0.0
+        self._lease_renewed_at = 0.0
         self._lost: int | None = None
         self._why = ""
         self._expired = False
@@ -132,7 +132,7 @@ class Canary:
 
     @property
     def trouble(self) -> str:
-        """What keeps it from writing."""
+        """What keeps the canary from writing."""
         return self._why or next((member.error for member in self._members if member.error), "")
 
     def start(self) -> None:
@@ -140,7 +140,7 @@ class Canary:
         self._writer = start_thread("canary-write", self._write)
         start_thread("canary-read", self._read)
         for member in self._members:
-            start_thread(f"canary-{member.name}", self._look, member)
+            start_thread(f"canary-{member.name}", self._watch, member)
         end = time.monotonic() + FIRST
         while time.monotonic() < end and not self._has_results():
             time.sleep(PAUSE / 5)
@@ -151,7 +151,7 @@ class Canary:
         return bool(self._why) or (looked and self._tally.acknowledged > 0)
 
     def stop(self) -> None:
-        """Stop, read back and clean up. An interrupted run has no connections left, so it skips the last two."""
+        """Stop, read back and clean up. An interrupted run has no connections left, so it only stops."""
         self._over.set()
         if self._writer and not self._session.fleet.stopping.is_set():
             self._writer.join(END + 1)
@@ -172,10 +172,10 @@ class Canary:
             if any(member.open("write") for member in self._members):
                 self._tally.asked()
             try:
-                if not self._kept:
-                    self._once("/v3/lease/grant", {"ID": self._lease, "TTL": TTL}, GRANTED)
-                    self._kept = clock()
-                self._anywhere("write", "/v3/kv/put", self._entry(number + 1))
+                if not self._lease_renewed_at:
+                    self._ask_once("/v3/lease/grant", {"ID": self._lease, "TTL": TTL}, GRANTED)
+                    self._lease_renewed_at = clock()
+                self._ask_any_member("write", "/v3/kv/put", self._entry(number + 1))
             except ERRORS as error:
                 if isinstance(error, PermissionError) and not number:
                     self._why = worded(error)
@@ -190,8 +190,8 @@ class Canary:
                 number += 1
                 self._tally.acked()
                 self._over.wait(max(PAUSE, (time.monotonic() - began) / MANY))
-        if self._kept:
-            self._end(number)
+        if self._lease_renewed_at:
+            self._finish(number)
 
     def _read(self) -> None:
         """Read the last write that was acknowledged, and keep the lease."""
@@ -201,16 +201,16 @@ class Canary:
                 continue
             try:
                 entry = self._entry(number)
-                found = self._anywhere("read", "/v3/kv/range", {"key": entry["key"]})
-                seen = [pair.get("value") for pair in found.get("kvs", ())]
-                if seen != [entry["value"]] and not self._over.is_set():
+                reply = self._ask_any_member("read", "/v3/kv/range", {"key": entry["key"]})
+                values = [pair.get("value") for pair in reply.get("kvs", ())]
+                if values != [entry["value"]] and not self._over.is_set():
                     self._tally.missed_read()
-                if clock() - self._kept > TTL / 5:
-                    self._keep()
+                if clock() - self._lease_renewed_at > TTL / 5:
+                    self._renew_lease()
             except ERRORS:
                 continue
 
-    def _look(self, member: MemberClient) -> None:
+    def _watch(self, member: MemberClient) -> None:
         """Ask one member how it is, and keep the connections to it."""
         pause = LOOK * max(2, len(self._members))
         while not self._done.is_set():
@@ -233,7 +233,7 @@ class Canary:
 
     # -- requests ------------------------------------------------------------------------------
 
-    def _anywhere(self, role: Role, path: str, body: Mapping[str, object]) -> dict[str, Any]:
+    def _ask_any_member(self, role: Role, path: str, body: Mapping[str, object]) -> dict[str, Any]:
         """Try the members in turn, starting with the last that responded. If all fail, raise the last error."""
         trouble: Exception = ConnectionError("there is no member")
         for _ in self._members:
@@ -245,31 +245,31 @@ class Canary:
                 self._turn[role] += 1
         raise trouble
 
-    def _once(self, path: str, body: Mapping[str, object], carried_out: str) -> None:
+    def _ask_once(self, path: str, body: Mapping[str, object], carried_out: str) -> None:
         """Send a request that etcd executes only once. The error `carried_out` counts as success."""
         try:
-            self._anywhere("write", path, body)
+            self._ask_any_member("write", path, body)
         except ConnectionError as answer:
             if carried_out not in str(answer):
                 raise
 
-    def _keep(self) -> None:
-        reply = self._anywhere("read", "/v3/lease/keepalive", {"ID": self._lease})
+    def _renew_lease(self) -> None:
+        reply = self._ask_any_member("read", "/v3/lease/keepalive", {"ID": self._lease})
         if int(reply.get("result", {}).get("TTL", 0)):
-            self._kept = clock()
+            self._lease_renewed_at = clock()
 
     def _entry(self, number: int) -> dict[str, object]:
         name = f"{number:08}"
         return {"key": encoded(self._prefix + name), "value": encoded(name), "lease": self._lease}
 
-    def _end(self, number: int) -> None:
+    def _finish(self, number: int) -> None:
         """Read back the acknowledged writes, then revoke their lease."""
         end = time.monotonic() + END
         while time.monotonic() < end and not self._done.is_set():
             try:
                 if self._lost is None:
-                    self._lost = number - len(self._found(number))
-                self._once("/v3/lease/revoke", {"ID": self._lease}, GONE)
+                    self._lost = number - len(self._read_back(number))
+                self._ask_once("/v3/lease/revoke", {"ID": self._lease}, GONE)
             except ERRORS as error:
                 self._why = worded(error)
                 if isinstance(error, PermissionError):
@@ -277,26 +277,26 @@ class Canary:
                 self._done.wait(PAUSE)
             else:
                 break
-        if self._lost and clock() - self._kept > TTL / 2:
+        if self._lost and clock() - self._lease_renewed_at > TTL / 2:
             self._lost = None
             self._why = EXPIRED
             self._expired = True
 
-    def _found(self, number: int) -> set[int]:
+    def _read_back(self, number: int) -> set[int]:
         """Read all keys of this run by linearizable reads; return which have the value that was written."""
-        found: set[int] = set()
-        asked: dict[str, object] = {
+        numbers: set[int] = set()
+        request: dict[str, object] = {
             "key": encoded(self._prefix),
             "range_end": encoded(self._prefix[:-1] + chr(ord("/") + 1)),
         }
         while True:
-            reply = self._anywhere("write", "/v3/kv/range", {**asked, "limit": PAGE})
+            reply = self._ask_any_member("write", "/v3/kv/range", {**request, "limit": PAGE})
             pairs = [(decoded(kv["key"]), decoded(kv.get("value", ""))) for kv in reply.get("kvs", ())]
             good = {value for key, value in pairs if key == self._prefix + value}
-            found |= {int(value) for value in good if 0 < int(value) <= number}
+            numbers |= {int(value) for value in good if 0 < int(value) <= number}
             if not reply.get("more"):
-                return found
-            asked["key"] = encoded(pairs[-1][0] + "\0")
+                return numbers
+            request["key"] = encoded(pairs[-1][0] + "\0")
 
 
 def connect(session: Session, name: str) -> MemberApi:
@@ -306,8 +306,8 @@ def connect(session: Session, name: str) -> MemberApi:
     there, or lack it in its certificate.
     """
     node = session.cluster.node(name)
-    held = session.certs.held()
-    leaf = held.leaves.get((name, Kind.SERVER)) if held else None
+    generation = session.certs.held()
+    leaf = generation.leaves.get((name, Kind.SERVER)) if generation else None
     local = not session.cluster.listen.client and (leaf is None or loopback(node) in leaf.names)
     return (session.contact.connections or MemberConnections(session.observer.tls_context)).connect(
         session.fleet.hosts[name],
@@ -316,19 +316,19 @@ def connect(session: Session, name: str) -> MemberApi:
     )
 
 
-def disturbs(todo: Plan) -> bool:
+def disturbs(plan: Plan) -> bool:
     """Whether applications may notice a plan at all."""
-    return any(disturbance(step) for step in todo.steps)
+    return any(disturbance(step) for step in plan.steps)
 
 
 @contextmanager
-def with_canary(session: Session, todo: Plan, *, on: bool = True) -> Iterator[Canary]:
+def with_canary(session: Session, plan: Plan, *, on: bool = True) -> Iterator[Canary]:
     """Run a canary during a plan that disturbs members. Pass `on=False` if there is no quorum to lose.
 
     Its report goes to the screen and the journal, however the plan ends.
     """
-    canary = Canary(session, reconnects=any(isinstance(step, Reboot) for step in todo.steps))
-    if not (on and session.ui.canary and disturbs(todo)):
+    canary = Canary(session, reconnects=any(isinstance(step, Reboot) for step in plan.steps))
+    if not (on and session.ui.canary and disturbs(plan)):
         yield canary
         return
     canary.start()

@@ -34,44 +34,50 @@ class DesiredState:
     enables_tls: bool = False
     """Whether members may move towards TLS. Only `deploy` takes the steps that this needs."""
 
-    def spec(self, node: NodeSpec, now: HostState, *, formed: bool) -> HostSpec:
+    def spec(self, node: NodeSpec, host: HostState, *, formed: bool) -> HostSpec:
         """Say what the host should look like: before its member's first start, or from then on."""
-        new = not formed or self._founded(now)
+        new = not formed or self._keeps_founding_unit(host)
         membership = self.membership(node, "new" if new else "existing")
-        return self.spec_as(node, now, replace(membership, identity=self._marker(node, now)))
+        return self.spec_as(node, host, replace(membership, identity=self._marker(node, host)))
 
     def membership(self, node: NodeSpec, state: Literal["new", "existing"] = "existing") -> Membership:
         """Return the token and the certificates by which a node belongs to the cluster."""
         return Membership(self.generation.token, state, self.generation.node_files(node.name))
 
-    def spec_as(self, node: NodeSpec, now: HostState, membership: Membership) -> HostSpec:
+    def spec_as(self, node: NodeSpec, host: HostState, membership: Membership) -> HostSpec:
         """Say what the host should look like with this membership."""
-        build = self.package(now) or now.builds.get(str(self.cluster.version), "")
+        build = self.package(host) or host.builds.get(str(self.cluster.version), "")
         return host_spec(
-            self.cluster, node, membership, Platform(now.arch, now.systemd, now.dropins_hash, build)
+            self.cluster, node, membership, Platform(host.arch, host.systemd, host.dropins_hash, build)
         )
 
-    def package(self, now: HostState) -> str:
+    def package(self, host: HostState) -> str:
         """Return the version of the distribution's package that a host is to get; empty if it gets none."""
-        source = self.archives.get(now.arch)
-        return source.builds.get(now.node, "") if isinstance(source, Packages) else ""
+        source = self.archives.get(host.arch)
+        return source.builds.get(host.node, "") if isinstance(source, Packages) else ""
 
-    def _founded(self, now: HostState) -> bool:
+    def _keeps_founding_unit(self, host: HostState) -> bool:
         """Whether the host keeps the unit of its first start. With the marker, that unit means `existing`."""
-        unit = now.paths.get(Layout.UNIT)
-        marker = now.paths.get(self.cluster.paths.marker)
+        unit = host.paths.get(Layout.UNIT)
+        marker = host.paths.get(self.cluster.paths.marker)
         marked = marker is not None and marker.target == "identity"
         return marked and unit is not None and FOUNDING in (unit.text or "")
 
-    def _marker(self, node: NodeSpec, now: HostState) -> bytes:
+    def _marker(self, node: NodeSpec, host: HostState) -> bytes:
         """Return the marker with the member's ids: those it reports, or those that bootstrap will give it."""
-        if now.cluster_id is not None and now.member_id is not None:
-            ids = now.cluster_id, now.member_id
-        elif now.marker:
-            ids = now.marker.cluster_id, now.marker.member_id
+        if host.cluster_id is not None and host.member_id is not None:
+            ids = host.cluster_id, host.member_id
+        elif host.marker:
+            ids = host.marker.cluster_id, host.marker.member_id
         else:
             ids = self.bootstrap_ids(node)
-        return Identity(self.cluster.name, f"{ids[0]:x}", f"{ids[1]:x}", node.name).encode()
+        cluster, member = ids
+        return Identity(self.cluster.name, f"{cluster:x}", f"{member:x}", node.name).encode()
+
+    def bootstrap_member_id(self, node: NodeSpec) -> int:
+        """Return the id that a node's member has if it is a founding member."""
+        _, member = self.bootstrap_ids(node)
+        return member
 
     def bootstrap_ids(self, node: NodeSpec) -> tuple[int, int]:
         """Return the cluster id and the member id that etcd derives from peer URLs and token."""
@@ -103,7 +109,7 @@ def as_paths(spec: HostSpec) -> dict[str, PathState]:
         paths[link.path] = PathState("link", 0o777, "root", "root", target=link.target)
     for file in spec.files:
         text = None if file.secret else file.data.decode("utf-8", "replace")
-        paths[file.path] = PathState("file", file.mode, file.owner, file.group, file.sha256, text)
+        paths[file.path] = PathState("file", file.mode, file.owner, file.group, sha256=file.sha256, text=text)
     return paths
 
 
@@ -114,11 +120,9 @@ def as_deployed(desired: DesiredState, state: ClusterState) -> ClusterState:
         spec = desired.spec(desired.cluster.node(name), host, formed=True)
         pid = host.unit.pid or 1  # a member that is down will have been started
         restarted = replace(host.unit, pid=pid, digest=spec.digest, flags=tuple(spec.flags))
-        builds = (
-            {**host.builds, str(desired.cluster.version): build}
-            if (build := desired.package(host))
-            else host.builds
-        )
+        builds = host.builds
+        if build := desired.package(host):
+            builds = {**builds, str(desired.cluster.version): build}
         hosts[name] = as_written(replace(host, unit=restarted, builds=builds), spec)
     return replace(state, hosts=hosts)
 

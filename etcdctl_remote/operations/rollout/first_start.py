@@ -36,7 +36,7 @@ def bootstrap(desired: DesiredState, state: ClusterState) -> Plan:
     Members that still wait for their first quorum get a start, too: it does nothing, but they are awaited.
     """
     stopping = started_without_log(state)
-    seen = state
+    observed = state
     state = as_stopped(state, stopping)
     specs = {
         node.name: desired.spec(node, state.hosts[node.name], formed=False) for node in desired.cluster.nodes
@@ -46,16 +46,16 @@ def bootstrap(desired: DesiredState, state: ClusterState) -> Plan:
     install += [
         installed(desired, state, spec)
         for name, spec in specs.items()
-        if starts[name] and _untried(desired, spec)
+        if starts[name] and _needs_trial(desired, spec)
     ]
     start = [step for name, steps in starts.items() for step in steps or [StartEtcd(name, wait=True)]]
     stages = (
-        *set_aside_stages(desired.cluster, seen, stopping, _still_unformed),
+        *set_aside_stages(desired.cluster, observed, stopping, _still_unformed),
         Stage("Install on all hosts", tuple(install)),
         Stage(
             "Start all members together",
             tuple(start),
-            gate=over(start, also=_may_begin(desired, seen, start)),
+            gate=over(start, also=_may_begin(desired, observed, start)),
             until=conditions.all_serve(list(specs)),
             deadline=START_DEADLINE,
         ),
@@ -63,7 +63,7 @@ def bootstrap(desired: DesiredState, state: ClusterState) -> Plan:
     return deploy_plan(desired, stages, desired.cluster.warnings)
 
 
-def _untried(desired: DesiredState, spec: HostSpec) -> bool:
+def _needs_trial(desired: DesiredState, spec: HostSpec) -> bool:
     """Whether a first start needs a trial: our own defaults are known to work, and no member is at stake."""
     return not spec.stock or desired.cluster.pki != PkiSpec()
 
@@ -78,14 +78,16 @@ def _may_begin(desired: DesiredState, state: ClusterState, start: Iterable[Step]
     def gate(later: ClusterState) -> str | None:
         if changed := stayed(later):
             return changed
-        if late := [step.host for step in start if later.formed and not _joins(desired, step, later)]:
+        if late := [
+            step.host for step in start if later.formed and not _is_harmless_start(desired, step, later)
+        ]:
             return f"the members have elected a leader since the plan was made, and are not waiting for {' '.join(late)}"
         return None
 
     return gate
 
 
-def _joins(desired: DesiredState, step: Step, later: ClusterState) -> bool:
+def _is_harmless_start(desired: DesiredState, step: Step, later: ClusterState) -> bool:
     """Whether a start does no harm beside members that have a leader: a restart needs its own gate."""
     host = later.hosts[step.host]
     begun = host.data is Data.MEMBER or host.unit.running
@@ -93,12 +95,12 @@ def _joins(desired: DesiredState, step: Step, later: ClusterState) -> bool:
 
 
 def awaits_first_start(desired: DesiredState, state: ClusterState, name: str) -> bool:
-    """A founding member that never started: listed under the id bootstrap gave it, no data, no marker."""
+    """Whether a node is a founding member that never started, and has neither data nor marker."""
     host = state.hosts[name]
     if host.data is Data.MEMBER or host.marker:
         return False
-    founding = desired.bootstrap_ids(desired.cluster.node(name))[1]
-    return any(member.id == founding and not member.started for member in state.members)
+    founding_id = desired.bootstrap_member_id(desired.cluster.node(name))
+    return any(member.id == founding_id and not member.started for member in state.members)
 
 
 def still_awaited(desired: DesiredState, nodes: Collection[str]) -> Gate:

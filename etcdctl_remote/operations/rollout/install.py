@@ -53,5 +53,5 @@ def start_or_restart(spec: HostSpec, host: HostState) -> list[Step]:
 def deploy_plan(desired: DesiredState, stages: Iterable[Stage], notes: tuple[str, ...]) -> Plan:
     """Make a plan of the stages that have steps."""
     title = f"deploy {desired.cluster.name}: etcd {desired.cluster.version} on {counted(len(desired.cluster.nodes), 'node')}"
-    busy = tuple(stage for stage in stages if stage.steps)
-    return Plan(title, busy, notes, if_empty="every host matches the inventory")
+    with_steps = tuple(stage for stage in stages if stage.steps)
+    return Plan(title, with_steps, notes, if_empty="every host matches the inventory")

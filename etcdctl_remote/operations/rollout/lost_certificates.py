@@ -31,8 +31,8 @@ NEW_KEYS = (
 
 def advise_restore(cluster: ClusterSpec) -> str:
     """Advise restoring from a copy on this computer, or else from the hosts."""
-    if there := _copy(cluster):
-        return f"run {there} to restore the certificates from their backup"
+    if command := _restore_command(cluster):
+        return f"run {command} to restore the certificates from their backup"
     return (
         f"if the folder certs/{cluster.name} was moved, or you have a copy of it, put it back. Only if there is no "
         f"copy, run {FROM_HOSTS} to get everything except the CA keys from the hosts "
@@ -45,21 +45,21 @@ def require_certificates(session: Session) -> Generation:
     return required(session.cluster, session.certs.held())
 
 
-def required(cluster: ClusterSpec, held: Generation | None) -> Generation:
+def required(cluster: ClusterSpec, generation: Generation | None) -> Generation:
     """Return the loaded certificates; raises Refused, with advice, if there are none."""
-    if held is None:
+    if generation is None:
         raise Refused(
             f"the certificates of {cluster.name} are not in certs/{cluster.name}; nothing was changed",
             f"{advise_restore(cluster)}. For a new cluster, `certs.init` or `deploy` creates them",
         )
-    return held
+    return generation
 
 
 def keyless(session: Session) -> bool:
     """Whether the certificates are here, but the key of a CA that signs here is lost."""
     with suppress(Problem):
-        held = session.certs.held()
-        return held is not None and held.authorities.client.key_lost
+        generation = session.certs.held()
+        return generation is not None and generation.authorities.client.key_lost
     return False
 
 
@@ -73,25 +73,25 @@ def gone(session: Session) -> bool:
 def deployed(cluster: ClusterSpec) -> bool:
     """Whether this inventory's journal has steps on hosts after the last successful `destroy`."""
     tasks: dict[str, object] = {}
-    found = False
+    has_steps = False
     for entry in entries(lines(beside(cluster.source))):
         run = str(entry.get("run"))
         event = entry.get("event")
         if event == "start":
             tasks[run] = entry.get("task")
-        found = found or event == "step"
+        has_steps = has_steps or event == "step"
         if event == "end" and entry.get("exit") == 0 and tasks.get(run) == "destroy":
-            found = False
-    return found
+            has_steps = False
+    return has_steps
 
 
-def refuse_lacking(cluster: ClusterSpec, held: Generation) -> None:
+def refuse_lacking(cluster: ClusterSpec, generation: Generation) -> None:
     """Refuse new CAs while a node has no certificates here, and the old CA that must sign them has lost its key."""
     lacking = [
         node.name
         for node in cluster.nodes
         for kind in Kind
-        if (node.name, kind) not in held.leaves and held.authorities.signer(kind).key_lost
+        if (node.name, kind) not in generation.leaves and generation.authorities.signer(kind).key_lost
     ]
     if names := list(dict.fromkeys(lacking)):
         raise Refused(
@@ -119,11 +119,11 @@ def refuse_lost(desired: DesiredState, state: ClusterState) -> None:
         )
 
 
-def _copy(cluster: ClusterSpec) -> str:
+def _restore_command(cluster: ClusterSpec) -> str:
     """Return the command that restores the newest copy from `certs.backup` or `backup --with-pki`."""
     folder = cluster.source.absolute().parent / "certs"
-    if found := sorted(folder.glob(f"{cluster.name}-*T*Z.tar.age")):
-        return f"`certs.restore --from {shlex.quote(str(found[-1]))}`"
+    if archives := sorted(folder.glob(f"{cluster.name}-*T*Z.tar.age")):
+        return f"`certs.restore --from {shlex.quote(str(archives[-1]))}`"
     with suppress(Problem):
         stores = [store_of(place, cluster.source) for place in cluster.backup.to if not is_address(place)]
         if copy := certificates(stores, cluster.name):

@@ -7,6 +7,7 @@ from collections.abc import Callable, Collection, Sequence
 from ...desired.inventory.model import ClusterSpec, NodeSpec
 from ...errors import Failed, Refused
 from ...observed.diagnosis import data_loss
+from ...observed.health import MemberView
 from ...observed.member.matching import at, member_of
 from ...observed.member.member_state import Member
 from ...observed.state import ClusterState, Data, HostState, quorum
@@ -20,8 +21,12 @@ CONFIRMED = 60.0
 
 def claimed_ids(host: HostState | None) -> set[int]:
     """Return the member ids that a host claims: by what its etcd answers, and by its marker."""
-    ids = (host.member_id, host.marker.member_id if host.marker else None) if host else ()
-    return {each for each in ids if each is not None}
+    ids = set()
+    if host and host.member_id is not None:
+        ids.add(host.member_id)
+    if host and host.marker:
+        ids.add(host.marker.member_id)
+    return ids
 
 
 def lost_data(member: Member, host: HostState) -> bool:
@@ -37,13 +42,19 @@ def silent_voters(state: ClusterState) -> list[str]:
 
 def nodes_by_id(cluster: ClusterSpec, state: ClusterState) -> dict[int, NodeSpec]:
     """Map the ids of members to their nodes."""
-    found = ((member_of(cluster, state, node), node) for node in cluster.nodes)
-    return {member.id: node for member, node in found if member}
+    pairs = ((member_of(cluster, state, node), node) for node in cluster.nodes)
+    return {member.id: node for member, node in pairs if member}
 
 
 def gate_name(state: ClusterState, member: Member) -> str:
     """Name a member as the gate does."""
-    return dict(zip((m.id for m in state.members), quorum_view(state).members, strict=True))[member.id].name
+    return views_by_id(state)[member.id].name
+
+
+def views_by_id(state: ClusterState) -> dict[int, MemberView]:
+    """Map the id of each member to the gate's view of it."""
+    ids = [member.id for member in state.members]
+    return dict(zip(ids, quorum_view(state).members, strict=True))
 
 
 def refuse_no_quorum(cluster: ClusterSpec, state: ClusterState) -> None:
@@ -83,22 +94,22 @@ def absent(member: Member, name: str) -> Gate:
     """A majority of the others no longer lists a member."""
 
     def check(members: Sequence[Member]) -> str | None:
-        still = any(each.id == member.id for each in members)
-        return f"{name} ({member.id:x}) is still in the member list" if still else None
+        listed = any(entry.id == member.id for entry in members)
+        return f"{name} ({member.id:x}) is still in the member list" if listed else None
 
-    return lambda now: confirmed(now, check, but=name)
+    return lambda state: confirmed(state, check, but=name)
 
 
 def voter_at(url: str, name: str) -> Gate:
     """A majority lists a voter at a peer URL."""
 
     def check(members: Sequence[Member]) -> str | None:
-        found = at(members, url)
-        if found is None:
+        member = at(members, url)
+        if member is None:
             return f"{name} is not in the member list at {url}"
-        return f"{name} is still a learner" if found.learner else None
+        return f"{name} is still a learner" if member.learner else None
 
-    return lambda now: confirmed(now, check)
+    return lambda state: confirmed(state, check)
 
 
 def listed_at(url: str, name: str, state: ClusterState) -> Gate:
@@ -124,25 +135,25 @@ def not_leading(name: str, member: int | None) -> Gate:
 
 def voter_to_ask(state: ClusterState, but: Collection[str] = ()) -> tuple[str, tuple[str, ...]]:
     """Choose the voter that gets a request, the leader if possible: its node, and etcdctl there."""
-    able = [name for name, host in sorted(state.serving.items()) if host.installed and name not in but]
-    able.sort(key=lambda name: (bool(state.hosts[name].missing), name != state.leader))
-    config = state.hosts[able[0]].installed if able else None
+    candidates = [name for name, host in sorted(state.serving.items()) if host.installed and name not in but]
+    candidates.sort(key=lambda name: (bool(state.hosts[name].missing), name != state.leader))
+    config = state.hosts[candidates[0]].installed if candidates else None
     if config is None:
         raise Refused(
             "no other member responds, so the request cannot be sent; nothing was changed", "see `status`"
         )
-    return able[0], config.argv
+    return candidates[0], config.argv
 
 
 # -- carrying out ---------------------------------------------------------------------------------
 
 
-def with_risks(todo: Plan) -> Plan:
+def with_risks(plan: Plan) -> Plan:
     """Add the plan's severe risks to its notes."""
-    return todo.with_notes(risk.value for risk in risks(todo) if risk.severe)
+    return plan.with_notes(risk.value for risk in risks(plan) if risk.severe)
 
 
-def verify_done(left: Plan, message: str) -> None:
+def verify_done(remaining: Plan, message: str) -> None:
     """Fail if a plan that was made after the change still has steps."""
-    if left:
-        raise Failed(message, "run the task again to continue", left.by_host)
+    if remaining:
+        raise Failed(message, "run the task again to continue", remaining.by_host)

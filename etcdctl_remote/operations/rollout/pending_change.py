@@ -47,12 +47,12 @@ class PendingChange:
 
     @property
     def names(self) -> frozenset[str]:
-        """The nodes that it is about."""
+        """The nodes that the change concerns."""
         return frozenset({self.name, self.host} if self.task is Task.REPLACE else {self.name})
 
     @property
     def command(self) -> str:
-        """The command that finishes it."""
+        """The command that finishes the change."""
         successor = f" --with {self.host}" if len(self.names) > 1 else ""
         return f"{self.task} --name {self.name}{successor}"
 
@@ -66,7 +66,11 @@ def recording(change: PendingChange, state: ClusterState) -> Stage:
     own = DirSpec(Layout.OWN, 0o700)
     note = FileSpec(path, f"{change.task} {change.name} {change.member_id:x}\n".encode(), 0o600)
     step = WriteFiles(change.host, f"write {path}, until the task is done", (note,), (own,))
-    older = (deleting(host) for host in _hosts(state, change.names) if host not in (change.host, change.name))
+    older = (
+        deleting(host)
+        for host in _hosts_with_note(state, change.names)
+        if host not in (change.host, change.name)
+    )
     return Stage(f"Record on {change.host} that {change.command} has started", (step, *older))
 
 
@@ -75,7 +79,7 @@ def deleting(host: str) -> Remove:
     return Remove(host, f"remove {Layout.PENDING_CHANGE}", (Layout.PENDING_CHANGE,), parents=(Layout.OWN,))
 
 
-def _hosts(state: ClusterState, names: Collection[str]) -> list[str]:
+def _hosts_with_note(state: ClusterState, names: Collection[str]) -> list[str]:
     """Name the hosts that have a note about any of these nodes."""
     return [change.host for change in read(state) if not change.names.isdisjoint(names)]
 
@@ -84,8 +88,8 @@ def read(state: ClusterState) -> Iterator[PendingChange]:
     """Read the notes of all hosts, ignoring invalid files. Their path must have been observed."""
     for node, host in sorted(state.hosts.items()):
         file = host.paths.get(Layout.PENDING_CHANGE)
-        if note := _NOTE.fullmatch(file.text or "") if file else None:
-            yield PendingChange(node, Task(note[1]), note[2], int(note[3], 16))
+        if file and (note := _NOTE.fullmatch(file.text or "")):
+            yield PendingChange(node, Task(note[1]), name=note[2], member_id=int(note[3], 16))
 
 
 def advice(cluster: ClusterSpec, state: ClusterState) -> dict[str, Coded]:
@@ -108,5 +112,5 @@ def clear(session: Session, state: ClusterState, names: Collection[str]) -> None
 
     This is not a step of the plan: if a run dies before it has verified its result, the note must still be there.
     """
-    for host in _hosts(state, names):
+    for host in _hosts_with_note(state, names):
         deleting(host).run(session.fleet.hosts[host], silently)

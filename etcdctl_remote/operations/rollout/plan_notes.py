@@ -22,37 +22,38 @@ from .desired_state import DesiredState
 SEALED = "the CA key is encrypted: it will be decrypted for signing when the plan runs"
 
 
-def notes(desired: DesiredState, restart: Sequence[HostSpec], now: ClusterState) -> tuple[str, ...]:
+def notes(desired: DesiredState, restart: Sequence[HostSpec], state: ClusterState) -> tuple[str, ...]:
     """Return the inventory's warnings, and the cost and causes of the restarts in a rolling plan."""
     lines = list(desired.cluster.warnings)
     if restart and len(desired.cluster.nodes) <= 2:
         lines.append("the cluster is unavailable while a member restarts, because it has no spare member")
     if desired.generation.rotation:
-        state = rotation.title(desired.generation.rotation.state)
-        lines.append(f"a CA replacement is in progress ({state}): run `rotate-certs --ca` to continue it")
+        phase = rotation.title(desired.generation.rotation.state)
+        lines.append(f"a CA replacement is in progress ({phase}): run `rotate-certs --ca` to continue it")
     elif others := [
-        name for name, host in now.hosts.items() if switch_certificates.other_bundle(desired, name, host)
+        name for name, host in state.hosts.items() if switch_certificates.other_bundle(desired, name, host)
     ]:
         lines.append(
             f"the CAs on {', '.join(others)} differ from those in certs/{desired.cluster.name}. If that folder is an old "
             "copy, replace it with the newer one. If `rotate-certs --back` was interrupted, this plan finishes it"
         )
     for spec in restart:
-        if dropins := ", ".join(now.hosts[spec.node].dropins):
+        if dropins := ", ".join(state.hosts[spec.node].dropins):
             lines.append(f"{spec.node} has drop-ins, and restarts whenever they change: {dropins}")
     return tuple(lines)
 
 
 def open_metrics(desired: DesiredState, state: ClusterState) -> Iterator[str]:
     """Say what a port for metrics gives away, if the plan opens one without TLS."""
-    opened = [
-        url
-        for node in desired.cluster.nodes
-        for url in metrics_urls(desired.cluster, node)
-        if url.startswith("http:") and not is_local(urlsplit(url).hostname or "")
-        if node.name in state.hosts
-        and not any(url in flag for flag in state.hosts[node.name].unit.flags or ())
-    ]
+    opened = []
+    for node in desired.cluster.nodes:
+        if node.name not in state.hosts:
+            continue
+        running_flags = state.hosts[node.name].unit.flags or ()
+        for url in metrics_urls(desired.cluster, node):
+            exposed = url.startswith("http:") and not is_local(urlsplit(url).hostname or "")
+            if exposed and not any(url in flag for flag in running_flags):
+                opened.append(url)
     if opened:
         yield (
             f"all that reach {', '.join(opened)} can then read /metrics and /health without a certificate: version, "
@@ -60,34 +61,42 @@ def open_metrics(desired: DesiredState, state: ClusterState) -> Iterator[str]:
         )
 
 
-def with_stalled(desired: DesiredState, todo: Plan, state: ClusterState) -> Plan:
+def with_stalled(desired: DesiredState, plan: Plan, state: ClusterState) -> Plan:
     """Add a note for each unhealthy member that the plan does not restart, because it needs other help.
 
     A member that only lacks files gets no note: the plan puts them back. One with another obstacle does.
     """
     touched = {
         step.host
-        for stage in todo.stages
+        for stage in plan.stages
         for step in stage.steps
         if stage.until or state.hosts[step.host].missing
     }
-    left = {name: why for name, why in unhealthy_notes(desired.cluster, state).items() if name not in touched}
+    unhealthy = {
+        name: why for name, why in unhealthy_notes(desired.cluster, state).items() if name not in touched
+    }
     blocked = (
         f"{name} {describe_cause(desired.cluster, state, name)}"
         for name in state.hosts
-        if name not in left and (found := find_cause(desired.cluster, state, name)) and not found.by_deploy
+        if name not in unhealthy
+        and (cause := find_cause(desired.cluster, state, name))
+        and not cause.by_deploy
     )
-    return replace(todo, notes=(*todo.notes, *left.values(), *blocked), incomplete=bool(left) and not todo)
+    return replace(
+        plan, notes=(*plan.notes, *unhealthy.values(), *blocked), incomplete=bool(unhealthy) and not plan
+    )
 
 
-def with_unsigned(todo: Plan, desired: DesiredState, *later: Generation) -> Plan:
+def with_unsigned(plan: Plan, desired: DesiredState, *later: Generation) -> Plan:
     """Add notes on the stand-in certificates of this and `later` states, and on what will sign them.
 
     Also warn of CA keys that are not protected as they should be.
     """
     spec = desired.cluster.pki.external
     pending = {
-        slot: request for each in (desired.generation, *later) for slot, request in each.pending.items()
+        slot: request
+        for generation in (desired.generation, *later)
+        for slot, request in generation.pending.items()
     }
     outside = [str(request.label) for request in pending.values() if request.authority.outside]
     lines = [*protection_warnings(Store.beside(desired.cluster))]
@@ -98,4 +107,4 @@ def with_unsigned(todo: Plan, desired: DesiredState, *later: Generation) -> Plan
             lines.append("the task then stops with exit code 4; when they are signed, run the task again")
     if len(outside) < len(pending):
         lines.append(SEALED)
-    return todo.with_notes(lines)
+    return plan.with_notes(lines)

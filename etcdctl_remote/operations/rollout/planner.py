@@ -40,8 +40,8 @@ def plan(desired: DesiredState, state: ClusterState) -> Plan:
     refuse_unsafe(desired, state)
     if not state.formed:
         return bootstrap(desired, state)
-    todo = rolling(desired, state) if state.has_quorum else repair_without_quorum(desired, state)
-    return without(todo, deferred(desired, state)).with_notes(downgrade_notes(state))
+    task_plan = rolling(desired, state) if state.has_quorum else repair_without_quorum(desired, state)
+    return without(task_plan, deferred(desired, state)).with_notes(downgrade_notes(state))
 
 
 def repair_without_quorum(desired: DesiredState, state: ClusterState) -> Plan:
@@ -53,7 +53,7 @@ def repair_without_quorum(desired: DesiredState, state: ClusterState) -> Plan:
     if majority_readdressed(desired.cluster, state):
         raise lost_quorum(desired, state)
     stopping = retrying_elsewhere(state)
-    seen = state
+    observed = state
     state = as_stopped(state, stopping)
     specs = {
         node.name: desired.spec(node, state.hosts[node.name], formed=True) for node in desired.cluster.nodes
@@ -61,17 +61,18 @@ def repair_without_quorum(desired: DesiredState, state: ClusterState) -> Plan:
     install = [step for name, spec in specs.items() for step in installing(desired, spec, state.hosts[name])]
     start = [step for name, spec in specs.items() for step in start_or_restart(spec, state.hosts[name])]
     outdated = any(isinstance(step, RestartEtcd) for step in start)
-    gone = any(host.data is not Data.MEMBER for host in state.hosts.values())
-    if gone or not (install or outdated or stopping) or (outdated and seen.uncertain):
-        raise lost_quorum(desired, seen)
-    if stopping and seen.uncertain:
-        raise stop_by_hand(desired, seen, stopping)
+    data_missing = any(host.data is not Data.MEMBER for host in state.hosts.values())
+    has_repairs = install or outdated or stopping
+    if data_missing or not has_repairs or (outdated and observed.uncertain):
+        raise lost_quorum(desired, observed)
+    if stopping and observed.uncertain:
+        raise stop_by_hand(desired, observed, stopping)
     stop = tuple(map(StopEtcd, stopping))
     stages = (
         Stage(
             "Stop the members that keep restarting with a wrong unit",
             stop,
-            gate=over(stop, also=data_stayed(desired, seen, stopping, conditions.no_quorum)),
+            gate=over(stop, also=data_stayed(desired, observed, stopping, conditions.no_quorum)),
         ),
         Stage("Write files", tuple(install)),
         Stage(

@@ -41,8 +41,8 @@ def runner_of(host: HostState) -> Stoppable:
     """Return what stops and starts a host's member; Refused if only its owner can. A blank host gets our unit."""
     runner = Unit(host.old_unit) if host.old_unit else runner_on(host)
     if by_hand(host) or not isinstance(runner, Stoppable):
-        said = f"{host.node}: etcd runs in {runner}, which only its owner stops and starts"
-        raise unchanged(Refused(said, f"to start it, {runner.advise_start(host.node)}"))
+        message = f"{host.node}: etcd runs in {runner}, which only its owner stops and starts"
+        raise unchanged(Refused(message, f"to start it, {runner.advise_start(host.node)}"))
     return runner
 
 
@@ -54,11 +54,11 @@ def start_steps(
     return tuple(
         StartEtcd(
             name,
-            after=tuple(peers[:place]),
+            after=tuple(peers[:index]),
             own=wire.own(held, (name, Kind.PEER)),
             runner=runner_of(state.hosts[name]),
         )
-        for place, name in enumerate(nodes)
+        for index, name in enumerate(nodes)
     )
 
 
@@ -107,16 +107,18 @@ def refuse_obstacles(
     state: ClusterState, names: Iterable[str], *, rewritten: bool = False, anyway: str = ""
 ) -> None:
     """Refuse to stop members that would not start again. `rewritten`: their files are written first."""
-    found = {
-        name: "; ".join(map(str, left))
-        for name in sorted(names)
-        if (left := [each for each in obstacles(state.hosts[name]) if not (rewritten and each.by_deploy)])
-    }
-    if found:
+    reasons = {}
+    for name in sorted(names):
+        remaining = [
+            obstacle for obstacle in obstacles(state.hosts[name]) if not (rewritten and obstacle.by_deploy)
+        ]
+        if remaining:
+            reasons[name] = "; ".join(map(str, remaining))
+    if reasons:
         hint = ". ".join(filter(None, ("follow the advice for each host above", anyway)))
-        verb = "must" if any(state.hosts[name].overrides for name in found) else "would"
-        said = Coded("needs-repair", f"{', '.join(found)} {verb} not start again after a stop")
-        raise unchanged(Refused(said, hint, found))
+        verb = "must" if any(state.hosts[name].overrides for name in reasons) else "would"
+        message = Coded("needs-repair", f"{', '.join(reasons)} {verb} not start again after a stop")
+        raise unchanged(Refused(message, hint, reasons))
 
 
 def stop_all_stages(
@@ -143,14 +145,15 @@ def move_leader_steps(name: str, state: ClusterState, *, stops: bool = True) -> 
     The new leader is preferably a voter that the gate counts on, and otherwise any healthy voter.
     """
     counted = {member.name for member in quorum_view(state).voters if member.counts_for_quorum}
-    able = [
+    healthy = [
         voter for voter in state.voters if (node := state.node_of(voter)) != name and node in state.serving
     ]
-    others = sorted(able, key=lambda voter: state.node_of(voter) not in counted)
+    candidates = sorted(healthy, key=lambda voter: state.node_of(voter) not in counted)
     config = state.hosts[name].installed
-    if not (others and config and state.hosts[name].endpoint):
+    if not (candidates and config and state.hosts[name].endpoint):
         return ()
-    return (MoveLeader(name, others[0].name, others[0].id, config.client, stops),)
+    successor = candidates[0]
+    return (MoveLeader(name, successor.name, successor.id, config.client, stops),)
 
 
 def once_handed_over(name: str, state: ClusterState) -> ClusterState:
@@ -158,21 +161,21 @@ def once_handed_over(name: str, state: ClusterState) -> ClusterState:
 
     With auth on, a follower cannot promote a learner before 3.5.28 and 3.6.6 (etcd-io/etcd#20757).
     """
-    if state.leader != name or not (hand := move_leader_steps(name, state)):
+    if state.leader != name or not (transfer := move_leader_steps(name, state)):
         return state
-    led = {
-        node: replace(state.hosts[node], endpoint=replace(end, leader=hand[0].member_id))
-        for node, end in state.endpoints.items()
+    hosts = {
+        node: replace(state.hosts[node], endpoint=replace(endpoint, leader=transfer[0].member_id))
+        for node, endpoint in state.endpoints.items()
     }
-    return replace(state, hosts={**state.hosts, **led})
+    return replace(state, hosts={**state.hosts, **hosts})
 
 
 def led_by_another(name: str, state: ClusterState, happens: str) -> Iterator[Stage]:
     """Transfer leadership before a member leaves or moves. `happens` completes the stage's title."""
-    if hand := move_leader_steps(name, state, stops=False) if name in state.serving else ():
+    if name in state.serving and (transfer := move_leader_steps(name, state, stops=False)):
         yield Stage(
             f"Transfer leadership before {name} {happens}",
-            hand,
+            transfer,
             gate=permit(Intent(Act.MOVE_LEADER, name)),
             until=membership.not_leading(name, state.hosts[name].member_id),
             deadline=HAND_OVER,

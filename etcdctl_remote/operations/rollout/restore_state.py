@@ -81,7 +81,7 @@ class RestoreNote:
         return f"{ASIDE}.{self.stamp}"
 
     def encode(self) -> bytes:
-        """Write it as our own hosts keep it. Every release skips the words that it does not know."""
+        """Write the note as our own hosts keep it. Every release skips the words that it does not know."""
         words = [self.stamp, self.task]
         if self.source:
             words.append(f"from={self.source}:{self.cluster_id:x}")
@@ -100,8 +100,10 @@ def is_back(note: RestoreNote, state: ClusterState) -> bool:
     A host is marked just before its data is put back. A marked host without data was interrupted at that point,
     unless the cluster has had a quorum since.
     """
-    whole = all(host.data is Data.MEMBER for host in state.hosts.values() if host.marker or host.installed)
-    return marked_back(note, state) and (whole or state.has_quorum)
+    all_have_data = all(
+        host.data is Data.MEMBER for host in state.hosts.values() if host.marker or host.installed
+    )
+    return marked_back(note, state) and (all_have_data or state.has_quorum)
 
 
 def marked_back(note: RestoreNote, state: ClusterState) -> bool:
@@ -125,18 +127,19 @@ def unfinished(cluster: ClusterSpec, state: ClusterState) -> RestoreNote | None:
 def _newest(texts: Mapping[str, str]) -> RestoreNote | None:
     notes = {name: words for name, text in texts.items() if (words := _words(text))}
     stamp = max((stamp for stamp, *_ in notes.values()), default="")
-    mine = {name: words for name, (found, *words) in notes.items() if found == stamp}
-    if not mine:
+    newest = {name: words for name, (own_stamp, *words) in notes.items() if own_stamp == stamp}
+    if not newest:
         return None
-    words = list(chain(*mine.values()))
+    words = list(chain(*newest.values()))
     origin = next(filter(None, map(_FROM.fullmatch, words)), None)
+    undone_ids = [int(match[1], 16) for match in map(_UNDONE.fullmatch, words) if match]
     return RestoreNote(
         stamp,
-        tuple(mine),
+        tuple(newest),
         done="done" in words,
         renaming_back="renaming-back" in words and "done" not in words,
         task=next((word for word in words if word in TASKS), "restore"),
-        undone=max((int(id[1], 16) for id in map(_UNDONE.fullmatch, words) if id), default=0),
+        undone=max(undone_ids, default=0),
         source=origin["source"] if origin else "",
         cluster_id=int(origin["id"], 16) if origin else 0,
     )
@@ -164,7 +167,7 @@ def stamp_of(at: datetime) -> str:
     return f"{at:{_STAMP}}"
 
 
-# -- what it has moved -----------------------------------------------------------------------
+# -- what a restore has moved ----------------------------------------------------------------
 
 
 @dataclass(frozen=True)
@@ -172,9 +175,9 @@ class MovedAside:
     """What a restore moved aside on one host."""
 
     member: bool
-    """Whether it had data."""
+    """Whether the host had data."""
     cluster_id: int
-    """Of the member that the host had; 0 if it had none."""
+    """The cluster id of the member that the host had; 0 if it had none."""
     started_empty: bool = False
     """Whether etcd has since made a new, empty member in its place. Our own unit prevents that."""
 
@@ -182,15 +185,17 @@ class MovedAside:
 def moved_aside(cluster: ClusterSpec, note: RestoreNote, observe: Observe) -> dict[str, MovedAside]:
     """Return what each host has moved aside. A host where nothing was moved yet is left out."""
     place = f"{cluster.paths.data}/{note.aside}"
-    member, whole, identity = (f"{place}/{name}" for name in ("member", "whole", IDENTITY))
-    found = observe(dict.fromkeys(note.hosts, (member, whole, identity)))
-    if lost := {name: why for name, why in found.unreachable.items() if name in note.hosts}:
+    member = f"{place}/member"
+    whole = f"{place}/whole"
+    identity = f"{place}/{IDENTITY}"
+    state = observe(dict.fromkeys(note.hosts, (member, whole, identity)))
+    if lost := {name: why for name, why in state.unreachable.items() if name in note.hosts}:
         raise Unreachable("not every host could be checked; nothing was changed", "run the task again", lost)
-    there = {name: found.hosts[name].paths for name in note.hosts}
+    paths_by_host = {name: state.hosts[name].paths for name in note.hosts}
     return {
-        name: MovedAside(member in paths_, _cluster_id(name, identity, paths_.get(identity)))
-        for name, paths_ in there.items()
-        if member in paths_ or whole in paths_
+        name: MovedAside(member in paths, _cluster_id(name, identity, paths.get(identity)))
+        for name, paths in paths_by_host.items()
+        if member in paths or whole in paths
     }
 
 
@@ -226,12 +231,12 @@ def refuse_unfinished(cluster: ClusterSpec, note: RestoreNote | None) -> None:
     """Refuse if there is a note and it is not done."""
     if note is None or note.done:
         return
-    said = f"{note} has not finished; nothing was changed"
+    message = f"{note} has not finished; nothing was changed"
     if not allows(cluster, "deploy"):  # released with a code of its own
-        raise Refused(Coded("restore-unfinished", said), advice(cluster, note))
+        raise Refused(Coded("restore-unfinished", message), advice(cluster, note))
     path = cluster.paths.restore_note
     raise Refused(
-        said,
+        message,
         f"{advice(cluster, note)}. If `start` refuses and asks for `deploy`, first run `sudo mv {path} {path}.aside` "
         "on every host. That keeps the current data, but `restore --undo` is then no longer possible",
     )

@@ -61,8 +61,8 @@ def rolling(desired: DesiredState, state: ClusterState) -> Plan:
         *_one_by_one(desired, state, specs, order(restart, state), down + rewritten),
         *switches,
     )
-    todo = deploy_plan(desired, stages, notes(desired, [specs[name] for name in restart], state))
-    return with_stalled(desired, todo, state)
+    plan = deploy_plan(desired, stages, notes(desired, [specs[name] for name in restart], state))
+    return with_stalled(desired, plan, state)
 
 
 def _without_restart(
@@ -76,7 +76,7 @@ def _without_restart(
         node = desired.cluster.node(spec.node)
         if host.health.serves_reads and (steps := switch_certificates.write_steps(desired, spec, host)):
             switches.append(switch_certificates.switch(desired, node, steps, list(state.serving)))
-            spec = switch_certificates.split_off_pki(desired, spec)[1]
+            _, spec = switch_certificates.split_off_pki(desired, spec)
         writes += installing(desired, spec, host)
     return writes, switches
 
@@ -92,22 +92,24 @@ def _one_by_one(
 
     `fixed` are the members that earlier stages start, or give the files that they lack.
     """
-    away = moving(desired, state)
-    repaired = [*fixed, *turns, *away]
+    movers = moving(desired, state)
+    repaired = [*fixed, *turns, *movers]
     for number, name in enumerate(turns, 1):
-        spec, as_user = _handing_over(desired, specs[name], state.hosts[name])
+        spec, as_user = _defer_ownership(desired, specs[name], state.hosts[name])
         writes = installing(desired, spec, state.hosts[name])
         stayed = data_stayed(desired, state, [name])
         back = conditions.restarted(name, partial(stale, spec))
-        prepare, restarting = restart_stages(name, state, writes, stayed, back, repaired, as_user)
+        prepare, restarting = restart_stages(
+            name, state, writes, stayed=stayed, back=back, repaired=repaired, step=as_user
+        )
         yield prepare
-        if name in away:
-            step = _moving(desired, state, away[name], turns[:number])
-            yield from _update_peer_url(step, state, away, turns[:number], repaired)
+        if name in movers:
+            step = _move_step(desired, state, movers[name], turns[:number])
+            yield from _update_peer_url(step, state, movers, turns[:number], repaired)
         yield restarting
 
 
-def _handing_over(
+def _defer_ownership(
     desired: DesiredState, spec: HostSpec, host: HostState
 ) -> tuple[HostSpec, RestartAsUser | None]:
     """If a running member's data is root's and is to be a user's, leave its directories to the restart."""
@@ -116,37 +118,38 @@ def _handing_over(
     data = directory(host, desired.cluster.paths.data)
     if user == "root" or data is None or data.owner != "root":
         return spec, None
-    others = tuple(each for each in spec.dirs if each.path not in places)
+    others = tuple(folder for folder in spec.dirs if folder.path not in places)
     return replace(spec, dirs=others), RestartAsUser(host.node, user=user, directories=places)
 
 
 def _peer_urls_first(desired: DesiredState, state: ClusterState, names: Collection[str]) -> Iterator[Stage]:
     """Update the peer URLs of members that move without a restart: they are down, or already at the new address."""
-    away = moving(desired, state)
-    first = [name for name in away if name in names]
+    movers = moving(desired, state)
+    first = [name for name in movers if name in names]
     for number, name in enumerate(first, 1):
-        yield from _update_peer_url(
-            _moving(desired, state, away[name], [name]), state, away, first[:number], away
-        )
+        step = _move_step(desired, state, movers[name], [name])
+        yield from _update_peer_url(step, state, movers, already_moved=first[:number], repaired=movers)
 
 
 def _update_peer_url(
     step: MoveMember,
     state: ClusterState,
-    away: Mapping[str, Member],
-    gone: Collection[str],
+    movers: Mapping[str, Member],
+    already_moved: Collection[str],
     repaired: Collection[str],
 ) -> Iterator[Stage]:
     """Update a peer URL. Hosts may swap addresses, so a member that still has this one gets a dummy URL first."""
-    for name, member in away.items():
-        if name not in gone and step.peer_url in member.peer_urls:
-            nowhere = f"https://member-{member.id:x}.invalid:2380"
-            aside = replace(step, target=name, member_id=member.id, peer_url=nowhere)
+    for name, member in movers.items():
+        if name not in already_moved and step.peer_url in member.peer_urls:
+            dummy_url = f"https://member-{member.id:x}.invalid:2380"
+            aside = replace(step, target=name, member_id=member.id, peer_url=dummy_url)
             yield from peer_url_stages(aside, state, repaired)
     yield from peer_url_stages(step, state, repaired)
 
 
-def _moving(desired: DesiredState, state: ClusterState, member: Member, turns: Sequence[str]) -> MoveMember:
+def _move_step(
+    desired: DesiredState, state: ClusterState, member: Member, turns: Sequence[str]
+) -> MoveMember:
     """Build the step that gives the last of `turns` its inventory address in the member list.
 
     The request goes to a member that has not restarted yet, or else to the first one, at its new address.

@@ -34,13 +34,13 @@ def look_again(look: Callable[[], T], doubtful: Callable[[T], object], within: f
     A doubtful answer always gets a second look, even if it took all that time.
     """
     end = time.monotonic() + (SETTLE if within is None else within)
-    found = look()
-    while doubtful(found):
+    answer = look()
+    while doubtful(answer):
         time.sleep(INTERVAL)
-        found = look()
+        answer = look()
         if time.monotonic() > end:
             break
-    return found
+    return answer
 
 
 def settled(
@@ -52,7 +52,9 @@ def settled(
 ) -> ClusterState:
     """Like `Session.observe`, but look again while the state may still change by itself."""
     nodes = len(session.cluster.nodes)
-    return look_again(lambda: session.observe(paths, dials), lambda now: _moves(now, nodes), within)
+    return look_again(
+        lambda: session.observe(paths, dials), lambda state: _may_still_change(state, nodes), within
+    )
 
 
 def awaited(look: Callable[[], ClusterState], gate: Gate, deadline: float, what: str) -> ClusterState:
@@ -67,13 +69,13 @@ def awaited(look: Callable[[], ClusterState], gate: Gate, deadline: float, what:
     return state
 
 
-def _moves(state: ClusterState, nodes: int) -> bool:
+def _may_still_change(state: ClusterState, nodes: int) -> bool:
     """Whether a leader, a log, an answer or a new process may appear at any moment.
 
     A member that lacks files is not waited for. Right after the others fail, the last member may still report its old
     leader.
     """
-    if any(_begins(host) or host.unit.ending for host in state.hosts.values()):
+    if any(_is_in_first_start(host) or host.unit.ending for host in state.hosts.values()):
         return True
     running = sum(host.unit.running and not host.missing for host in state.hosts.values())
     waited = [name for name in state.stalled if not state.hosts[name].missing]
@@ -83,7 +85,7 @@ def _moves(state: ClusterState, nodes: int) -> bool:
     return running >= quorum(nodes) or bool(doubtful)
 
 
-def _begins(host: HostState) -> bool:
+def _is_in_first_start(host: HostState) -> bool:
     """Whether etcd runs and has not made its log yet: its database comes first."""
     return host.unit.running and host.data is not Data.MEMBER and host.marker is None
 

@@ -44,12 +44,13 @@ def split_off_pki(desired: DesiredState, spec: HostSpec) -> tuple[HostSpec, Host
             links=tuple(item for item in spec.links if under(item) is inside),
         )
 
-    return kept(True), kept(False)
+    return kept(inside=True), kept(inside=False)
 
 
 def write_steps(desired: DesiredState, spec: HostSpec, host: HostState) -> tuple[WriteFiles, ...]:
-    """Return the step that brings a host's certificates to what is wanted; none if they are."""
-    steps = files(split_off_pki(desired, spec)[0], host)
+    """Return the step that brings a host's certificates to what is wanted; none if nothing differs."""
+    certificates, _ = split_off_pki(desired, spec)
+    steps = files(certificates, host)
     return tuple(
         replace(step, title=_title(desired, spec, host)) for step in steps if isinstance(step, WriteFiles)
     )
@@ -70,31 +71,31 @@ def switch(
     )
 
 
-def titled_for_lists(todo: Plan) -> Plan:
+def titled_for_lists(plan: Plan) -> Plan:
     """Retitle the stages of a plan that changes only the revocation lists."""
     return replace(
-        todo,
+        plan,
         stages=tuple(
             replace(stage, title=f"Switch {stage.hosts[0]} to its new list of revoked certificates")
             if stage.kind is StageKind.SWITCH_CERTIFICATES
             else stage
-            for stage in todo.stages
+            for stage in plan.stages
         ),
     )
 
 
-def switching(todo: Plan) -> tuple[str, ...]:
+def switching(plan: Plan) -> tuple[str, ...]:
     """Name the members whose leaves a plan changes while they run."""
     return tuple(
-        host for stage in todo.stages if stage.kind is StageKind.SWITCH_CERTIFICATES for host in stage.hosts
+        host for stage in plan.stages if stage.kind is StageKind.SWITCH_CERTIFICATES for host in stage.hosts
     )
 
 
-def restarting(todo: Plan) -> tuple[str, ...]:
+def restarting(plan: Plan) -> tuple[str, ...]:
     """Name the members that a plan restarts one by one. A new connection verifies their certificates."""
     return tuple(
         name
-        for stage in todo.stages
+        for stage in plan.stages
         if stage.kind is not StageKind.SWITCH_CERTIFICATES
         for name in stage.dials
     )
@@ -106,12 +107,13 @@ def shows(desired: DesiredState, node: str) -> Gate:
 
 
 def not_shown(desired: DesiredState, state: ClusterState, node: str) -> str:
-    """Say why a member does not pass that gate; empty if it does."""
+    """Say why a member does not serve the desired certificates; empty if it does."""
     return conditions.not_shown(state, node, *_fingerprints(desired, node))
 
 
 def _fingerprints(desired: DesiredState, node: str) -> tuple[str, str]:
-    server, peer = (desired.generation.leaf(node, kind).fingerprint for kind in (Kind.SERVER, Kind.PEER))
+    server = desired.generation.leaf(node, Kind.SERVER).fingerprint
+    peer = desired.generation.leaf(node, Kind.PEER).fingerprint
     return server, peer
 
 
@@ -119,21 +121,22 @@ def linked_to(desired: DesiredState, spec: HostSpec, host: HostState) -> bool:
     """Whether the host's link names the wanted certificates, whatever became of the files."""
     current = desired.cluster.paths.certificates
     wanted = {link.path: link.target for link in spec.links}[current]
-    return host.paths[current].target == wanted if current in host.paths else False
+    return current in host.paths and host.paths[current].target == wanted
 
 
 def damaged(desired: DesiredState, spec: HostSpec, host: HostState) -> Iterator[str]:
     """Name the files of the wanted certificates that are not as they were issued."""
     if linked_to(desired, spec, host):
-        for file in split_off_pki(desired, spec)[0].files:
-            found = host.paths.get(file.path)
+        certificates, _ = split_off_pki(desired, spec)
+        for file in certificates.files:
+            present = host.paths.get(file.path)
             name = file.path.rpartition("/")[2]
-            if found is None:
+            if present is None:
                 yield f"{name} is missing"
-            elif found.sha256 != file.sha256:
+            elif present.sha256 != file.sha256:
                 yield f"{name} is not the one that was issued"
-            elif (found.mode, found.owner, found.group) != (file.mode, file.owner, file.group):
-                rights = f"{found.mode:04o} {found.owner}:{found.group}"
+            elif (present.mode, present.owner, present.group) != (file.mode, file.owner, file.group):
+                rights = f"{present.mode:04o} {present.owner}:{present.group}"
                 if name == "etcdctl.key" and rights in (
                     "0600 root:root",
                     f"0640 root:{desired.cluster.user}",
@@ -147,11 +150,11 @@ def other_bundle(desired: DesiredState, node: str, host: HostState) -> bool:
     """Whether the CA bundles in use on a host are known and differ from the desired ones."""
     current = desired.cluster.paths.certificates
     wanted = desired.generation.node_files(node)
-    found = {name: host.paths.get(f"{current}/{name}") for name in BUNDLES}
-    return any(
-        state is not None and state.sha256 is not None and state.sha256 != FileSpec("", wanted[name]).sha256
-        for name, state in found.items()
-    )
+    for name in BUNDLES:
+        present = host.paths.get(f"{current}/{name}")
+        if present and present.sha256 is not None and present.sha256 != FileSpec("", wanted[name]).sha256:
+            return True
+    return False
 
 
 def running_with_other_cas(desired: DesiredState, state: ClusterState) -> tuple[str, ...]:
@@ -170,13 +173,15 @@ def running_with_other_cas(desired: DesiredState, state: ClusterState) -> tuple[
 
 def lists_in_use(state: ClusterState) -> dict[str, list[str]]:
     """Name the lists of revoked certificates that each running member was started with."""
-    started = {
-        name: host.unit.flags for name, host in state.hosts.items() if host.unit.running and host.unit.flags
-    }
     return {
-        name: [file for flag, file in LISTS.items() if any(has.startswith(f"--{flag}=") for has in flags)]
-        for name, flags in started.items()
+        name: _lists_in(host.unit.flags)
+        for name, host in state.hosts.items()
+        if host.unit.running and host.unit.flags
     }
+
+
+def _lists_in(flags: Collection[str]) -> list[str]:
+    return [file for name, file in LISTS.items() if any(flag.startswith(f"--{name}=") for flag in flags)]
 
 
 def refuse_lost_revocations(desired: DesiredState, state: ClusterState) -> None:
@@ -184,11 +189,12 @@ def refuse_lost_revocations(desired: DesiredState, state: ClusterState) -> None:
 
     Without that file the members reject every client. Without the flag they would accept revoked certificates.
     """
-    ours = desired.generation.revocations.files
-    found = {
-        name: [file for file in files if file not in ours] for name, files in lists_in_use(state).items()
-    }
-    if lacking := {name: f"runs with {', '.join(files)}" for name, files in found.items() if files}:
+    in_store = desired.generation.revocations.files
+    lacking = {}
+    for name, lists in lists_in_use(state).items():
+        if missing := [file for file in lists if file not in in_store]:
+            lacking[name] = f"runs with {', '.join(missing)}"
+    if lacking:
         raise Refused(
             f"certs/{desired.cluster.name} is older than a revocation: it lacks a list of revoked certificates that the "
             "members use. Without that list they would reject every connection; nothing was changed",
@@ -200,24 +206,27 @@ def refuse_lost_revocations(desired: DesiredState, state: ClusterState) -> None:
 
 
 def refuse_other_secrets(desired: DesiredState, state: ClusterState) -> None:
-    """Refuse a store without the nodes' key for tokens, or their login. With others, members and tasks are denied."""
+    """Refuse a store that lacks the nodes' key for tokens, or their login: members and tasks would be denied."""
     if other := other_secrets(desired.cluster, desired.generation, state):
         raise Refused(
-            f"certs/{desired.cluster.name} is older than etcd's auth: it lacks secrets that the nodes use; nothing was changed",
+            f"certs/{desired.cluster.name} is older than etcd's auth: it lacks secrets that the nodes use; "
+            "nothing was changed",
             "restore the newer certs folder (`certs.restore --from FILE`), or run `certs.restore --from-hosts`, which "
             "adds them to this one",
             other,
         )
 
 
-def other_secrets(cluster: ClusterSpec, held: Generation, state: ClusterState) -> dict[str, str]:
+def other_secrets(cluster: ClusterSpec, generation: Generation, state: ClusterState) -> dict[str, str]:
     """Name the members that have a shared secret which the store lacks. A single damaged copy does not count."""
-    known = {FileSpec("", content).sha256 for _, content in (*held.shared.items(), *held.former_shared)}
+    known = {
+        FileSpec("", content).sha256 for _, content in (*generation.shared.items(), *generation.former_shared)
+    }
     for name, title in shared_secrets.TITLES.items():
-        found = {
+        copies = {
             node: host.paths.get(f"{cluster.paths.certificates}/{name}") for node, host in state.hosts.items()
         }
-        sums = {node: file.sha256 for node, file in found.items() if file and file.sha256}
+        sums = {node: file.sha256 for node, file in copies.items() if file and file.sha256}
         if sums and known.isdisjoint(sums.values()):
             return dict.fromkeys(sums, f"has another {title}")
     return {}
@@ -225,19 +234,14 @@ def other_secrets(cluster: ClusterSpec, held: Generation, state: ClusterState) -
 
 def _refuse_older(desired: DesiredState, state: ClusterState) -> None:
     """Refuse a store whose list lacks certificates that the nodes reject: they would be accepted again."""
-    lost = {
-        name: {
-            file: serials
-            for port, file in crl.FILES.items()
-            if (serials := desired.generation.revocations.forgotten(port, refused(desired, host, file)))
-        }
-        for name, host in state.hosts.items()
-    }
-    reasons = {
-        name: "; ".join(f"{file} revokes {', '.join(sorted(serials))}" for file, serials in files.items())
-        for name, files in lost.items()
-        if files
-    }
+    reasons = {}
+    for name, host in state.hosts.items():
+        lines = []
+        for port, file in crl.FILES.items():
+            if serials := desired.generation.revocations.forgotten(port, refused(desired, host, file)):
+                lines.append(f"{file} revokes {', '.join(sorted(serials))}")
+        if lines:
+            reasons[name] = "; ".join(lines)
     if reasons:
         raise Refused(
             f"certs/{desired.cluster.name} is older than a revocation: its list lacks certificates that are revoked on "
@@ -249,18 +253,18 @@ def _refuse_older(desired: DesiredState, state: ClusterState) -> None:
 
 def _import_advice(desired: DesiredState, state: ClusterState) -> str:
     """Advise how to import the nodes' revocation lists into the store, all in one run."""
-    there = {
+    revoked = {
         file: frozenset(serial for host in state.hosts.values() for serial in refused(desired, host, file))
         for file in crl.FILES.values()
     }
     lost = [
         serial
         for port, file in crl.FILES.items()
-        for serial in desired.generation.revocations.forgotten(port, there[file])
+        for serial in desired.generation.revocations.forgotten(port, revoked[file])
     ]
     if not lost:
         return "create a new list by running `certs.revoke --serial SERIAL` for each serial that was revoked"
-    files = [file for file, serials in there.items() if serials]
+    files = [file for file, serials in revoked.items() if serials]
     return (
         f"copy {' and '.join(files)} from a node ({desired.cluster.paths.certificates}), then run "
         f"`certs.revoke --serial {min(lost)} --crl {','.join(files)}` to import all revocations"
@@ -269,9 +273,9 @@ def _import_advice(desired: DesiredState, state: ClusterState) -> str:
 
 def refused(desired: DesiredState, host: HostState, file: str) -> frozenset[str]:
     """Return the serials of a host's list; none where there is no list, or none that can be read."""
-    found = host.paths.get(list_path(desired, file))
+    present = host.paths.get(list_path(desired, file))
     try:
-        return crl.serials(found.content) if found and found.content else frozenset()
+        return crl.serials(present.content) if present and present.content else frozenset()
     except ValueError:
         return frozenset()
 
@@ -291,8 +295,11 @@ def bundle_paths(desired: DesiredState) -> tuple[str, ...]:
 def _title(desired: DesiredState, spec: HostSpec, host: HostState) -> str:
     current = desired.cluster.paths.certificates
     wanted = {link.path: link.target for link in spec.links}[current]
-    bad = list(damaged(desired, spec, host))
-    if bad and not any(file.path in host.paths for file in split_off_pki(desired, spec)[0].files):
+    faults = list(damaged(desired, spec, host))
+    certificates, _ = split_off_pki(desired, spec)
+    if faults and not any(file.path in host.paths for file in certificates.files):
         # All missing, or never observed: a plan of several states knows only the files of the first one.
         return f"install the certificates pki/{wanted} if they are missing"
-    return f"fix the certificates: {', '.join(bad)}" if bad else f"switch to the certificates pki/{wanted}"
+    return (
+        f"fix the certificates: {', '.join(faults)}" if faults else f"switch to the certificates pki/{wanted}"
+    )

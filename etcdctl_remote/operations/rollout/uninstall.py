@@ -24,7 +24,7 @@ OURS = (Data.MEMBER, Data.NO_LOG, Data.EMPTY)
 def installed(cluster: ClusterSpec) -> dict[str, tuple[str, ...]]:
     """Name what we put on a host, besides the release."""
     paths = cluster.paths
-    found = (
+    our_paths = (
         *(f"{paths.bin}/{name}" for name in ("etcd", "etcdctl", "etcdutl", "etcdctl.sh")),
         paths.certificates,
         paths.etcdctl_env,
@@ -37,7 +37,7 @@ def installed(cluster: ClusterSpec) -> dict[str, tuple[str, ...]]:
         *schedule.installed(cluster),
         *_directories(cluster),
     )
-    return {node.name: found for node in cluster.nodes}
+    return {node.name: our_paths for node in cluster.nodes}
 
 
 def uninstall_steps(
@@ -54,15 +54,20 @@ def uninstall_steps(
                 _delete(cluster, host, path) if delete_data else move_aside(cluster, host, path, stamp)
             )
     releases = tuple(map(Layout.release, sorted(host.releases)))
-    others = (Layout.UNIT, *schedule.installed(cluster), *_directories(cluster))
-    files = tuple(path for path in installed(cluster)[host.node] if path in host.paths and path not in others)
+    handled_separately = (Layout.UNIT, *schedule.installed(cluster), *_directories(cluster))
+    files = tuple(
+        path
+        for path in installed(cluster)[host.node]
+        if path in host.paths and path not in handled_separately
+    )
     if files or releases:
-        taken = (*releases, *files)
+        removed = (*releases, *files)
         pki = cluster.paths.pki
-        title = f"remove {', '.join(pki if path == cluster.paths.certificates else path for path in taken)}"
-        taken += () if for_undo else (Layout.LAST_CHANGE,)
+        title = f"remove {', '.join(pki if path == cluster.paths.certificates else path for path in removed)}"
+        if not for_undo:
+            removed += (Layout.LAST_CHANGE,)
         parents = (pki, cluster.paths.config, Layout.RELEASES, Layout.OWN)
-        steps.append(Remove(host.node, title, taken, parents, certificates=pki))
+        steps.append(Remove(host.node, title, removed, parents, certificates=pki))
     if Layout.UNIT in host.paths:
         steps.append(ForgetUnit(host.node))
     return steps
@@ -71,7 +76,14 @@ def uninstall_steps(
 def move_aside(cluster: ClusterSpec, host: HostState, path: str, stamp: str) -> MoveAside:
     """Return the step that moves etcd's files in one directory aside."""
     within = is_link(host, path) or has_other_files(host, path)
-    return MoveAside(host.node, path, stamp, identity_of(cluster, host), within, _holds(cluster, host, path))
+    return MoveAside(
+        host.node,
+        path,
+        stamp,
+        whose=identity_of(cluster, host),
+        within=within,
+        holds=_holds(cluster, host, path),
+    )
 
 
 def _delete(cluster: ClusterSpec, host: HostState, path: str) -> DeleteData:
@@ -82,7 +94,8 @@ def _delete(cluster: ClusterSpec, host: HostState, path: str) -> DeleteData:
 
 
 def _holds(cluster: ClusterSpec, host: HostState, path: str) -> Holds:
-    return "wal" if path in (cluster.paths.wal, host.installed and host.installed.wal) else "member"
+    installed_wal = host.installed.wal if host.installed else None
+    return "wal" if path in (cluster.paths.wal, installed_wal) else "member"
 
 
 def _directories(cluster: ClusterSpec) -> Iterator[str]:
@@ -98,8 +111,8 @@ def unschedule_steps(cluster: ClusterSpec, host: HostState) -> Iterator[ForgetTi
 
 def kept_log_files(cluster: ClusterSpec, names: Collection[str]) -> Iterator[str]:
     """Name the log files that are kept. They are the only history, and the next cluster appends to them."""
-    found = dict.fromkeys(
+    log_files = dict.fromkeys(
         path for node in cluster.nodes if node.name in names for path in logs.files(node.settings)
     )
-    if found:
-        yield f"etcd's log files are kept: {', '.join(found)}"
+    if log_files:
+        yield f"etcd's log files are kept: {', '.join(log_files)}"

@@ -41,13 +41,13 @@ def converged(desired: DesiredState, session: Session) -> ClusterState:
     work, so it is left to the next run.
     """
     desired = replace(desired, generation=session.certs.prepare())
-    state, left = look_again(lambda: _left(desired, session), lambda found: found[1])
-    if left:
+    state, remaining = look_again(lambda: _observe_and_plan(desired, session), _has_steps)
+    if remaining:
         raise Failed(
             Coded("not-in-plan", "the plan ran, but some hosts still differ from the inventory"),
             "these steps were not confirmed, so they were not run. See `status`, then run the task again; "
             "if it has nothing to do, run `deploy`",
-            left.by_host,
+            remaining.by_host,
             rerun=True,
         )
     return state
@@ -56,13 +56,18 @@ def converged(desired: DesiredState, session: Session) -> ClusterState:
 def refuse_stalled(session: Session, state: ClusterState) -> None:
     """Fail if a member is running but unhealthy."""
     state = session.observer.examined(state)
-    if found := {name: describe_unhealthy(session.cluster, state, name) for name in state.stalled}:
+    if reasons := {name: describe_unhealthy(session.cluster, state, name) for name in state.stalled}:
         raise Failed(
-            "the deploy ran, but not every member is healthy", "follow the advice for each host", found
+            "the deploy ran, but not every member is healthy", "follow the advice for each host", reasons
         )
 
 
-def _left(desired: DesiredState, session: Session) -> tuple[ClusterState, Plan]:
+def _has_steps(outcome: tuple[ClusterState, Plan]) -> bool:
+    _, remaining = outcome
+    return bool(remaining)
+
+
+def _observe_and_plan(desired: DesiredState, session: Session) -> tuple[ClusterState, Plan]:
     """Observe, and plan what is left; a refusal says that the deploy ran."""
     state = settled(session, paths(desired))
     try:

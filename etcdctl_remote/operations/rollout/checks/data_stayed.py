@@ -20,13 +20,17 @@ def data_stayed(
     """
 
     def gate(later: ClusterState) -> str | None:
-        changed = [what for name in nodes if (what := _changed(desired, name, state, later))]
-        return "; ".join(changed) or (also(later) if also else None)
+        changed = [what for name in nodes if (what := _describe_change(desired, name, state, later))]
+        if changed:
+            return "; ".join(changed)
+        return also(later) if also else None
 
     return gate
 
 
-def _changed(desired: DesiredState | None, name: str, state: ClusterState, later: ClusterState) -> str | None:
+def _describe_change(
+    desired: DesiredState | None, name: str, state: ClusterState, later: ClusterState
+) -> str | None:
     """Describe how a host's data directories changed, unless its own etcd changed them."""
     if name not in later.hosts:
         return f"{name}: {later.why_unseen(name)}"
@@ -37,14 +41,14 @@ def _changed(desired: DesiredState | None, name: str, state: ClusterState, later
     ours = desired is not None and after.token == desired.generation.token
     own_start = ours and (after.unit.running or not before.unit.stopped)
     log_inside = bool(after.installed and after.installed.wal.startswith(f"{after.installed.data}/"))
-    for was, is_ in ((before.data, after.data), (before.wal, after.wal)):
-        if is_ is Data.NO_LOG and not after.unit.running:
+    for old, new in ((before.data, after.data), (before.wal, after.wal)):
+        if new is Data.NO_LOG and not after.unit.running:
             return (
                 f"{name}: its first start was interrupted again; the next run moves the leftover files aside"
             )
-        grown = is_.blank or is_ is Data.NO_LOG or (is_ is Data.MEMBER and own_start)
-        new_others = is_ is Data.OTHER and was in (Data.ABSENT, Data.EMPTY) and not log_inside
-        fresh = (was.blank or was is Data.NO_LOG) and grown and not new_others
-        if not (was is is_ or fresh):
-            return f'{name}: the state of its data directory changed from "{was}" to "{is_}"'
+        expected = new.blank or new is Data.NO_LOG or (new is Data.MEMBER and own_start)
+        foreign_files_appeared = new is Data.OTHER and old in (Data.ABSENT, Data.EMPTY) and not log_inside
+        harmless = (old.blank or old is Data.NO_LOG) and expected and not foreign_files_appeared
+        if not (old is new or harmless):
+            return f'{name}: the state of its data directory changed from "{old}" to "{new}"'
     return None

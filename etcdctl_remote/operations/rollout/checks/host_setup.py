@@ -35,40 +35,41 @@ def unfit_data_directory(desired: DesiredState, state: ClusterState) -> dict[str
 def data_directory_faults(cluster: ClusterSpec, host: HostState) -> Iterator[str]:
     """Say why a directory cannot be given to etcd's user.
 
-    One without etcd in its path may be mainly for others. Between two users other than root, all files of the former
-    owner would change hands. It may be a link. A missing target is never created: its disk may just not be mounted.
+    A directory that holds other files is refused if its path lacks "etcd", because it may be mainly for those files.
+    It is also refused if it would pass between two users other than root, because the former owner would lose all files.
+    The missing target of a link is never created: its disk may just not be mounted.
     """
     user = cluster.user
     for path in cluster.paths.directories:
-        there = host.paths.get(f"{path}/.")
+        folder = host.paths.get(f"{path}/.")
         if not is_link(host, path):
-            shared = there and there.others and there.owner != user and not there.orphan
-            if there and shared and ("etcd" not in path or "root" not in (there.owner, user)):
+            shared = folder and folder.others and folder.owner != user and not folder.orphan
+            if folder and shared and ("etcd" not in path or "root" not in (folder.owner, user)):
                 yield (
-                    f"{path} belongs to {there.owner} and also holds {there.others[0]}, so it is not given to {user}: "
+                    f"{path} belongs to {folder.owner} and also holds {folder.others[0]}, so it is not given to {user}: "
                     "move all that is not etcd's elsewhere"
                 )
             continue
         link = f"{path} is a symbolic link to {host.paths[path].target}"
-        if there is None:
+        if folder is None:
             yield (
                 f"{link}, but there is no such directory: mount its disk. If the disk is lost, run "
                 f"`sudo rm {path}`, then run the task again"
             )
-        elif there.owner != user and (there.others or host.paths[path].target in SYSTEM):
+        elif folder.owner != user and (folder.others or host.paths[path].target in SYSTEM):
             yield (
                 f"{link}, which is not only etcd's, and etcd needs it to itself (owner {user}, mode 0700): put the "
                 "data into a directory of its own there, and link to that"
             )
-        elif there.owner not in (user, "root") and not there.orphan:
+        elif folder.owner not in (user, "root") and not folder.orphan:
             yield (
-                f"{link}, which belongs to {there.owner}: if that directory is only for etcd, run "
+                f"{link}, which belongs to {folder.owner}: if that directory is only for etcd, run "
                 f"`sudo chown -R {user}: {path}/`, then run the task again"
             )
 
 
 def digest_cleared(desired: DesiredState, state: ClusterState) -> dict[str, str]:
-    """Without the digest in its environment, we cannot know what a process was started with.
+    """Find drop-ins that clear the digest. Without it, we cannot know what a process was started with.
 
     Only a ready process counts: one that keeps failing may have exited before its environment was read.
     """
@@ -90,18 +91,18 @@ def guard_cleared(desired: DesiredState, state: ClusterState) -> dict[str, str]:
 
 
 def unguarded(state: ClusterState) -> dict[str, str]:
-    """Find the drop-ins that disable the guard."""
+    """Find the drop-ins that would let a member start without its data."""
     return {
-        name: f"a drop-in disables the check that keeps a member from starting without its data: {_take_out(lines)}"
+        name: f"a drop-in disables the check that keeps a member from starting without its data: {_advise_removal(lines)}"
         for name, host in state.hosts.items()
         if (lines := [line for line in host.emptied if _guards(line.key, host)])
     }
 
 
 def first_start_cleared(desired: DesiredState, state: ClusterState) -> dict[str, str]:
-    """Without this setting, a founding member looks for a cluster to join and finds none."""
+    """Find drop-ins that clear `FIRST_START_KEYS`: a founding member would look for a cluster to join."""
     return {
-        name: f"a drop-in clears the setting that etcd needs for its first start: {_take_out(lines)}"
+        name: f"a drop-in clears the setting that etcd needs for its first start: {_advise_removal(lines)}"
         for name, host in state.hosts.items()
         if host.data is not Data.MEMBER and not host.marker
         if (lines := [line for line in host.emptied if line.key in FIRST_START_KEYS])
@@ -109,11 +110,11 @@ def first_start_cleared(desired: DesiredState, state: ClusterState) -> dict[str,
 
 
 def _guards(key: str, host: HostState) -> bool:
-    """Newer systemd skips `Assert…` at an automatic restart, so there `ExecStartPre` repeats the check."""
+    """Whether a key checks the marker. Newer systemd skips `Assert…` at a restart, so `ExecStartPre` checks too."""
     return key not in FIRST_START_KEYS or (key == "ExecStartPre" and host.systemd > ASSERTS)
 
 
-def _take_out(lines: list[ClearedKey]) -> str:
+def _advise_removal(lines: list[ClearedKey]) -> str:
     return f"remove the empty setting {' and '.join(map(str, lines))} (it is not needed for adding lines)"
 
 
@@ -121,23 +122,23 @@ def _take_out(lines: list[ClearedKey]) -> str:
 def overridden(desired: DesiredState, state: ClusterState) -> dict[str, str]:
     """Settings outside our unit outlast a deploy, and would change the member at its next start."""
     return {
-        name: "; ".join(left)
+        name: "; ".join(lasting)
         for name, host in state.hosts.items()
-        if (left := [str(each) for each in host.overrides if not each.by_deploy])
+        if (lasting := [str(override) for override in host.overrides if not override.by_deploy])
     }
 
 
 def masked(desired: DesiredState, state: ClusterState) -> dict[str, str]:
-    """etcd was masked on purpose, and writing the unit would silently undo that."""
+    """Find hosts where etcd is masked. That was done on purpose, and writing the unit would silently undo it."""
     return {
         name: describe_masked(host) for name, host in state.hosts.items() if host.unit.enabled == "masked"
     }
 
 
 def user_missing(desired: DesiredState, state: ClusterState) -> dict[str, str]:
-    """A user that is created again may get another id, and the running etcd would lose access to its files."""
+    """Find members that run without their user. A new user may get another id, which would lock etcd out."""
     running = (host for host in state.hosts.values() if host.unit.running)
-    return {host.node: str(found) for host in running for found in missing_account(host)}
+    return {host.node: str(obstacle) for host in running for obstacle in missing_account(host)}
 
 
 def log_directory_unwritable(desired: DesiredState, state: ClusterState) -> dict[str, str]:
@@ -152,9 +153,9 @@ def log_directory_unwritable(desired: DesiredState, state: ClusterState) -> dict
 def log_directory_faults(user: str, settings: Mapping[str, str], host: HostState) -> Iterator[str]:
     """etcd does not start if it cannot create its log file, and we do not change other programs' directories."""
     for path in logs.directories(settings):
-        if (seen := host.paths.get(path)) and not seen.takes_files_of(user):
+        if (folder := host.paths.get(path)) and not folder.takes_files_of(user):
             yield (
-                f"the user {user} cannot create a log file in {path} ({seen.owner}:{seen.group} {seen.mode:04o}). Set "
+                f"the user {user} cannot create a log file in {path} ({folder.owner}:{folder.group} {folder.mode:04o}). Set "
                 f"another directory in `log-outputs`. Or, if the directory is only for etcd, run `sudo rmdir {path}` "
                 f"(deploy creates it again), or `sudo chown -R {user}: {path}` if it already holds etcd's logs"
             )
@@ -165,24 +166,23 @@ def shared_directory_unfit(desired: DesiredState, state: ClusterState) -> dict[s
     config = desired.cluster.paths.config
     user = desired.cluster.user
     token = desired.generation.token
-    found = [
-        (name, path, seen)
-        for name, host in state.hosts.items()
-        if not may_change(desired.cluster, host, token)
-        for path in (Layout.RELEASES, config, desired.cluster.paths.pki)
-        if (seen := host.paths.get(path)) and seen.others and not (seen.orphan or seen.holds_files_for(user))
-    ]
-    return {
-        name: f"{path} holds other files ({', '.join(seen.others)}), so etcdctl-remote does not change its owner and "
-        f"mode ({seen.owner}:{seen.group} {seen.mode:04o}). It must be owned by root, writable only by root, and "
-        f"accessible to {user}: "
-        + (
-            f"run `sudo chown root: {path}` and `sudo chmod 755 {path}`"
-            if path == Layout.RELEASES
-            else "choose another `paths.config`"
-        )
-        for name, path, seen in found
-    }
+    reasons = {}
+    for name, host in state.hosts.items():
+        if may_change(desired.cluster, host, token):
+            continue
+        for path in (Layout.RELEASES, config, desired.cluster.paths.pki):
+            folder = host.paths.get(path)
+            if folder is None or not folder.others or folder.orphan or folder.holds_files_for(user):
+                continue
+            fix = "choose another `paths.config`"
+            if path == Layout.RELEASES:
+                fix = f"run `sudo chown root: {path}` and `sudo chmod 755 {path}`"
+            reasons[name] = (
+                f"{path} holds other files ({', '.join(folder.others)}), so etcdctl-remote does not change its owner and "
+                f"mode ({folder.owner}:{folder.group} {folder.mode:04o}). It must be owned by root, writable only by root, "
+                f"and accessible to {user}: {fix}"
+            )
+    return reasons
 
 
 SETUP = (

@@ -63,14 +63,14 @@ def describe_adoption(hosts: Mapping[str, HostState]) -> Coded | None:
     theirs = [
         f"{name} ({host.old_unit or 'its own unit'})" for name, host in hosts.items() if name not in ours
     ]
-    said = f"the old installation manages {', '.join(theirs)}, and etcdctl-remote {', '.join(ours) or 'no member'}"
-    return Coded("adoption-unfinished", f"an adoption has not finished: {said}")
+    message = f"the old installation manages {', '.join(theirs)}, and etcdctl-remote {', '.join(ours) or 'no member'}"
+    return Coded("adoption-unfinished", f"an adoption has not finished: {message}")
 
 
 def refuse_adoption(hosts: Mapping[str, HostState]) -> None:
     """Refuse any other change while an adoption is unfinished: it would act on the wrong unit."""
-    if said := describe_adoption(hosts):
-        raise unchanged(Refused(said, CONTINUE))
+    if message := describe_adoption(hosts):
+        raise unchanged(Refused(message, CONTINUE))
 
 
 def refuse_early_repair(cluster: ClusterSpec, hosts: Mapping[str, HostState]) -> None:
@@ -104,8 +104,8 @@ def foreign_process(desired: DesiredState, state: ClusterState) -> dict[str, str
 @reports("not-ours")
 def other_cluster(desired: DesiredState, state: ClusterState) -> dict[str, str]:
     cluster = desired.cluster
-    held = desired.generation
-    return {name: ownership.wrong_identity_reason(cluster, held, state, name) for name in state.hosts}
+    generation = desired.generation
+    return {name: ownership.wrong_identity_reason(cluster, generation, state, name) for name in state.hosts}
 
 
 @reports("unknown-data")
@@ -121,12 +121,12 @@ def foreign_to_restore(desired: DesiredState, state: ClusterState) -> dict[str, 
     """
     token = desired.generation.token
     cluster = desired.cluster
-    found = {}
+    reasons = {}
     for name, host in state.hosts.items():
         restoring = cluster.paths.restore_note in host.paths and Data.UNKNOWN not in (host.data, host.wal)
         data = "" if host.token == token or restoring else _foreign_data(desired, state, name)
-        found[name] = ownership.other_cluster_reason(cluster, host, token) or data
-    return found
+        reasons[name] = ownership.other_cluster_reason(cluster, host, token) or data
+    return reasons
 
 
 def _foreign_data(desired: DesiredState, state: ClusterState, name: str) -> str:
@@ -137,7 +137,9 @@ def _foreign_data(desired: DesiredState, state: ClusterState, name: str) -> str:
     if not listed or host.data is not Data.MEMBER or host.installed or host.marker or host.foreign:
         return ownership.foreign_data_reason(desired.cluster, host, desired.generation.token)
     paths = desired.cluster.paths
-    old = {paths.data: "member"} | ({paths.wal: "*wal"} if paths.wal else {})
+    old = {paths.data: "member"}
+    if paths.wal:
+        old[paths.wal] = "*wal"
     aside = " && ".join(
         f"mkdir -m 700 {path}/moved-aside.old && mv {path}/{what} {path}/moved-aside.old/"
         for path, what in old.items()
@@ -161,41 +163,54 @@ def two_clusters(desired: DesiredState, state: ClusterState) -> dict[str, str]:
 @reports("wrong-data")
 def former_member(names: Collection[str], desired: DesiredState, state: ClusterState) -> dict[str, str]:
     """A member that was removed or has lost its data cannot rejoin under its old id."""
-    seen = {}
-    for name, host in ((name, state.hosts[name]) for name in names):
-        mine = at(state.members, desired.cluster.peer_url(desired.cluster.node(name)))
-        marked = host.marker.member_id if host.marker else host.member_id
-        if host.data is Data.MEMBER and marked is not None and (mine is None or mine.id != marked):
-            seen[name] = (
-                f"has the data of member {marked:x}, which is not in the member list: run "
+    reasons = {}
+    for name in names:
+        host = state.hosts[name]
+        listed = at(state.members, desired.cluster.peer_url(desired.cluster.node(name)))
+        claimed_id = host.marker.member_id if host.marker else host.member_id
+        if (
+            host.data is Data.MEMBER
+            and claimed_id is not None
+            and (listed is None or listed.id != claimed_id)
+        ):
+            reasons[name] = (
+                f"has the data of member {claimed_id:x}, which is not in the member list: run "
                 f"`replace-node --name {name}` to move this data aside and add it as a new member"
             )
-        elif mine and lost_data(mine, host):
-            seen[name] = (
-                f"was member {mine.id:x}, but {data_loss.describe_missing(desired.cluster, host)}. "
+        elif listed and lost_data(listed, host):
+            reasons[name] = (
+                f"was member {listed.id:x}, but {data_loss.describe_missing(desired.cluster, host)}. "
                 f"Run `replace-node --name {name}`. If its disk is just not mounted, mount it instead"
             )
-    return seen
+    return reasons
+
+
+def _former_id(cluster: ClusterSpec, state: ClusterState, name: str) -> int | None:
+    """Return the id under which a node's member has run; None if it never ran."""
+    if marker := state.hosts[name].marker:
+        return marker.member_id
+    member = member_of(cluster, state, cluster.node(name))
+    return member.id if member and member.started else None
 
 
 @reports("data-lost")
 def wiped(desired: DesiredState, state: ClusterState) -> dict[str, str]:
     """Find members that lost their data or log. A reinstalled host has no marker, so the member list counts too."""
     paths = desired.cluster.paths
-    seen = {}
+    reasons = {}
     for name, host in state.hosts.items():
         lost = [(paths.data, host.data)] if host.data is not Data.MEMBER else []
-        lost += [(paths.wal, host.wal)] if paths.wal and host.wal is not Data.MEMBER else []
-        member = None if host.marker else member_of(desired.cluster, state, desired.cluster.node(name))
-        id = host.marker.member_id if host.marker else member.id if member and member.started else None
+        if paths.wal and host.wal is not Data.MEMBER:
+            lost.append((paths.wal, host.wal))
+        member_id = _former_id(desired.cluster, state, name)
         if lost and data_loss.runs_without_data(desired.cluster, host):
-            seen[name] = data_loss.runs_without_data_advice(desired.cluster, state, host)
+            reasons[name] = data_loss.runs_without_data_advice(desired.cluster, state, host)
         elif lost and (fix := hidden_data(host)):
-            seen[name] = f"was a member, but {fix}"
-        elif lost and id is not None:
+            reasons[name] = f"was a member, but {fix}"
+        elif lost and member_id is not None:
             what = " and ".join(f"{path} {data_loss.HOLDS[data]}" for path, data in lost)
             fix = data_loss.advise_replacement(desired.cluster, state, name)
             if state.uncertain:
                 fix = f"replace it with {command_for_lost_data(host)}"
-            seen[name] = f"was member {id:x}, but {what}. {data_loss.NEVER_START} {fix}"
-    return seen
+            reasons[name] = f"was member {member_id:x}, but {what}. {data_loss.NEVER_START} {fix}"
+    return reasons

@@ -24,19 +24,19 @@ def interrupted(desired: DesiredState, state: ClusterState) -> dict[str, str]:
 def unexplained(desired: DesiredState, state: ClusterState) -> dict[str, str]:
     """Return the differences that no unfinished task explains: the usual advice could undo such a task."""
     pending = interrupted(desired, state)
-    return {name: what for name, what in undeployable(desired, state).items() if name not in pending}
+    return {name: reason for name, reason in undeployable(desired, state).items() if name not in pending}
 
 
 def undeployable(desired: DesiredState, state: ClusterState) -> dict[str, str]:
     """Return the differences that the plan does not resolve; a wrong address comes before all others."""
-    going = moving(desired, state)
-    found = {name: what for name, what in differences(desired, state).items() if name not in going}
-    away = misplaced_voters(desired.cluster, state)
-    return {name: what for name, what in found.items() if name in away} or found
+    movers = moving(desired, state)
+    unresolved = {name: reason for name, reason in differences(desired, state).items() if name not in movers}
+    misplaced = misplaced_voters(desired.cluster, state)
+    return {name: reason for name, reason in unresolved.items() if name in misplaced} or unresolved
 
 
 def moving(desired: DesiredState, state: ClusterState) -> dict[str, Member]:
-    """Find the voters that get a new peer URL: those in `want.moving`, and all whose port changes."""
+    """Find the voters that get a new peer URL: those in `desired.moving`, and all whose port changes."""
     return {
         name: member
         for name, member in misplaced_voters(desired.cluster, state).items()
@@ -46,26 +46,27 @@ def moving(desired: DesiredState, state: ClusterState) -> dict[str, Member]:
 
 def misplaced_voters(cluster: ClusterSpec, state: ClusterState) -> dict[str, Member]:
     """Find the voters that are listed at another peer URL than the inventory gives their nodes."""
-    found = ((node, member_of(cluster, state, node)) for node in cluster.nodes)
-    return {
-        node.name: member
-        for node, member in found
-        if member
-        and member.started
-        and not member.learner
-        and peer_url(cluster, node) not in ("", *member.peer_urls)
-    }
+    misplaced = {}
+    for node in cluster.nodes:
+        member = member_of(cluster, state, node)
+        if member is None or not member.started or member.learner:
+            continue
+        if peer_url(cluster, node) not in ("", *member.peer_urls):
+            misplaced[node.name] = member
+    return misplaced
 
 
 def refuse_misplaced(cluster: ClusterSpec, state: ClusterState) -> None:
     """Refuse while voters are not at their inventory addresses: a new member would not find them."""
-    if away := misplaced_voters(cluster, state):
+    if misplaced := misplaced_voters(cluster, state):
         raise Refused(
-            f"the inventory has a new address for {', '.join(away)}; nothing was changed",
+            f"the inventory has a new address for {', '.join(misplaced)}; nothing was changed",
             "; ".join(
-                dict.fromkeys(advise_peer_url(cluster, cluster.node(name), away[name]) for name in away)
+                dict.fromkeys(
+                    advise_peer_url(cluster, cluster.node(name), misplaced[name]) for name in misplaced
+                )
             ),
-            {name: f"is still at {' '.join(member.peer_urls)}" for name, member in away.items()},
+            {name: f"is still at {' '.join(member.peer_urls)}" for name, member in misplaced.items()},
         )
 
 
@@ -87,61 +88,61 @@ def differences(desired: DesiredState, state: ClusterState) -> dict[str, str]:
     cluster = desired.cluster
     displaced = _displaced(desired, state)
     others = [member for member in state.members if member not in displaced.values()]
-    seen: dict[str, str] = {}
+    reasons: dict[str, str] = {}
     for node in cluster.nodes:
         name = node.name
         peer = cluster.peer_url(node)
-        if (member := at(others, peer)) and (what := _unfit(desired, state, node, member)):
-            seen[name] = what
+        if (member := at(others, peer)) and (reason := _why_undeployable(desired, state, node, member)):
+            reasons[name] = reason
         elif own := displaced.get(name):
-            seen[name] = (
+            reasons[name] = (
                 f"its peer URL is {peer} in the inventory, but {' '.join(own.peer_urls)} in the member list: "
                 f"{advise_peer_url(cluster, node, own)}"
             )
         elif at(state.members, peer) is None:
-            seen[name] = f"{peer} is not in the member list: run `{_task(state, name)} --name {name}`"
+            reasons[name] = f"{peer} is not in the member list: run `{_task(state, name)} --name {name}`"
     wanted = {cluster.peer_url(node) for node in cluster.nodes}
     for member in others:
         name = member.name or f"{member.id:x}"
         if peer := next((url for url in member.peer_urls if url not in wanted), ""):
-            seen[name] = (
+            reasons[name] = (
                 f"member {member.id:x} at {peer} is not in the inventory: add it there, or run "
                 f"`remove-node --name {name}`"
             )
-    return seen
+    return reasons
 
 
-def _unfit(desired: DesiredState, state: ClusterState, node: NodeSpec, member: Member) -> str:
+def _why_undeployable(desired: DesiredState, state: ClusterState, node: NodeSpec, member: Member) -> str:
     """Say why a deploy cannot run the member that is listed at a node's address; empty if it can."""
     host = state.hosts[node.name]
-    if removed := _former(state, host):
+    if removed := _removed_member_id(state, host):
         return (
             f"is member {member.id:x} in the member list, but has the data of the removed member {removed:x}: run "
             f"`replace-node --name {node.name}` to move this data aside and add it as a new member"
         )
     blank = host.data is not Data.MEMBER and host.marker is None
-    return _unstarted(desired, state, node.name, member) if blank and not member.started else ""
+    return _why_no_first_start(desired, state, node.name, member) if blank and not member.started else ""
 
 
-def _former(state: ClusterState, host: HostState) -> int | None:
+def _removed_member_id(state: ClusterState, host: HostState) -> int | None:
     """Return the id of the removed member whose data the host has; another cluster's data is not judged here."""
     if host.written_by and host.written_by[0] not in state.cluster_ids:
         return None
     return host.holds if all(member.id != host.holds for member in state.members) else None
 
 
-def _unstarted(desired: DesiredState, state: ClusterState, name: str, member: Member) -> str:
+def _why_no_first_start(desired: DesiredState, state: ClusterState, name: str, member: Member) -> str:
     """Say why a deploy does not start a member for the first time; empty for a founding member.
 
     etcd derives the cluster id from the founding members: started with another list, it founds another cluster.
     """
-    cluster, founding = desired.bootstrap_ids(desired.cluster.node(name))
-    if member.id != founding:
+    cluster_id, founding_id = desired.bootstrap_ids(desired.cluster.node(name))
+    if member.id != founding_id:
         return (
             f"was added as member {member.id:x} but never started: "
             f"run `add-node --name {name}` to finish adding it"
         )
-    if state.cluster_ids and cluster not in state.cluster_ids:
+    if state.cluster_ids and cluster_id not in state.cluster_ids:
         return (
             "is a founding member that never started, and the inventory's nodes have changed since. Starting it now "
             f"would create a second cluster. Run `replace-node --name {name}` to add it as a new member"
@@ -157,11 +158,11 @@ def _task(state: ClusterState, name: str) -> str:
 
 def _displaced(desired: DesiredState, state: ClusterState) -> dict[str, Member]:
     """Find the nodes whose member, matched by id, has another peer URL than the inventory's."""
-    found = {}
+    displaced = {}
     for node in desired.cluster.nodes:
         host = state.hosts[node.name]
-        id = host.marker.member_id if host.marker and host.member_id is None else host.member_id
-        member = next((member for member in state.members if member.id == id), None)
+        member_id = host.marker.member_id if host.marker and host.member_id is None else host.member_id
+        member = next((member for member in state.members if member.id == member_id), None)
         if member and desired.cluster.peer_url(node) not in member.peer_urls:
-            found[node.name] = member
-    return found
+            displaced[node.name] = member
+    return displaced

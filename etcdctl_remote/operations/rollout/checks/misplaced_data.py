@@ -21,11 +21,11 @@ BACK = f"change the inventory back to match the host. To move data, see {MOVING}
 
 def misplaced(desired: DesiredState, state: ClusterState) -> dict[str, str]:
     """Explain for each host why a deploy would separate the member from its data."""
-    later = deferred(desired, state)
+    postponed = deferred(desired, state)
     return {
-        name: what
+        name: reason
         for name in state.hosts
-        if name not in later and (what := _misplaced(desired.cluster, state, name))
+        if name not in postponed and (reason := _why_misplaced(desired.cluster, state, name))
     }
 
 
@@ -33,11 +33,15 @@ def deferred(desired: DesiredState, state: ClusterState) -> dict[str, str]:
     """Return the replacements to postpone while other members are down: etcd adds no member meanwhile."""
     if not desired.defer_replacements:
         return {}
-    found = {
-        name: what for name, host in state.hosts.items() if (what := _elsewhere(desired.cluster, state, host))
+    replacements = {
+        name: reason
+        for name, host in state.hosts.items()
+        if (reason := _advise_replacement(desired.cluster, state, host))
     }
-    down = any(not host.health.serves_reads for name, host in state.hosts.items() if name not in found)
-    return found if down else {}
+    others_down = any(
+        not host.health.serves_reads for name, host in state.hosts.items() if name not in replacements
+    )
+    return replacements if others_down else {}
 
 
 def retrying_elsewhere(state: ClusterState) -> tuple[str, ...]:
@@ -54,26 +58,26 @@ def retrying_elsewhere(state: ClusterState) -> tuple[str, ...]:
     )
 
 
-def without(todo: Plan, later: Mapping[str, str]) -> Plan:
+def without(plan: Plan, postponed: Mapping[str, str]) -> Plan:
     """Drop the steps for these hosts, and add a note for each."""
     stages = (
-        replace(stage, steps=tuple(step for step in stage.steps if step.host not in later))
-        for stage in todo.stages
+        replace(stage, steps=tuple(step for step in stage.steps if step.host not in postponed))
+        for stage in plan.stages
     )
-    notes = (f"{name} is skipped for now: {what}" for name, what in later.items())
-    return replace(todo, stages=tuple(each for each in stages if each.steps), notes=(*todo.notes, *notes))
+    notes = (f"{name} is skipped for now: {reason}" for name, reason in postponed.items())
+    return replace(plan, stages=tuple(each for each in stages if each.steps), notes=(*plan.notes, *notes))
 
 
-def _misplaced(cluster: ClusterSpec, state: ClusterState, name: str) -> str | None:
+def _why_misplaced(cluster: ClusterSpec, state: ClusterState, name: str) -> str | None:
     host = state.hosts[name]
     if Data.MEMBER not in (host.data, host.wal):
         return None
     if host.wrong_dir and host.wrong_dir.by:
         return str(missing_files(host))
-    return _elsewhere(cluster, state, host) or moved(cluster, host)
+    return _advise_replacement(cluster, state, host) or moved(cluster, host)
 
 
-def _elsewhere(cluster: ClusterSpec, state: ClusterState, host: HostState) -> str:
+def _advise_replacement(cluster: ClusterSpec, state: ClusterState, host: HostState) -> str:
     """Advise replacing a member that has continued in another directory."""
     if Data.MEMBER not in (host.data, host.wal) or (host.wrong_dir and host.wrong_dir.by):
         return ""
@@ -85,11 +89,18 @@ def _elsewhere(cluster: ClusterSpec, state: ClusterState, host: HostState) -> st
 
 
 def _outdated_data(host: HostState, place: str) -> str:
-    """The old data lacks the writes that the member has acknowledged since, so it must not go back to it."""
-    seen = f"etcd has been running with its data in {place}, so any data in other directories is out of date"
+    """Advise a member that has run in another directory. Its old data lacks acknowledged writes, so it cannot return."""
+    problem = (
+        f"etcd has been running with its data in {place}, so any data in other directories is out of date"
+    )
     if host.members and len(host.members) == 1:
-        return f"{seen}. No other member has that data: move it to the inventory's directories as in {MOVING}"
-    return f"{seen}. Run `replace-node --name {host.node}` to add it as a new member that uses the inventory's directories"
+        return (
+            f"{problem}. No other member has that data: move it to the inventory's directories as in {MOVING}"
+        )
+    return (
+        f"{problem}. Run `replace-node --name {host.node}` to add it as a new member "
+        "that uses the inventory's directories"
+    )
 
 
 def _some_in_place(cluster: ClusterSpec, state: ClusterState) -> bool:
@@ -106,8 +117,8 @@ def in_place(cluster: ClusterSpec, host: HostState) -> bool:
 
 def moved(cluster: ClusterSpec, host: HostState, *, links: bool = False) -> str | None:
     """List the paths that differ between the installed etcd and the inventory; with `links`, `paths.bin` too."""
-    found = list(_differences(cluster, host, links=links))
-    return f"{', '.join(found)}: {BACK}" if found else None
+    differences = list(_differences(cluster, host, links=links))
+    return f"{', '.join(differences)}: {BACK}" if differences else None
 
 
 def _differences(cluster: ClusterSpec, host: HostState, *, links: bool) -> Iterator[str]:
@@ -129,5 +140,7 @@ def _differences(cluster: ClusterSpec, host: HostState, *, links: bool) -> Itera
     if links:
         differences.append(("paths.bin", used.paths.bin, paths.bin))
     yield from (
-        f"{key} is {is_ or 'not set'} on the host" for key, is_, wanted in differences if is_ != wanted
+        f"{key} is {present or 'not set'} on the host"
+        for key, present, wanted in differences
+        if present != wanted
     )

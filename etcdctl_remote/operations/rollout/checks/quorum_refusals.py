@@ -25,7 +25,7 @@ def denied(desired: DesiredState, state: ClusterState) -> Refused:
 
 
 def stop_by_hand(desired: DesiredState, state: ClusterState, names: Collection[str]) -> Refused:
-    """The gate stops no member while there may be a quorum, not even one that has never come up."""
+    """Ask the operator to stop members. While there may be a quorum, the gate stops none, even if it never came up."""
     return Refused(
         f"{desired.cluster.name}: etcd must be stopped on {', '.join(names)} to fix its unit, but deploy stops no member "
         f"while the quorum is unknown (no clear response from {', '.join(state.uncertain)}); nothing was changed",
@@ -51,17 +51,21 @@ def lost_quorum(desired: DesiredState, state: ClusterState) -> Refused:
                 "run `start` to start the members that are down. To get access: "
                 f"{auth.advise_users(state.denied, desired.cluster.paths.etcdctl)}"
             )
-        said = f"{desired.cluster.name}: cannot determine whether there is a quorum"
-        return Refused(Coded("quorum-unknown", f"{said}; nothing was changed"), hint, reasons)
-    said = Coded("no-quorum", f"{desired.cluster.name} has lost its quorum; nothing was changed")
+        message = f"{desired.cluster.name}: cannot determine whether there is a quorum"
+        return Refused(Coded("quorum-unknown", f"{message}; nothing was changed"), hint, reasons)
+    message = Coded("no-quorum", f"{desired.cluster.name} has lost its quorum; nothing was changed")
     if majority_readdressed(desired.cluster, state):
-        return Refused(said, advise_start(desired.cluster, state), reasons)
-    enough = len(with_data(state)) >= quorum(state.size(len(desired.cluster.nodes)))
-    hint = "run `start`" if enough else advise_recovery(desired.cluster, state)
-    if enough and any(host.data is Data.MEMBER and host.installed is None for host in state.hosts.values()):
-        gone = " ".join(sorted(name for name, host in state.hosts.items() if host.data is not Data.MEMBER))
-        hint = (
-            f"put back the data of {gone}, then run `deploy`. If the data is lost, remove {gone} from the inventory "
-            f"for one deploy, which installs and starts the other members. Then replace {gone}"
+        return Refused(message, advise_start(desired.cluster, state), reasons)
+    majority_has_data = len(with_data(state)) >= quorum(state.size(len(desired.cluster.nodes)))
+    hint = "run `start`" if majority_has_data else advise_recovery(desired.cluster, state)
+    if majority_has_data and any(
+        host.data is Data.MEMBER and host.installed is None for host in state.hosts.values()
+    ):
+        without_data = " ".join(
+            sorted(name for name, host in state.hosts.items() if host.data is not Data.MEMBER)
         )
-    return Refused(said, hint, reasons)
+        hint = (
+            f"put back the data of {without_data}, then run `deploy`. If the data is lost, remove {without_data} "
+            f"from the inventory for one deploy, which installs and starts the other members. Then replace {without_data}"
+        )
+    return Refused(message, hint, reasons)

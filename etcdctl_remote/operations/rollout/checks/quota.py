@@ -13,19 +13,19 @@ from ..desired_state import DesiredState
 
 def quota_too_small(desired: DesiredState, state: ClusterState) -> dict[str, str]:
     """Find members whose quota would be lowered to less than their database needs."""
-    seen = {}
+    reasons = {}
     for node in desired.cluster.nodes:
         host = state.hosts.get(node.name)
         wanted = quota(node.settings.get(FLAG, "0"))
         if host is None or host.endpoint is None or wanted is None:
             continue
-        runs = quota_of(node, host)
-        if host.endpoint.db_size + LARGEST >= wanted and (runs is None or wanted < runs):
-            seen[node.name] = (
+        running_quota = quota_of(node, host)
+        if host.endpoint.db_size + LARGEST >= wanted and (running_quota is None or wanted < running_quota):
+            reasons[node.name] = (
                 f"its database is {size(host.endpoint.db_size)}, so with a `{FLAG}` of {size(wanted)} it would reject "
                 "all writes. Set a higher quota, or run `defrag` first if that frees enough space"
             )
-    return seen
+    return reasons
 
 
 def refuse_beyond_quota(cluster: ClusterSpec, what: str, database: int) -> None:

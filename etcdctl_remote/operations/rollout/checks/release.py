@@ -61,14 +61,14 @@ def other_minor(names: Collection[str], desired: DesiredState, state: ClusterSta
     link = desired.cluster.paths.etcd
     others = [host for name, host in state.serving.items() if name not in names]
     known = sorted({version for host in others if (version := version_of(link, host))})
-    fit = [version for version in known if version.line == known[0].line]
-    if not fit or desired.cluster.version in fit:
+    oldest_minor = [version for version in known if version.line == known[0].line]
+    if not oldest_minor or desired.cluster.version in oldest_minor:
         return {}
-    seen = (
+    reason = (
         f"members run etcd {' and '.join(map(str, known))}, but the inventory asks for {desired.cluster.version}. Set "
-        f"version {fit[-1]} in the inventory so that the node can join, then run the task again"
+        f"version {oldest_minor[-1]} in the inventory so that the node can join, then run the task again"
     )
-    return dict.fromkeys(names, seen)
+    return dict.fromkeys(names, reason)
 
 
 @reports("downgrade-unfinished")
@@ -77,35 +77,35 @@ def during_downgrade(names: Collection[str], desired: DesiredState, state: Clust
     line = version_conditions.line_of(version_conditions.going_back(state))
     if line in ("", desired.cluster.version.line):
         return {}
-    seen = (
+    reason = (
         f"etcd {desired.cluster.version} cannot join while a downgrade to {line} is in progress. Finish it with "
         f"`downgrade --to {line}`, or cancel it with `upgrade --to {desired.cluster.version}`. If a member is lost, "
         "remove it with `remove-node --name NODE` before that"
     )
-    return dict.fromkeys(names, seen)
+    return dict.fromkeys(names, reason)
 
 
 def unreleased(desired: DesiredState, state: ClusterState) -> dict[str, str]:
     """Name members that run an unreleased version, such as a release candidate or a custom build."""
     link = desired.cluster.paths.etcd
-    runs = {name: release_of(link, host) for name, host in state.hosts.items()}
+    releases = {name: release_of(link, host) for name, host in state.hosts.items()}
     return {
         name: unreleased_advice(link, release)
-        for name, release in runs.items()
+        for name, release in releases.items()
         if release and version_of(link, state.hosts[name]) is None
     }
 
 
-def unreleased_advice(link: str, odd: str) -> str:
+def unreleased_advice(link: str, release: str) -> str:
     """Advise what to do about a member that runs an unreleased version."""
-    line = ".".join(odd.split(".")[:2])
+    line = ".".join(release.split(".")[:2])
     best = (
         f"etcd {versions.newest(line)}"
         if line in versions.lines()
         else "a released version of the same minor version"
     )
     return (
-        f"runs etcd {odd}, which is not a released version (X.Y.Z). On that host, replace {link} with {best} by hand, "
+        f"runs etcd {release}, which is not a released version (X.Y.Z). On that host, replace {link} with {best} by hand, "
         "then run `sudo systemctl restart etcd`"
     )
 
@@ -134,6 +134,6 @@ def release_of(link: str, host: HostState) -> str | None:
         return host.endpoint.version
     place = host.paths.get(link)
     for path in (host.unit.program, place and place.target):
-        if found := Layout.release_of(path or ""):
-            return found
+        if release := Layout.release_of(path or ""):
+            return release
     return "" if place else None

@@ -15,26 +15,28 @@ from ....plan.steps.restore import PrepareData, SwapData
 from ....values.codes import Coded
 
 
-def refuse_unlinked_log(todo: Plan, state: ClusterState) -> None:
-    """Without its link, an adopted log looks like the files of others: it would be neither used nor moved."""
-    moving = {step.host for step in todo.steps if isinstance(step, DeleteData | MoveAside | SwapData)}
+def refuse_unlinked_log(plan: Plan, state: ClusterState) -> None:
+    """Refuse to move or delete data whose adopted log has lost its link: the log would be left behind."""
+    moving = {step.host for step in plan.steps if isinstance(step, DeleteData | MoveAside | SwapData)}
     unlinked = {
         name: hidden_data(host)
         for name, host in state.hosts.items()
         if name in moving and host.installed and host.unlinked_log
     }
     if unlinked:
-        said = Coded("needs-repair", f"the log of {', '.join(unlinked)} would be left behind")
+        message = Coded("needs-repair", f"the log of {', '.join(unlinked)} would be left behind")
         hint = (
             "put the link back. If the `*.wal` files there are not that member's, move them elsewhere instead"
         )
-        raise unchanged(Refused(said, hint, unlinked))
+        raise unchanged(Refused(message, hint, unlinked))
 
 
-def v2_dangers(cluster: ClusterSpec, hosts: Iterable[HostState], todo: Plan) -> Iterator[Coded]:
-    """New data is made from a snapshot, which holds only the keys of the v3 API."""
-    wanted = any(node.settings.get("enable-v2") == "true" for node in cluster.nodes)
-    if any(isinstance(step, PrepareData) for step in todo.steps) and (wanted or any(map(serves_v2, hosts))):
+def v2_dangers(cluster: ClusterSpec, hosts: Iterable[HostState], plan: Plan) -> Iterator[Coded]:
+    """Warn that the keys of the v2 API will be lost: new data comes from a snapshot, which has only those of v3."""
+    v2_enabled = any(node.settings.get("enable-v2") == "true" for node in cluster.nodes)
+    if any(isinstance(step, PrepareData) for step in plan.steps) and (
+        v2_enabled or any(map(serves_v2, hosts))
+    ):
         yield Coded(
             "v2-keys", "the v2 API is on, and all its keys will be lost: the new data has only those of v3"
         )

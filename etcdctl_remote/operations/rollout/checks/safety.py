@@ -47,6 +47,7 @@ def refuse_unsafe(desired: DesiredState, state: ClusterState, *, any_release: bo
     lost_certificates.refuse_lost(desired, state)
     refuse_vanished(desired, state)
     refuse_unfinished(desired.cluster, read_note(desired.cluster, state))
+    last_checks = (differences,) if any_release else (unknown_release, other_release, unexplained)
     checks: tuple[Check, ...] = (
         interrupted,
         foreign_process,
@@ -64,8 +65,7 @@ def refuse_unsafe(desired: DesiredState, state: ClusterState, *, any_release: bo
         tls_differs,
         two_schemes,
         unreleased,
-        *(() if any_release else (unknown_release, other_release)),
-        differences if any_release else unexplained,
+        *last_checks,
     )
     _refuse(f"deploy to {desired.cluster.name} would be unsafe", checks, desired, state)
 
@@ -82,10 +82,10 @@ def refuse_unfit_hosts(desired: DesiredState, state: ClusterState, names: Collec
         refuse_unreachable(replace(state, unreachable=unseen))
     lost_certificates.refuse_lost(desired, state)
     title = f"cannot add {', '.join(names)} to {desired.cluster.name}"
-    own = (foreign_process, foreign_data, other_cluster, misplaced, *host_setup.SETUP)
-    checks = [partial(_among, check, names) for check in own]
-    known = partial(former_member, names), partial(other_minor, names), partial(during_downgrade, names)
-    _refuse(title, (*checks, *known, two_clusters, unreleased, tls_differs_everywhere), desired, state)
+    host_checks = (foreign_process, foreign_data, other_cluster, misplaced, *host_setup.SETUP)
+    checks = [partial(_among, check, names) for check in host_checks]
+    join_checks = partial(former_member, names), partial(other_minor, names), partial(during_downgrade, names)
+    _refuse(title, (*checks, *join_checks, two_clusters, unreleased, tls_differs_everywhere), desired, state)
 
 
 def refuse_wiped(desired: DesiredState, state: ClusterState) -> None:
@@ -114,15 +114,15 @@ def _among(
 
 
 def _refuse(message: str, checks: Iterable[Check], desired: DesiredState, state: ClusterState) -> None:
-    seen: dict[str, list[str]] = {}
+    reasons: dict[str, list[str]] = {}
     for check in checks:
-        for host, what in check(desired, state).items():
-            if what:
-                seen.setdefault(host, []).append(what)
-    if seen:
+        for host, reason in check(desired, state).items():
+            if reason:
+                reasons.setdefault(host, []).append(reason)
+    if reasons:
         hosts = {
-            host: Coded("cloned-host", describe_clone(state, host)) or quoting(what[0], "; ".join(what))
-            for host, what in sorted(seen.items())
+            host: Coded("cloned-host", describe_clone(state, host)) or quoting(lines[0], "; ".join(lines))
+            for host, lines in sorted(reasons.items())
         }
         raise unchanged(Refused(message, "follow the advice for each host", hosts))
 
@@ -136,14 +136,14 @@ def refuse_unreachable(state: ClusterState) -> None:
 
 
 def refuse_vanished(desired: DesiredState, state: ClusterState) -> None:
-    """If a cluster once ran and no host remembers it, its data is lost or not mounted. It is never new."""
-    ran = desired.generation.formed
-    if ran is None or state.formed:
+    """Refuse a cluster that once ran, but that no host remembers. Its data is lost or not mounted."""
+    formed = desired.generation.formed
+    if formed is None or state.formed:
         return
     marker = desired.cluster.paths.marker
     raise Refused(
         f"no host shows that it was ever a member ({marker}), but certs/{desired.cluster.name} records "
-        f"{desired.cluster.name} as {ran}. A deploy would start an empty cluster; nothing was changed",
+        f"{desired.cluster.name} as {formed}. A deploy would start an empty cluster; nothing was changed",
         "if the disks are not mounted, mount them. If the data is lost, run `restore --from latest`. For a new, empty "
         f"cluster, first run `destroy --confirm {desired.cluster.name}` or move certs/{desired.cluster.name} aside",
         {

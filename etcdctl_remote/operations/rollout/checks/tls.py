@@ -23,54 +23,57 @@ def tls_differs(desired: DesiredState, state: ClusterState) -> dict[str, str]:
 
 
 def tls_differs_everywhere(desired: DesiredState, state: ClusterState) -> dict[str, str]:
-    """For a new member. A deploy that a lost host has stopped half-way must not keep it from being replaced."""
-    found = tls_differs(desired, state)
-    return found if all(found[name] for name in state.serving) else {}
+    """Report differences only if all healthy members have one, so a lost host can be replaced in mid-deploy."""
+    reasons = tls_differs(desired, state)
+    return reasons if all(reasons[name] for name in state.serving) else {}
 
 
 def _difference(desired: DesiredState, state: ClusterState, host: HostState) -> str:
     wanted = desired.cluster.tls
-    runs = host.unit.tls
+    running = host.unit.tls
     listed = host.installed.listed if host.installed else ()
-    if not state.has_quorum and wanted.peers == "on" and any("=http://" in each for each in listed):
+    if not state.has_quorum and wanted.peers == "on" and any("=http://" in entry for entry in listed):
         return "its peers do not use TLS, and turning it on needs a quorum: set `tls.peers: off`, then run `start`"
-    if runs is None:
+    if running is None:
         return ""
-    if runs.peers == "on" and wanted.peers == "off":
+    if running.peers == "on" and wanted.peers == "off":
         return "uses TLS with its peers, and that cannot be turned off again: set `tls.peers: on`"
     if not desired.enables_tls and (
-        runs.clients != wanted.clients or (runs.peers, wanted.peers) == ("off", "on")
+        running.clients != wanted.clients or (running.peers, wanted.peers) == ("off", "on")
     ):
-        return f"runs with `tls.clients: {runs.clients}` and peers {runs.peers}, unlike the inventory: run `deploy` first"
+        return (
+            f"runs with `tls.clients: {running.clients}` and peers {running.peers}, "
+            "unlike the inventory: run `deploy` first"
+        )
     return ""
 
 
 @reports("tls-differs")
 def new_without_tls(desired: DesiredState, state: ClusterState) -> dict[str, str]:
     plain = not state.formed and desired.cluster.tls != TlsSpec()
-    said = "a new cluster always has TLS: remove `tls` from the inventory. For a running etcd, use `adopt`"
-    return dict.fromkeys(state.hosts if plain else (), said)
+    reason = "a new cluster always has TLS: remove `tls` from the inventory. For a running etcd, use `adopt`"
+    return dict.fromkeys(state.hosts if plain else (), reason)
 
 
 @reports("tls-differs")
 def loses_tls(desired: DesiredState, state: ClusterState) -> dict[str, str]:
-    """For a rebuild, which writes all units anew. An inventory from before TLS would bring plain http back."""
+    """Find members that would lose TLS in a rebuild, which writes all units anew from a possibly old inventory."""
     wanted = desired.cluster.tls
     order = get_args(ClientTls)
-    found = {}
+    reasons = {}
     for name, config in state.installed.items():
-        has = state.hosts[name].unit.tls or TlsSpec(
+        present = state.hosts[name].unit.tls or TlsSpec(
             "both" if config.endpoint.startswith("https:") else "off",
-            "on" if any("=https:" in each for each in config.listed) else "off",
+            "on" if any("=https:" in entry for entry in config.listed) else "off",
         )
-        if order.index(has.clients) > order.index(wanted.clients) or (
-            wanted.plain_peers and not has.plain_peers
-        ):
-            peers = "off" if has.plain_peers else "on"
-            found[name] = (
-                f"has more TLS than the inventory: set `tls: {{clients: {has.clients}, peers: {peers}}}`"
+        clients_lose = order.index(present.clients) > order.index(wanted.clients)
+        peers_lose = wanted.plain_peers and not present.plain_peers
+        if clients_lose or peers_lose:
+            peers = "off" if present.plain_peers else "on"
+            reasons[name] = (
+                f"has more TLS than the inventory: set `tls: {{clients: {present.clients}, peers: {peers}}}`"
             )
-    return found if 2 * len(found) >= len(state.installed) else {}
+    return reasons if 2 * len(reasons) >= len(state.installed) else {}
 
 
 @reports("known-bugs")
@@ -78,8 +81,8 @@ def two_schemes(desired: DesiredState, state: ClusterState) -> dict[str, str]:
     version = desired.cluster.version
     clients = desired.cluster.tls.clients
     broken = clients in ("both", "preferred") and version < TWO_SCHEMES.get(version.line, version)
-    said = (
+    reason = (
         f"etcd {version} can fail to start with http and https on one port: set `tls.clients: off` again, run "
         f"`upgrade --to {versions.newest(version.line)}`, then set `tls.clients: {clients}`"
     )
-    return dict.fromkeys(state.hosts if broken else (), said)
+    return dict.fromkeys(state.hosts if broken else (), reason)

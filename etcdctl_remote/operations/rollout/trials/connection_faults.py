@@ -39,39 +39,43 @@ def connection_faults(
     session: Session, state: ClusterState, on_disk: Mapping[str, NodeCertificates], *, expired: bool
 ) -> ConnectionFaults:
     """Test the connections that look broken. A wrong or `expired` certificate explains every failed handshake."""
-    held = session.certs.readable()
-    if held is None and fault_tolerance.broken_links(state):
+    generation = session.certs.readable()
+    if generation is None and fault_tolerance.broken_links(state):
         return ConnectionFaults(
             (Coded("no-peer-link", f"{fault_tolerance.describe(state)}: see `logs --level warn`"),)
         )
-    if held is None or any(host.copy_of for host in state.hosts.values()):
+    if generation is None or any(host.copy_of for host in state.hosts.values()):
         return ConnectionFaults()
-    causes = dict(uncertified_addresses(session.cluster, state, on_disk)) | wrong_certificates(
-        session, on_disk
-    )
+    causes = dict(uncertified_addresses(session.cluster, state, on_disk))
+    causes |= wrong_certificates(session, on_disk)
     leaves = not (causes or expired)
-    apart = _apart(session, held, state, leaves=leaves)
-    found = (*apart, *_blocked(session, held, state, leaves=leaves))
-    names = [each for each in found if each.check == NAMES]
-    lines = [f"{each.node}: {each.message}" for each in dict.fromkeys((*names, *found))]
-    if (cut := fault_tolerance.broken_links(state)) and not (causes or names):
-        fix = "open that port" if apart else f"see `logs --node {min(link.one for link in cut)}`"
+    link_faults = _test_broken_links(session, generation, state, leaves=leaves)
+    findings = (*link_faults, *_test_unhealthy_members(session, generation, state, leaves=leaves))
+    name_faults = [finding for finding in findings if finding.check == NAMES]
+    lines = [f"{finding.node}: {finding.message}" for finding in dict.fromkeys((*name_faults, *findings))]
+    if (cut := fault_tolerance.broken_links(state)) and not (causes or name_faults):
+        fix = "open that port" if link_faults else f"see `logs --node {min(link.one for link in cut)}`"
         lines.insert(0, f"{fault_tolerance.describe(state)}: {fix}")
     advice = (*dict.fromkeys(causes.values()), *coded("no-peer-link", lines))
-    return ConnectionFaults(advice, (*causes, *(state.stalled if names else ())))
+    return ConnectionFaults(advice, (*causes, *(state.stalled if name_faults else ())))
 
 
-def _apart(session: Session, held: Generation, state: ClusterState, *, leaves: bool) -> tuple[Finding, ...]:
+def _test_broken_links(
+    session: Session, generation: Generation, state: ClusterState, *, leaves: bool
+) -> tuple[Finding, ...]:
     """Test the peer port between healthy members that have no link."""
-    nodes = {
-        name for cut in fault_tolerance.broken_links(state) for name in (cut.one, cut.other)
-    } & state.hosts.keys()
+    ends = {name for link in fault_tolerance.broken_links(state) for name in (link.one, link.other)}
+    nodes = ends & state.hosts.keys()
     if not nodes:
         return ()
-    return checks.cut_off(session.cluster, held, session.fleet, nodes, list(state.serving), leaves=leaves)
+    return checks.cut_off(
+        session.cluster, generation, session.fleet, nodes, list(state.serving), leaves=leaves
+    )
 
 
-def _blocked(session: Session, held: Generation, state: ClusterState, *, leaves: bool) -> tuple[Finding, ...]:
+def _test_unhealthy_members(
+    session: Session, generation: Generation, state: ClusterState, *, leaves: bool
+) -> tuple[Finding, ...]:
     """Test the peer connections of members that run, are unhealthy, and have no fault on their own host."""
     running = [
         name
@@ -82,6 +86,6 @@ def _blocked(session: Session, held: Generation, state: ClusterState, *, leaves:
     if not unhealthy or len(running) < quorum(state.size(len(session.cluster.nodes))):
         return ()
     fleet = replace(session.fleet, hosts={name: session.fleet.hosts[name] for name in running})
-    found = checks.cut_off(session.cluster, held, fleet, unhealthy, leaves=leaves)
+    findings = checks.cut_off(session.cluster, generation, fleet, unhealthy, leaves=leaves)
     # Every finding of a host has all of that host's firewall commands.
-    return tuple({(finding.node, finding.check): finding for finding in found}.values())
+    return tuple({(finding.node, finding.check): finding for finding in findings}.values())

@@ -14,6 +14,7 @@ from ....errors import Refused
 from ....local.background import started
 from ....observed.certificates.wire import shown
 from ....observed.diagnosis.new_address import lost_address
+from ....observed.member.member_state import Served
 from ....observed.member.ports import as_running
 from ....observed.state import ClusterState, HostState
 from ....pki import chain
@@ -38,17 +39,17 @@ def refuse_rejected_leaves(
 
     A node in `restarting` may restart only to trust other CAs, so it is tested only if its certificates change.
     """
-    every = (*nodes, *restarting)
-    refuse_invalid_leaves(desired, state, every)
-    held = session.certs.held()
+    all_nodes = (*nodes, *restarting)
+    refuse_invalid_leaves(desired, state, all_nodes)
+    stored = session.certs.held()
 
-    def tried_on(host: Host) -> list[str]:
+    def try_on(host: Host) -> list[str]:
         if host.name not in nodes and _shown_already(desired, state, host):
             return []
-        return _tried(desired, held, state, host)
+        return _try_certificates(desired, stored, state, host)
 
-    if hosts := [name for name in dict.fromkeys(every) if name in state.hosts]:
-        _refuse(session.fleet.each(tried_on, hosts=hosts, doing="test the new certificates"))
+    if hosts := [name for name in dict.fromkeys(all_nodes) if name in state.hosts]:
+        _refuse(session.fleet.each(try_on, hosts=hosts, doing="test the new certificates"))
 
 
 def refuse_invalid_leaves(
@@ -58,27 +59,27 @@ def refuse_invalid_leaves(
     hosts = {name: host for name, host in state.hosts.items() if nodes is None or name in nodes}
     if hosts:
         refuse_wrong_clock(state)
-    _refuse({name: list(_unfit(desired, name, host)) for name, host in hosts.items()})
+    _refuse({name: list(_node_faults(desired, name, host)) for name, host in hosts.items()})
 
 
-def _refuse(wrong: Mapping[str, list[str]]) -> None:
-    if seen := {name: "; ".join(lines) for name, lines in wrong.items() if lines}:
+def _refuse(faults: Mapping[str, list[str]]) -> None:
+    if reasons := {name: "; ".join(lines) for name, lines in faults.items() if lines}:
         raise Refused(
             "the new certificates would not work; nothing was installed",
             "fix the problem shown for each host. To replace a CA, use `rotate-certs --ca`. If this certs folder is "
             "an old copy, replace it with the newer one",
-            seen,
+            reasons,
         )
 
 
-def _unfit(desired: DesiredState, name: str, host: HostState) -> Iterator[str]:
+def _node_faults(desired: DesiredState, name: str, host: HostState) -> Iterator[str]:
     """List what is wrong with a node's certificates, in themselves or by its clock."""
     profiles = node_profiles(desired.cluster, desired.cluster.node(name))
     clock = _clock(host)
     for kind in Kind:
         leaf = desired.generation.leaf(name, kind)
         credential = desired.generation.credential(name, kind)
-        yield from (f"{kind.value}: {what}" for what in _wrong(leaf, credential, clock))
+        yield from (f"{kind.value}: {what}" for what in _leaf_faults(leaf, credential, clock))
         if lacking := lacking_names(leaf, profiles[kind]):
             yield f"{kind.value}: the certificate is not valid for {', '.join(lacking)}"
         bundle = desired.generation.peer_ca_bundle if kind is Kind.PEER else desired.generation.ca_bundle
@@ -86,7 +87,7 @@ def _unfit(desired: DesiredState, name: str, host: HostState) -> Iterator[str]:
             yield f"{kind.value}: the certificate is not signed by a CA in the bundle"
 
 
-def _wrong(leaf: Leaf, credential: Credential, clock: datetime) -> Iterator[str]:
+def _leaf_faults(leaf: Leaf, credential: Credential, clock: datetime) -> Iterator[str]:
     if not key_matches(leaf.certificate, credential.key_pem):
         yield "the key does not match the certificate"
     if clock < leaf.not_before:
@@ -107,43 +108,49 @@ def _clock(host: HostState) -> datetime:
     return datetime.now(UTC) + timedelta(seconds=ahead)
 
 
-def _tried(desired: DesiredState, held: Generation | None, state: ClusterState, host: Host) -> list[str]:
+def _try_certificates(
+    desired: DesiredState, stored: Generation | None, state: ClusterState, host: Host
+) -> list[str]:
     """Connect from one host to every healthy member with its new certificates, and list the rejections.
 
     A rejection does not count if the present certificate is rejected too, for example because it has expired.
     A member that its own host cannot connect to is a failure: we could not verify the switch afterwards.
     """
-    wrong = []
-    tries = {
-        (address, port, kind, who): started(
-            shown, host, address, port, desired.generation.credential(host.name, kind), "/version"
-        )
-        for address, port, kind, who in _connections(desired, state, host.name)
-    }
-    for (address, port, kind, who), tried in tries.items():
+    faults = []
+    trials = {}
+    for address, port, kind, who in _connections(desired, state, host.name):
         new = desired.generation.credential(host.name, kind)
-        served, _ = tried.result()
+        trials[address, port, kind, who] = started(_connect, host, address, port, new)
+    for (address, port, kind, who), trial in trials.items():
+        new = desired.generation.credential(host.name, kind)
+        served = trial.result()
         if served.accepted:
             continue
         if not served.refused:
             if kind is Kind.CLIENT:
-                wrong.append(f"cannot check which certificate it serves: {served.error}")
+                faults.append(f"cannot check which certificate it serves: {served.error}")
             continue
-        present = held.credentials.get((host.name, kind)) if held else None
-        if present not in (None, new) and not shown(host, address, port, present, "/version")[0].accepted:
+        present = stored.credentials.get((host.name, kind)) if stored else None
+        if present not in (None, new) and not _connect(host, address, port, present).accepted:
             continue
-        wrong.append(f"{who} rejects the new {kind.value} certificate: {served.error}")
-    return wrong
+        faults.append(f"{who} rejects the new {kind.value} certificate: {served.error}")
+    return faults
+
+
+def _connect(host: Host, address: str, port: int, credential: Credential) -> Served:
+    """Connect to a port with a certificate, and return what the port served."""
+    served, _ = shown(host, address, port, credential, "/version")
+    return served
 
 
 def _shown_already(desired: DesiredState, state: ClusterState, host: Host) -> bool:
     """Whether a member already serves its desired certificates on both ports."""
-    own = as_running(desired.cluster, state.hosts[host.name])
-    ports = {Kind.SERVER: own.ports.client, Kind.PEER: own.ports.peer}
-    plain = {Kind.SERVER: own.tls.plain_clients, Kind.PEER: own.tls.plain_peers}
-    bind = own.node(host.name).bind
+    running = as_running(desired.cluster, state.hosts[host.name])
+    ports = {Kind.SERVER: running.ports.client, Kind.PEER: running.ports.peer}
+    plain = {Kind.SERVER: running.tls.plain_clients, Kind.PEER: running.tls.plain_peers}
+    bind = running.node(host.name).bind
     return all(
-        shown(host, bind, port, desired.generation.credential(host.name, kind), "/version")[0].fingerprint
+        _connect(host, bind, port, desired.generation.credential(host.name, kind)).fingerprint
         == desired.generation.leaf(host.name, kind).fingerprint
         for kind, port in ports.items()
         if not plain[kind]
@@ -157,14 +164,14 @@ def _connections(
     for other in [node.name for node in desired.cluster.nodes]:
         if (host := state.serving.get(other)) is None:
             continue
-        there = as_running(desired.cluster, host)
-        node = there.node(other)
-        ports = there.ports
-        if other == name and not there.tls.plain_clients:
+        running = as_running(desired.cluster, host)
+        node = running.node(other)
+        ports = running.ports
+        if other == name and not running.tls.plain_clients:
             address = node.bind
             if lost_address(host):  # it still listens on the loopback
                 address = urlsplit(state.installed[name].endpoint).hostname or address
             yield address, ports.client, Kind.SERVER, "its own gateway"
             yield address, ports.client, Kind.CLIENT, "its own client port"
-        elif other != name and not there.tls.plain_peers:
+        elif other != name and not running.tls.plain_peers:
             yield node.advertised, ports.peer, Kind.PEER, other

@@ -22,14 +22,13 @@ from ...session.session import Session
 from ..desired_state import DesiredState
 
 IDENTITY_FLAGS = (
-    *(
-        "name",
-        "initial-cluster",
-        "initial-cluster-state",
-        "initial-advertise-peer-urls",
-        "advertise-client-urls",
-    ),
-    *("listen-peer-urls", "listen-client-urls"),
+    "name",
+    "initial-cluster",
+    "initial-cluster-state",
+    "initial-advertise-peer-urls",
+    "advertise-client-urls",
+    "listen-peer-urls",
+    "listen-client-urls",
 )
 """Flags for a member's identity and addresses. A trial start must not use them."""
 
@@ -54,15 +53,15 @@ def trial_starts(
     """Yield a trial start for each of these nodes, on its own host or on the one that `places` names for it."""
     for node in desired.cluster.nodes:
         if node.name in names:
-            there = desired.cluster.node((places or {}).get(node.name, node.name))
-            host = state.hosts[there.name]
-            place = TrialHost(there, _lacking(desired, there.name, host))
-            yield _start(desired, state, desired.spec(node, host, formed=True), place)
+            trial_node = desired.cluster.node((places or {}).get(node.name, node.name))
+            host = state.hosts[trial_node.name]
+            place = TrialHost(trial_node, _missing_certificates(desired, trial_node.name, host))
+            yield _trial_step(desired, state, desired.spec(node, host, formed=True), place)
 
 
 def installed(desired: DesiredState, state: ClusterState, spec: HostSpec) -> TrialStart:
     """Return the trial start for a host where everything was just installed, and etcd never ran."""
-    return _start(desired, state, spec, TrialHost(desired.cluster.node(spec.node), first=True))
+    return _trial_step(desired, state, spec, TrialHost(desired.cluster.node(spec.node), first=True))
 
 
 def refuse_unstartable(
@@ -75,72 +74,83 @@ def refuse_unstartable(
     version = str(desired.cluster.version)
     able = [name for name, host in state.hosts.items() if version in host.releases and host.user_exists]
     places = {name: name if name in able else able[0] for name in names if able}
-    asked: dict[str, list[TrialStart]] = {}
+    trials: dict[str, list[TrialStart]] = {}
     for step in trial_starts(desired, state, tuple(places), places):
-        asked.setdefault(step.host, []).append(step)
+        trials.setdefault(step.host, []).append(step)
 
     def ask(host: Host) -> None:
-        for step in asked[host.name]:
+        for step in trials[host.name]:
             step.run(host, silently)
 
-    session.fleet.each(ask, tuple(asked), doing="checking that etcd accepts its settings")
+    session.fleet.each(ask, tuple(trials), doing="checking that etcd accepts its settings")
 
 
-def _start(desired: DesiredState, state: ClusterState, spec: HostSpec, place: TrialHost) -> TrialStart:
+def _trial_step(desired: DesiredState, state: ClusterState, spec: HostSpec, place: TrialHost) -> TrialStart:
     """Plan one trial. It always uses TLS: every host has certificates, even if its member does not use them yet."""
     cluster = replace(desired.cluster, tls=TlsSpec())
-    there = place.node
+    trial_node = place.node
     node = cluster.node(spec.node)
     flags = hostspec.flags(cluster, node, desired.membership(node))
     current = cluster.paths.certificates
     pki = PKI if place.certificates else current
-    own = spec.node == there.name
+    on_own_host = spec.node == trial_node.name
     dirs = cluster.paths.directories
-    made = (cluster.paths.config, *dirs, *logs.directories(flags))
-    given = given_first(spec, state.hosts[there.name])
-    pending = () if place.first else made if own else None
+    given = given_first(spec, state.hosts[trial_node.name])
+    missing_dirs: Collection[str] | None = None  # on another node's host, any may be missing
+    if place.first:
+        missing_dirs = ()
+    elif on_own_host:
+        missing_dirs = (cluster.paths.config, *dirs, *logs.directories(flags))
     return TrialStart(
-        there.name,
+        trial_node.name,
         str(cluster.version),
         cluster.user,
-        unit=_unit(spec, pending),
+        unit=_unit(spec, missing_dirs),
         release=Layout.release(cluster.version),
         name=spec.node,
-        address=f"[{there.bind}]" if ":" in there.bind else there.bind,
-        words=tuple(word.replace(f"={current}/", f"={pki}/") for word in _apart(flags, there)),
-        alone=_alone(cluster.version, flags),
+        address=f"[{trial_node.bind}]" if ":" in trial_node.bind else trial_node.bind,
+        words=tuple(word.replace(f"={current}/", f"={pki}/") for word in _trial_flags(flags, trial_node)),
+        alone=_single_member_flags(cluster.version, flags),
         pki=pki,
         certificates=place.certificates,
-        writes=(*(f"{path}/." for path in dirs if path not in given), *logs.files(flags)) if own else (),
-        peers=() if desired.generation.pending else tuple(_serving(desired, state, there.name)),
+        writes=(*(f"{path}/." for path in dirs if path not in given), *logs.files(flags))
+        if on_own_host
+        else (),
+        peers=()
+        if desired.generation.pending
+        else tuple(_healthy_peer_urls(desired, state, trial_node.name)),
         first=place.first,
-        adopting=bool(state.hosts[there.name].old_unit),
+        adopting=bool(state.hosts[trial_node.name].old_unit),
     )
 
 
 def given_first(spec: HostSpec, host: HostState) -> set[str]:
     """Name the directories that are given to etcd's user before the start, such as a new disk that root owns."""
-    seen = ((each, directory(host, each.path)) for each in spec.dirs)
-    return {each.path for each, there in seen if there and there.owner != each.owner}
+    paths = set()
+    for wanted in spec.dirs:
+        present = directory(host, wanted.path)
+        if present and present.owner != wanted.owner:
+            paths.add(wanted.path)
+    return paths
 
 
 def _unit(spec: HostSpec, missing: Collection[str] | None) -> str:
     """Return the unit's text with the `missing` directories made optional. None means all of them."""
 
-    def line(found: re.Match[str]) -> str:
+    def line(match: re.Match[str]) -> str:
         paths = (
             f"-{path}" if path.startswith("/") and (missing is None or path in missing) else path
-            for path in found[2].split(" ")
+            for path in match[2].split(" ")
         )
-        return f"{found[1]}={' '.join(paths)}"
+        return f"{match[1]}={' '.join(paths)}"
 
     text = next(file.data.decode() for file in spec.files if file.path == Layout.UNIT)
     return re.sub(r"(?m)^(Read(?:Write|Only)Paths)=(.*)$", line, text)
 
 
-def _apart(flags: Mapping[str, str], place: NodeSpec) -> Iterator[str]:
+def _trial_flags(flags: Mapping[str, str], place: NodeSpec) -> Iterator[str]:
     """Return the flags for a start in the working directory, without the member's identity."""
-    apart = {
+    overrides = {
         "data-dir": "data",
         "wal-dir": "wal",
         "listen-metrics-urls": url(place.bind, 0),
@@ -149,22 +159,22 @@ def _apart(flags: Mapping[str, str], place: NodeSpec) -> Iterator[str]:
         "initial-cluster-token": "rehearsal",
     }
     if flags.get("enable-log-rotation") == "true":
-        apart["log-outputs"] = "stderr,log"  # rotation needs a file, or etcd exits at once
+        overrides["log-outputs"] = "stderr,log"  # rotation needs a file, or etcd exits at once
     for name, value in sorted(flags.items()):
         if name not in IDENTITY_FLAGS and name not in settings.SKIP_SAN:
-            yield f"--{name}={apart.get(name, value)}"
+            yield f"--{name}={overrides.get(name, value)}"
 
 
-def _alone(version: Version, flags: Mapping[str, str]) -> tuple[str, ...]:
+def _single_member_flags(version: Version, flags: Mapping[str, str]) -> tuple[str, ...]:
     """Return the flags that let a single member become ready at once and log its errors."""
     # A trial start ignores the source address of peers: `preflight` checks the network.
-    unseen = next(name for name in settings.SKIP_SAN if settings.flags()[name].known_to(version))
-    form = ("--log-format=json",) if "log-format" in flags else ()
+    skip_san = next(name for name in settings.SKIP_SAN if settings.flags()[name].known_to(version))
+    log_format = ("--log-format=json",) if "log-format" in flags else ()
     quick = ("--heartbeat-interval=10", "--election-timeout=100")
-    return (*quick, "--logger=zap", "--log-level=info", *form, f"--{unseen}=true")
+    return (*quick, "--logger=zap", "--log-level=info", *log_format, f"--{skip_san}=true")
 
 
-def _lacking(desired: DesiredState, name: str, host: HostState) -> tuple[FileSpec, ...]:
+def _missing_certificates(desired: DesiredState, name: str, host: HostState) -> tuple[FileSpec, ...]:
     """Return the desired certificates that a host lacks. Unsigned stand-ins get a bundle that trusts them."""
     files = desired.generation.node_files(name)
     current = desired.cluster.paths.certificates
@@ -184,9 +194,12 @@ def _trusting(desired: DesiredState, file: str, content: bytes | Secret) -> byte
     return content + desired.generation.placeholder_trust
 
 
-def _serving(desired: DesiredState, state: ClusterState, but: str) -> Iterator[str]:
+def _healthy_peer_urls(desired: DesiredState, state: ClusterState, but: str) -> Iterator[str]:
     """List the peer URLs of the other healthy members that use TLS."""
     for node in desired.cluster.nodes:
         host = state.serving.get(node.name)
-        if host and node.name != but and not (there := as_running(desired.cluster, host)).tls.plain_peers:
-            yield url(node.advertised, there.ports.peer)
+        if host is None or node.name == but:
+            continue
+        running = as_running(desired.cluster, host)
+        if not running.tls.plain_peers:
+            yield url(node.advertised, running.ports.peer)

@@ -32,36 +32,40 @@ def refuse_partitioned(session: Session, generation: Generation, state: ClusterS
     names = state.stalled
     if not names:
         return
-    found = checks.cut_off(session.cluster, generation, session.fleet, names)
-    refusal = judge(state, found, session.observe()) if found else None
+    findings = checks.cut_off(session.cluster, generation, session.fleet, names)
+    refusal = judge(state, findings, session.observe()) if findings else None
     if refusal:
         raise refusal
 
 
-def refuse_unreachable_peers(session: Session, state: ClusterState, todo: Plan) -> None:
+def refuse_unreachable_peers(session: Session, state: ClusterState, plan: Plan) -> None:
     """Refuse a plan that restarts healthy members if they and their peers could not reconnect. Takes about 0.3 s.
 
     If the plan changes certificates, problems with the present ones are ignored. If it moves members, the task has
     checked the new addresses instead. The test needs our certificates, so another tool's members are left to the gate.
     """
-    steps = [step for step in todo.steps if not isinstance(step, RestartByRunner)]
+    steps = [step for step in plan.steps if not isinstance(step, RestartByRunner)]
     serving = list(state.serving)
     restarting = {step.host for step in steps if isinstance(step, RestartEtcd) and step.host in serving}
     if not restarting or len(serving) == 1 or any(isinstance(step, MoveMember) for step in steps):
         return
     writes = [step for step in steps if isinstance(step, WriteFiles)]
-    same = not any(path.startswith(session.cluster.paths.pki) for step in writes for path in _paths(step))
-    held = require_certificates(session)
-    if any((name, kind) not in held.credentials for name in session.fleet.hosts for kind in Kind):
-        held = session.certs.prepare(replacing=True)  # the plan issues the missing ones
-    if found := checks.cut_off(session.cluster, held, session.fleet, restarting, serving, leaves=same):
+    keeps_certificates = not any(
+        path.startswith(session.cluster.paths.pki) for step in writes for path in _paths(step)
+    )
+    generation = require_certificates(session)
+    if any((name, kind) not in generation.credentials for name in session.fleet.hosts for kind in Kind):
+        generation = session.certs.prepare(replacing=True)  # the plan issues the missing ones
+    if findings := checks.cut_off(
+        session.cluster, generation, session.fleet, restarting, serving, leaves=keeps_certificates
+    ):
         raise unchanged(
             Refused(
                 f"members of {session.cluster.name} would not be able to reconnect to each other after a restart: only "
                 "their existing connections still work",
-                f"fix the problem shown for each host{RENEW if any(each.tls for each in found) else ''}, then run the "
-                "task again",
-                _by_node(found),
+                f"fix the problem shown for each host{RENEW if any(finding.tls for finding in findings) else ''}, "
+                "then run the task again",
+                _by_node(findings),
             )
         )
 
@@ -70,32 +74,33 @@ def _paths(step: WriteFiles) -> list[str]:
     return [file.path for file in step.files] + [link.path for link in step.links]
 
 
-def judge(before: ClusterState, found: Iterable[Finding], after: ClusterState) -> Refused | None:
-    """Return a refusal if the closed ports, `found` between two observations, disconnect a member.
+def judge(before: ClusterState, findings: Iterable[Finding], after: ClusterState) -> Refused | None:
+    """Return a refusal if ports that were closed between two observations disconnect a member.
 
     A port also closes when its process exits. So a member counts only if the same process ran in both observations
     and is still unhealthy.
     """
-    names = sorted(dict(_stalled_pids(before).items() & _stalled_pids(after).items()))
+    same_processes = _stalled_pids(before).items() & _stalled_pids(after).items()
+    names = sorted(name for name, _ in same_processes)
     if not names:
         return None
-    one = len(names) == 1
+    singular = len(names) == 1
     return unchanged(
         Refused(
-            f"{', '.join(names)} {'is' if one else 'are'} running but disconnected from "
-            f"{'its' if one else 'their'} peers, and a restart would not fix that",
+            f"{', '.join(names)} {'is' if singular else 'are'} running but disconnected from "
+            f"{'its' if singular else 'their'} peers, and a restart would not fix that",
             "fix the problem shown for each host, then run the task again",
-            _by_node(found),
+            _by_node(findings),
         )
     )
 
 
-def _by_node(found: Iterable[Finding]) -> dict[str, str]:
+def _by_node(findings: Iterable[Finding]) -> dict[str, str]:
     """Join the messages of each node."""
-    seen: dict[str, str] = {}
-    for finding in found:
-        seen[finding.node] = "; ".join(filter(None, (seen.get(finding.node), finding.message)))
-    return seen
+    messages: dict[str, str] = {}
+    for finding in findings:
+        messages[finding.node] = "; ".join(filter(None, (messages.get(finding.node), finding.message)))
+    return messages
 
 
 def _stalled_pids(state: ClusterState) -> Mapping[str, int]:

@@ -172,9 +172,9 @@ def test_canary_writes_during_a_plan_and_cleans_up_afterwards(
 @pytest.mark.parametrize(
     "kept",
     [
-        partial(with_canary, todo=LOADS),
-        partial(with_canary, todo=Plan("nothing")),
-        partial(with_canary, todo=RESTARTS, on=False),
+        partial(with_canary, plan=LOADS),
+        partial(with_canary, plan=Plan("nothing")),
+        partial(with_canary, plan=RESTARTS, on=False),
     ],
 )
 def test_no_canary_without_disruptive_steps_or_without_a_quorum(
