@@ -25,7 +25,7 @@ Operation = Callable[[Session, Consent], Plan]
 def carry_out(
     session: Session,
     consent: Consent,
-    todo: Plan,
+    plan: Plan,
     state: ClusterState,
     run: Callable[[Session], object] | None = None,
     *,
@@ -33,27 +33,27 @@ def carry_out(
 ) -> bool:
     """Refuse a plan that cannot finish, have it confirmed, and run it. False in a dry run; Declined after a no.
 
-    `run` is for a task that does more than execute `todo`, such as signing first or verifying afterwards. Only the
-    session that it gets can execute plans, and only the steps of `todo`. Pass `canary=False` if the cluster will not
+    `run` is for a task that does more than execute `plan`, such as signing first or verifying afterwards. Only the
+    session that it gets can execute plans, and only the steps of `plan`. Pass `canary=False` if the cluster will not
     take writes anyway.
     """
-    if refusal := unsafe_start(todo.steps, state):
+    if refusal := unsafe_start(plan.steps, state):
         raise unchanged(refusal)
-    refuse_unlinked_log(todo, state)
-    refuse_closed_gates(todo)
+    refuse_unlinked_log(plan, state)
+    refuse_closed_gates(plan)
     if consent.dry_run:
         return False
-    if todo or todo.dangers:
-        refuse_unreachable_peers(session, state, todo)
-        consent.given(todo)
+    if plan or plan.dangers:
+        refuse_unreachable_peers(session, state, plan)
+        consent.given(plan)
     with ExitStack() as stack:
         # The canary starts with the first change, so that it does not run while a passphrase is typed.
-        begin = cache(lambda: stack.enter_context(with_canary(session, todo, on=canary and state.has_quorum)))
-        ready = replace(session, guards=replace(session.guards, begin=begin, confirmed=ConfirmedPlan(todo)))
+        begin = cache(lambda: stack.enter_context(with_canary(session, plan, on=canary and state.has_quorum)))
+        ready = replace(session, guards=replace(session.guards, begin=begin, confirmed=ConfirmedPlan(plan)))
         if run:
             run(ready)
         else:
-            ready.execute(todo)
+            ready.execute(plan)
     return True
 
 
@@ -65,28 +65,28 @@ class Sequel:
         self._part: Plan | None = None
         self._extend = consent.extend
         self.consent = replace(consent, extend=self._show)
-        """For the task's own plan."""
+        """The consent for the task's own plan. It shows the addition too."""
         self.asked = False
 
-    def part(self, own: Plan) -> Plan:
+    def part(self, own_plan: Plan) -> Plan:
         """Plan the addition, once."""
         if self._part is None:
-            self._part = self._forecast(own)
+            self._part = self._forecast(own_plan)
         return self._part
 
-    def after(self, own: Plan) -> Plan:
-        """Return the whole plan."""
-        return own.then(self.part(own))
+    def after(self, own_plan: Plan) -> Plan:
+        """Return the task's own plan, followed by the addition."""
+        return own_plan.then(self.part(own_plan))
 
-    def _show(self, own: Plan) -> Plan:
+    def _show(self, own_plan: Plan) -> Plan:
         self.asked = True
-        return self._extend(self.after(own))
+        return self._extend(self.after(own_plan))
 
-    def confirmed(self, session: Session, own: Plan) -> Session:
+    def confirmed(self, session: Session, own_plan: Plan) -> Session:
         """Return a session for the addition's steps. If the task had nothing to ask about, ask now. Not for a dry run."""
         if not self.asked:
-            self.consent.given(own)
-        return confirmed(session, self.part(own))
+            self.consent.given(own_plan)
+        return confirmed(session, self.part(own_plan))
 
 
 def confirmed(session: Session, part: Plan) -> Session:
@@ -97,12 +97,9 @@ def confirmed(session: Session, part: Plan) -> Session:
 def announced(session: Session, *kinds: type[Step]) -> Session:
     """Also allow these kinds of steps. A note in the plan must announce them: they depend on how its steps turn out."""
     agreed = session.guards.confirmed
-    return replace(
-        session,
-        guards=replace(
-            session.guards, confirmed=agreed and replace(agreed, announced=(*agreed.announced, *kinds))
-        ),
-    )
+    if agreed:
+        agreed = replace(agreed, announced=(*agreed.announced, *kinds))
+    return replace(session, guards=replace(session.guards, confirmed=agreed))
 
 
 def before_each_stage(session: Session, prepare: Callable[[Stage], None]) -> Session:
@@ -116,5 +113,5 @@ def before_each_stage(session: Session, prepare: Callable[[Stage], None]) -> Ses
 
 
 def take_back(session: Session, undo: Plan) -> None:
-    """Undo a confirmed step that has failed, within the accepted risks. To confirm a step is to confirm its way back."""
+    """Undo a confirmed step that has failed, within the accepted risks. That needs no further confirmation."""
     announced(session, *map(type, undo.steps)).execute(undo)

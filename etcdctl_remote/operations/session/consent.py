@@ -55,8 +55,8 @@ class Consent:
         self.show(plan)
         if self.confirm:
             _refuse_other_name(self.confirm, self.cluster)
-        elif found := dangers(plan):
-            self._ask(lambda: self.asker.typed(self.cluster, "; ".join(map(as_shown, found))))
+        elif plan_dangers := dangers(plan):
+            self._ask(lambda: self.asker.typed(self.cluster, "; ".join(map(as_shown, plan_dangers))))
         elif not self.yes:
             question = "Run this plan?" if plan else "Continue as the notes describe?"
             self._ask(lambda: self.asker.confirm(question))
@@ -64,11 +64,11 @@ class Consent:
 
     def _ask(self, answer: Callable[[], bool]) -> None:
         """Ask. Refuse a yes if the inventory was edited meanwhile, or if the plan has gone stale."""
-        asked = self.clock()
+        asked_at = self.clock()
         if not answer():
             raise Declined("not confirmed; nothing was changed")
         self.unedited()
-        if self.clock() - asked > STALE:
+        if self.clock() - asked_at > STALE:
             raise Refused(
                 f"the plan was not run: it is more than {STALE / 60:g} minutes old, and the hosts may have changed",
                 "run the task again to get a new plan; `--dry-run` shows the plan without a time limit",

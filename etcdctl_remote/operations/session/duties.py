@@ -1,6 +1,6 @@
-"""What a task is, as far as the duties that all tasks share are concerned.
+"""The description of a task, which says which shared checks and additions apply to it.
 
-`checked_session.py` does those of the connection, and `connect/perform.py` those of a plan. Each default is the safe
+`checked_session.py` makes the checks at login, and `connect/perform.py` adds to the plan. Each default is the safe
 choice: a task that says nothing gets every check.
 """
 
@@ -27,15 +27,15 @@ class StoreUse(Enum):
     """What a task does with the certificate store, and so what happens if that is behind the hosts'."""
 
     INSTALLS = auto()
-    """Refused."""
+    """The task installs certificates, so it is refused with an outdated store."""
     IMPORTS_REVOCATIONS = auto()
-    """Refused, unless only revocations are missing."""
+    """The task is refused with an outdated store, unless only revocations are missing."""
     CONNECTS = auto()
-    """Refused only if the members would no longer let it in."""
+    """The task is refused only if the members would reject the outdated certificates."""
     OPTIONAL = auto()
     """The task runs as on a computer without a store."""
     REPLACES = auto()
-    """The task repairs that. The store may even be another cluster's, so hosts are recognised by the cluster's name."""
+    """The task replaces the store, which may even be another cluster's. So hosts are recognised by the cluster's name."""
     UNCHECKED = auto()
     """The hosts' records are not even read."""
 
@@ -45,7 +45,7 @@ class Job:
     """What a task does for the clients, after its own plan."""
 
     sets_auth: bool = False
-    """Whether it applies the inventory's `auth`. Other tasks only deliver files, and delete users that are replaced."""
+    """Whether the task applies the inventory's `auth`. Other tasks only deliver files, and delete replaced users."""
     rebuilds: bool = False
     """Whether the task replaces etcd's data, and with it the users."""
     due: Due | None = None
@@ -73,23 +73,23 @@ class Duties:
     task: str
     mode: Mode = "change"
     needs_all_hosts: bool = True
-    """Otherwise it continues without hosts that are unreachable, are not this cluster's, lack their `interface`, or
+    """If False, the task continues without hosts that are unreachable, are not this cluster's, lack their `interface`, or
     cannot be locked. A change always needs the lock on a majority."""
     store: StoreUse = StoreUse.INSTALLS
     writes_units: bool = True
-    """Whether it may apply the inventory's settings to a member."""
+    """Whether the task may apply the inventory's settings to a member."""
     clients: Job | None = Job()
-    """None: it leaves the clients alone."""
+    """What the task does for the clients; None if it leaves them alone."""
     keeps_schedule: bool = True
-    """Whether it brings the nodes' backup schedule up to date, if they have one."""
+    """Whether the task brings the nodes' backup schedule up to date, if they have one."""
     sets_recipients: bool = False
-    """Whether it may revert another folder's change of `pki.shared.recipients`."""
+    """Whether the task may revert another folder's change of `pki.shared.recipients`."""
     needs_users: bool = True
     """Whether the nodes' users in etcd must exist before it plans."""
     during_restore: bool = False
-    """Whether it may run while a restore is unfinished: it finishes that, undoes it, or only stops members."""
+    """Whether the task may run while a restore is unfinished: it finishes that, undoes it, or only stops members."""
     during_adoption: bool = False
-    """Whether it may run while an adoption is unfinished: it brings members back, and knows their old units."""
+    """Whether the task may run while an adoption is unfinished: it brings members back, and knows their old units."""
     adopts: bool = False
     """Whether hosts may have an etcd of another installation."""
     outdated: bool | None = None
@@ -97,7 +97,7 @@ class Duties:
     unshared: bool | None = None
     """Whether hosts may get a CA that `pki.shared` lacks; None if the task has no `--unshared`."""
     backup: BackupRecord | None = None
-    """Of the backup that it restores. It speaks for blank hosts."""
+    """The record in the backup that the task restores. It is used in place of the records of blank hosts."""
 
     @property
     def installs(self) -> bool:
@@ -146,5 +146,5 @@ def rebuilding(task: str, *, outdated: bool, backup: BackupRecord | None = None)
 def refuse_attached(cluster: ClusterSpec, task: str) -> None:
     """Refuse a task that needs our own installation."""
     if not allows(cluster, task):
-        said = f"this task does not run on {cluster.name}, which another tool manages (`managed: false`)"
-        raise Refused(Coded("not-managed", said), "`help attached` lists the tasks that work")
+        message = f"this task does not run on {cluster.name}, which another tool manages (`managed: false`)"
+        raise Refused(Coded("not-managed", message), "`help attached` lists the tasks that work")

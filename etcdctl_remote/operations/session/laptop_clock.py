@@ -22,43 +22,44 @@ CERTIFICATES = "this clock decides which certificates have expired and dates new
 
 def refuse_wrong_clock(state: ClusterState, why: str = CERTIFICATES) -> None:
     """Refuse if most nodes' clocks differ from this one by more than new certificates are backdated."""
-    if others := denied(state):
-        raise _wrong(others, why)
+    if offsets := denied(state):
+        raise _clock_refusal(offsets, why)
 
 
 def denied(state: ClusterState) -> Mapping[str, timedelta]:
     """Return the offsets of the nodes whose clocks disagree with this computer's, if they are a majority."""
-    others = {name: offset for name, offset in _ahead(state.hosts).items() if abs(offset) > BACKDATE}
-    return others if 2 * len(others) > len(state.hosts) else {}
+    offsets = {name: offset for name, offset in _ahead(state.hosts).items() if abs(offset) > BACKDATE}
+    return offsets if 2 * len(offsets) > len(state.hosts) else {}
 
 
-def refuse_undated(made: Generation, hosts: Mapping[str, HostState]) -> None:
+def refuse_undated(generation: Generation, hosts: Mapping[str, HostState]) -> None:
     """Refuse certificates that most nodes would see as not yet valid or expired, because of this clock.
 
     Certificates that have expired by this clock too are ignored: perhaps only others were renewed.
     """
-    here = datetime.now(UTC)
+    now = datetime.now(UTC)
     ahead = _ahead(hosts)
-    others = {
-        name: offset
-        for name, offset in ahead.items()
-        for (node, _), leaf in made.leaves.items()
-        if node == name and leaf.not_before <= here <= leaf.not_after
-        if not leaf.not_before <= here + offset <= leaf.not_after
-    }
-    if 2 * len(others) > len(ahead):
-        raise _wrong(others, CERTIFICATES)
+    offsets = {}
+    for (node, _), leaf in generation.leaves.items():
+        if node not in ahead:
+            continue
+        valid_here = leaf.not_before <= now <= leaf.not_after
+        valid_on_node = leaf.not_before <= now + ahead[node] <= leaf.not_after
+        if valid_here and not valid_on_node:
+            offsets[node] = ahead[node]
+    if 2 * len(offsets) > len(ahead):
+        raise _clock_refusal(offsets, CERTIFICATES)
 
 
-def _wrong(others: Mapping[str, timedelta], why: str) -> Refused:
-    here = datetime.now(UTC)
-    others = dict(sorted(others.items()))
+def _clock_refusal(offsets: Mapping[str, timedelta], why: str) -> Refused:
+    now = datetime.now(UTC)
+    offsets = dict(sorted(offsets.items()))
     return Refused(
-        f"this computer's clock ({here:%Y-%m-%d %H:%M} UTC) disagrees with {', '.join(others)}: {why}; nothing "
+        f"this computer's clock ({now:%Y-%m-%d %H:%M} UTC) disagrees with {', '.join(offsets)}: {why}; nothing "
         "was changed",
         "set this computer's clock (`sudo timedatectl set-ntp true`), or the hosts' clocks if this one is right; "
         "then run the task again",
-        {name: f"its clock shows {here + offset:%Y-%m-%d %H:%M} UTC" for name, offset in others.items()},
+        {name: f"its clock shows {now + offset:%Y-%m-%d %H:%M} UTC" for name, offset in offsets.items()},
     )
 
 

@@ -37,17 +37,17 @@ class StoreAccess:
     ignored: bool = False
     """Whether to act as a computer that has no store, because this one is outdated or the cluster is attached."""
     root_password: Passphrase | None = None
-    """Of an attached cluster with auth."""
+    """The password of etcd's user root in an attached cluster with auth."""
 
 
 @dataclass(frozen=True)
 class LocalCertificates:
-    """Reads, issues and saves them."""
+    """Reads, issues and saves a cluster's certificates on this computer."""
 
     cluster: ClusterSpec
     access: StoreAccess
     hosts: Mapping[str, HostState]
-    """As last seen. Their clocks show whether this computer may date a certificate."""
+    """The hosts as last seen. Their clocks show whether this computer may date a certificate."""
 
     def store(self) -> Store:
         """Return this cluster's certificate store. Its passphrase is asked for once in a run."""
@@ -79,25 +79,25 @@ class LocalCertificates:
         return reading.load(reading.root_of(self.cluster), keys.open)
 
     def readable(self) -> Generation | None:
-        """Like `held`, but also None if they are damaged: for tasks that work without certificates."""
+        """Read the certificates; None if they are missing or damaged. For tasks that also work without them."""
         with suppress(Problem):
             return self.held()
         return None
 
     def login(self) -> Login | None:
         """Return the user and password of our tasks in etcd; None where the nodes' certificates name their users."""
-        held = self.readable()
-        return held.login if held else None
+        generation = self.readable()
+        return generation.login if generation else None
 
     def tls_context(self, node: str, speaks: str) -> SSLContext | None:
         """Return the TLS context for asking a node's member as it was last seen running; None for http."""
         running_tls = self.hosts[node].unit.tls if node in self.hosts else None
         if (running_tls or self.cluster.tls).plain_clients:
             return None
-        held = self.held()
-        if held is None:
+        generation = self.held()
+        if generation is None:
             raise Failed("there are no certificates on this computer")
-        return client(held, node, speaks)
+        return client(generation, node, speaks)
 
     def save(self, generation: Generation) -> None:
         """Make prepared certificates the current ones."""

@@ -42,7 +42,7 @@ class Placement:
     wal: str
     """The directory with the files of its write-ahead log."""
     pid: str = ""
-    """Empty if our unit tells it."""
+    """The id of etcd's process; empty if it can be read from our unit."""
 
 
 @dataclass(frozen=True)
@@ -64,36 +64,40 @@ class Observer:
         with a new connection, using the certificates on this laptop.
         """
         began = clock()
-        asked = paths or {}
-        held = self.certs.held() if dials else None
+        paths_by_node = paths or {}
+        generation = self.certs.held() if dials else None
 
         def look_at(host: Host) -> HostState:
-            question = Question(self.cluster.node(host.name), tuple(asked.get(host.name, ())))
-            seen = self._look(question, host)
-            self.contact.listening[host.name] = seen
-            return seen
+            question = Question(self.cluster.node(host.name), tuple(paths_by_node.get(host.name, ())))
+            host_state = self._look(question, host)
+            self.contact.listening[host.name] = host_state
+            return host_state
 
         def ask(host: Host) -> HostState:
-            if held is None or host.name not in dials:
+            if generation is None or host.name not in dials:
                 return look_at(host)
             shown = dials.shown if isinstance(dials, AllLinks) else dials
             dial = look if host.name in shown else links
             running = self.running(host.name)
-            wire = started(dial, running, held, host)
-            seen = look_at(host)
+            wire = started(dial, running, generation, host)
+            host_state = look_at(host)
             moved = self.running(host.name) != running
-            return replace(seen, wire=dial(self.running(host.name), held, host) if moved else wire.result())
+            return replace(
+                host_state, wire=dial(self.running(host.name), generation, host) if moved else wire.result()
+            )
 
         hosts, failed = answered(self.fleet.spread(self.fleet.hosts, ask), "observe")
         silent = {**self.unreachable, **failed}
         lost = {name: bare(name, problem) for name, problem in silent.items()}
-        theirs = frozenset(name for name, problem in self.unreachable.items() if isinstance(problem, NotOurs))
-        known = (NotOurs, LoginFailed, HostKeyRefused)
-        fixes = {name: problem.hint for name, problem in silent.items() if isinstance(problem, known)}
-        state = self._with_markers(
-            case_matched(self.cluster, ClusterState(hosts, lost, began, fixes, theirs))
+        not_ours = frozenset(
+            name for name, problem in self.unreachable.items() if isinstance(problem, NotOurs)
         )
-        return state if held is None else self._links_tried(held, state)
+        with_hints = (NotOurs, LoginFailed, HostKeyRefused)
+        fixes = {name: problem.hint for name, problem in silent.items() if isinstance(problem, with_hints)}
+        state = self._with_markers(
+            case_matched(self.cluster, ClusterState(hosts, lost, began, fixes, not_ours))
+        )
+        return state if generation is None else self._links_tried(generation, state)
 
     @property
     def last_seen(self) -> ClusterState:
@@ -114,8 +118,8 @@ class Observer:
         if hosts.keys() != seen.hosts.keys():
             return None
         state = self._with_markers(case_matched(self.cluster, replace(seen, hosts=hosts, taken_at=began)))
-        held = self.certs.readable()
-        return state if held is None else self._links_tried(held, state)
+        generation = self.certs.readable()
+        return state if generation is None else self._links_tried(generation, state)
 
     def examined(self, state: ClusterState) -> ClusterState:
         """Look deeper at the members that are unhealthy, unless they were stopped in order: see `examine`."""
@@ -127,16 +131,19 @@ class Observer:
         ]
         if not names:
             return state
-        held = self.certs.readable()
+        generation = self.certs.readable()
         hosts = {name: host for name, host in self.fleet.hosts.items() if name in names}
-        found = self.fleet.spread(hosts, lambda host: examine(self.running(host.name), held, state, host))
-        return case_matched(
-            self.cluster, replace(state, hosts={**state.hosts, **answered(found, "examine")[0]})
+        results = self.fleet.spread(
+            hosts, lambda host: examine(self.running(host.name), generation, state, host)
         )
+        examined_hosts, _ = answered(results, "examine")
+        return case_matched(self.cluster, replace(state, hosts={**state.hosts, **examined_hosts}))
 
     def certificates(self) -> dict[str, NodeCertificates]:
         """Read the certificates on every host that answers."""
-        return answered(self.fleet.spread(self.fleet.hosts, self.certificates_of), "read certificates")[0]
+        results = self.fleet.spread(self.fleet.hosts, self.certificates_of)
+        by_host, _ = answered(results, "read certificates")
+        return by_host
 
     def certificates_of(self, host: Host) -> NodeCertificates:
         return read(self.cluster, host)
@@ -144,7 +151,7 @@ class Observer:
     def address_faults(
         self, state: ClusterState, certificates: Mapping[str, NodeCertificates]
     ) -> list[AddressFault]:
-        """Find a host's former address in its owner's settings. For our own, `diagnosis/new_address.py` does that."""
+        """Find former addresses in an attached cluster's settings. `diagnosis/new_address.py` covers our own hosts."""
         return []
 
     def placement(self, node: str) -> Placement:
@@ -164,8 +171,8 @@ class Observer:
 
     def running(self, node: str) -> ClusterSpec:
         """Return the cluster with this member at the address it listens on now; only a restart moves it."""
-        seen = self.contact.listening.get(node)
-        return as_running(self.cluster, seen) if seen else self.cluster
+        host_state = self.contact.listening.get(node)
+        return as_running(self.cluster, host_state) if host_state else self.cluster
 
     def tls_context(self, node: str, speaks: str) -> SSLContext | None:
         """Return the TLS context for asking a node's member; None for http. An attached cluster has its own."""
@@ -181,9 +188,9 @@ class Observer:
             return state
         return with_lost_markers(self.cluster, state, self.certs.held())
 
-    def _links_tried(self, held: Generation | None, state: ClusterState) -> ClusterState:
+    def _links_tried(self, generation: Generation | None, state: ClusterState) -> ClusterState:
         """Test the links that metrics report as down, and those whose port may have been closed since."""
-        return LinkProbe(self.fleet, self.contact.link_trials).corrected(held, state)
+        return LinkProbe(self.fleet, self.contact.link_trials).corrected(generation, state)
 
     def _look(self, question: Question, host: Host) -> HostState:
         """Observe a host and ask its member in parallel. If an active member does not respond, use `etcdctl` there.
@@ -197,46 +204,50 @@ class Observer:
         by_etcdctl = connections.needs_etcdctl(host.name)
         address = running.node(host.name).bind
         answers = started(connections.ask, host, address, running.ports.client)
-        seen = observe(self.cluster, replace(question, etcdctl=by_etcdctl), host)
-        if seen.unit.active != "active":
-            return seen
-        ours = seen.installed is not None and seen.installed.endpoint == running.endpoint(address)
-        usable = ours and not any(Layout.CURRENT in path for path in seen.missing)
-        if usable and (found := result_within(0 if by_etcdctl else SECONDS, answers)):
+        host_state = observe(self.cluster, replace(question, etcdctl=by_etcdctl), host)
+        if host_state.unit.active != "active":
+            return host_state
+        ours = host_state.installed is not None and host_state.installed.endpoint == running.endpoint(address)
+        usable = ours and not any(Layout.CURRENT in path for path in host_state.missing)
+        if usable and (answer := result_within(0 if by_etcdctl else SECONDS, answers)):
             connections.given_up.discard(host.name)
-            return found.of(seen)
+            return answer.of(host_state)
         if by_etcdctl:
-            return seen
-        later = as_running(self.cluster, seen)
+            return host_state
+        later = as_running(self.cluster, host_state)
         if (later.node(host.name).bind, later.tls) == (address, running.tls):  # else it has just changed
             connections.given_up.add(host.name)
         return observe(self.cluster, question, host)
 
-    def _same_activity(self, seen: ClusterState) -> bool:
+    def _same_activity(self, earlier: ClusterState) -> bool:
         """Check the hosts that were asked a while ago, and those whose member cannot tell us that it runs."""
         due = {
             name: host
-            for name, host in seen.hosts.items()
-            if not host.health.ok or clock() - min(seen.taken_at, host.read_at) > FRESH
+            for name, host in earlier.hosts.items()
+            if not host.health.ok or clock() - min(earlier.taken_at, host.read_at) > FRESH
         }
-        found = self.fleet.spread(due, lambda host: same_activity(host, self.fleet.hosts[host.node]))
-        same, silent = answered(found, "observe")
+        results = self.fleet.spread(due, lambda host: same_activity(host, self.fleet.hosts[host.node]))
+        same, silent = answered(results, "observe")
         return not silent and all(same.values())
 
-    def _ask_again(self, seen: HostState) -> HostState | None:
-        """See `refreshed`. If the metrics come too late, the member keeps the links that it was seen with."""
+    def _ask_again(self, host_state: HostState) -> HostState | None:
+        """Ask one member again; None if its host must be read again. If its metrics are late, it keeps its links."""
         connections = self.contact.connections
-        running = self.running(seen.node)
+        running = self.running(host_state.node)
         if connections is None:
             return None
-        place = self.fleet.hosts[seen.node], running.node(seen.node).bind, running.ports.client
+        place = self.fleet.hosts[host_state.node], running.node(host_state.node).bind, running.ports.client
         answers = started(connections.ask, *place)
-        if not seen.health.ok:
-            found = result_within(SECONDS, answers)
-            return None if found and found.of(seen).health.ok else seen
-        if seen.wire:
+        if not host_state.health.ok:
+            answer = result_within(SECONDS, answers)
+            return None if answer and answer.of(host_state).health.ok else host_state
+        if host_state.wire:
             metrics = result_within(LINK_SECONDS, started(connections.metrics, *place))
             peers = active_peers(metrics or "")
-            seen = seen if peers is None else replace(seen, wire=replace(seen.wire, links=peers))
-        found = result_within(TIMEOUT, answers)
-        return found.of(seen) if found and found.endpoint.member_id == seen.member_id else None
+            host_state = (
+                host_state
+                if peers is None
+                else replace(host_state, wire=replace(host_state.wire, links=peers))
+            )
+        answer = result_within(TIMEOUT, answers)
+        return answer.of(host_state) if answer and answer.endpoint.member_id == host_state.member_id else None

@@ -30,8 +30,8 @@ def has_our_name(cluster: ClusterSpec, host: HostState) -> bool:
 
 def _cluster_name(cluster: ClusterSpec, host: HostState) -> str:
     """Return the cluster name that a host reports; "" if it has none that can be read."""
-    whose = identity_of(cluster, host)
-    return whose.cluster if whose else ""
+    identity = identity_of(cluster, host)
+    return identity.cluster if identity else ""
 
 
 def identity_of(cluster: ClusterSpec, host: HostState) -> Identity | None:
@@ -60,12 +60,18 @@ def may_change(cluster: ClusterSpec, host: HostState, token: str | None) -> bool
     return host.token == token
 
 
-def matches_store(held: Generation, host: HostState) -> bool:
+def matches_store(generation: Generation, host: HostState) -> bool:
     """Whether a host's files prove that it belongs to the cluster of these certificates, whatever its address."""
-    if host.token == held.token:
+    if host.token == generation.token:
         return True
-    ids = {host.marker.cluster_id} if host.marker else {host.written_by[0]} if host.written_by else set()
-    return held.formed is not None and held.formed.cluster_id in ids
+    if generation.formed is None:
+        return False
+    if host.marker:
+        return host.marker.cluster_id == generation.formed.cluster_id
+    if host.written_by:
+        cluster_id, _ = host.written_by
+        return cluster_id == generation.formed.cluster_id
+    return False
 
 
 def refuse_foreign(foreign: Mapping[str, str]) -> None:
@@ -78,48 +84,50 @@ def refuse_foreign(foreign: Mapping[str, str]) -> None:
         )
 
 
-def refuse_other_store(cluster: ClusterSpec, held: Generation | None, state: ClusterState) -> None:
+def refuse_other_store(cluster: ClusterSpec, generation: Generation | None, state: ClusterState) -> None:
     """Refuse when neither an address nor a host's own unit ties these nodes to the certificates."""
-    if held and not any(host.token == held.token for host in state.hosts.values()):
-        refuse_other_nodes(held, cluster)
+    if generation and not any(host.token == generation.token for host in state.hosts.values()):
+        refuse_other_nodes(generation, cluster)
 
 
 def store_is_wrong(cluster: ClusterSpec, token: str | None, hosts: Collection[HostState]) -> bool:
     """Whether the certs folder is to blame: no host has its token, and the members with our name share another."""
     rejected = [host for host in hosts if other_cluster_reason(cluster, host, token)]
-    theirs = {host.token for host in rejected if has_our_name(cluster, host)}
-    return len(theirs) == 1 and all(host.token != token for host in hosts)
+    other_tokens = {host.token for host in rejected if has_our_name(cluster, host)}
+    return len(other_tokens) == 1 and all(host.token != token for host in hosts)
 
 
 def foreign_process_reason(cluster: ClusterSpec, host: HostState, token: str) -> str:
     """Describe an etcd on the host that etcdctl-remote did not install."""
     unit = host.unit
-    found = other_installation_reason(cluster, host)
-    if not found and unit.running and unit.digest is None and host.token != token:
-        found = f"etcd runs from a unit that etcdctl-remote did not install ({unit.fragment}, {unit.program})"
-    return found and f"{found}: {STAYS}"
+    reason = other_installation_reason(cluster, host)
+    if not reason and unit.running and unit.digest is None and host.token != token:
+        reason = (
+            f"etcd runs from a unit that etcdctl-remote did not install ({unit.fragment}, {unit.program})"
+        )
+    return f"{reason}: {STAYS}" if reason else ""
 
 
 def foreign_data_reason(cluster: ClusterSpec, host: HostState, token: str) -> str:
     """Describe data on a host that is not, or may not be, this cluster's."""
     marked = host.marker is not None
-    seen = ""
+    reason = ""
     ours = marked or host.token == token
     for path, data in data_paths(cluster, host):
         if data is Data.UNKNOWN:
-            seen = f"did not report what is in {path}: check that directory, then run the task again"
+            reason = f"did not report what is in {path}: check that directory, then run the task again"
         elif data is Data.OTHER and not marked and not other_installation_reason(cluster, host):
-            there = directory(host, path)
-            if there is None or there.owner != cluster.user:
-                seen = shared_with_others(cluster, path)
+            folder = directory(host, path)
+            if folder is None or folder.owner != cluster.user:
+                reason = shared_with_others(cluster, path)
         elif data is Data.NO_LOG and not ours:
-            seen = f"{path} {HOLDS[data]}, {NOT_OURS}"
+            reason = f"{path} {HOLDS[data]}, {NOT_OURS}"
         elif data is Data.MEMBER and not ours:
-            seen = (
+            reason = (
                 f"{path} contains the data of an etcd that is not part of this cluster: {STAYS}, "
                 "or choose another `paths.data`"
             )
-    return seen
+    return reason
 
 
 def other_cluster_reason(cluster: ClusterSpec, host: HostState, token: str | None) -> str:
@@ -128,15 +136,15 @@ def other_cluster_reason(cluster: ClusterSpec, host: HostState, token: str | Non
     If this laptop has no token (its certs folder is elsewhere, or lost), only the name is compared.
     """
     name = _cluster_name(cluster, host)
-    found = host.token
+    unit_token = host.token
     if name not in ("", cluster.name):
         return (
             f"is a member of the cluster {name}, not of {cluster.name}; if you renamed the cluster, put the old name "
             "back, otherwise remove the node from the inventory"
         )
-    if token and found and found != token and host.data is Data.MEMBER:
+    if token and unit_token and unit_token != token and host.data is Data.MEMBER:
         return (
-            f"its unit has the cluster token {found}, but the certs folder has {token}. If the host belongs to another "
+            f"its unit has the cluster token {unit_token}, but the certs folder has {token}. If the host belongs to another "
             "cluster, remove it from the inventory. Otherwise put back the certs folder that it was deployed with "
             f"(until then, move certs/{cluster.name} aside to use `status`, `logs` and `backup`)"
         )
@@ -145,11 +153,13 @@ def other_cluster_reason(cluster: ClusterSpec, host: HostState, token: str | Non
 
 def other_installation_reason(cluster: ClusterSpec, host: HostState) -> str:
     """Describe any etcd of another installation that is in the way on this host."""
-    found = [str(each) for each in host.foreign if each.in_the_way(cluster)]
-    return "" if has_our_name(cluster, host) else "; ".join(found)
+    descriptions = [str(etcd) for etcd in host.foreign if etcd.in_the_way(cluster)]
+    return "" if has_our_name(cluster, host) else "; ".join(descriptions)
 
 
-def wrong_identity_reason(cluster: ClusterSpec, held: Generation, state: ClusterState, name: str) -> str:
+def wrong_identity_reason(
+    cluster: ClusterSpec, generation: Generation, state: ClusterState, name: str
+) -> str:
     """Say why a host is not the member of this name in this cluster, by its marker and its token."""
     host = state.hosts[name]
     identity = cluster.paths.identity
@@ -163,35 +173,42 @@ def wrong_identity_reason(cluster: ClusterSpec, held: Generation, state: Cluster
         return other_cluster_reason(cluster, host, None)
     if marker and marker.name != name:
         return f"is member {marker.name}, not {name}: {advise_name(cluster, name, marker.name)}"
-    if marker and host.cluster_id != marker.cluster_id and not _confirmed(held, state, name):
+    if marker and host.cluster_id != marker.cluster_id and not _cluster_id_confirmed(generation, state, name):
         return (
             f"reports cluster id {host.cluster_id:x}, but {identity} has {marker.cluster_id:x}. If it was restored "
             f"from a snapshot, run `sudo sed -i s/{marker.cluster_id:x}/{host.cluster_id:x}/ {identity}` on {name}. "
             f"If not, stop etcd on {name} and move its data aside"
         )
-    return "" if held.new_authorities else other_cluster_reason(cluster, host, held.token)
+    return "" if generation.new_authorities else other_cluster_reason(cluster, host, generation.token)
 
 
-def _confirmed(held: Generation, state: ClusterState, name: str) -> bool:
+def _cluster_id_confirmed(generation: Generation, state: ClusterState, name: str) -> bool:
     """Whether other evidence shows that the host's cluster is ours. The deploy then corrects the host's marker."""
-    id = state.hosts[name].cluster_id
-    formed = held.formed
+    cluster_id = state.hosts[name].cluster_id
+    formed = generation.formed
     others = {host.marker.cluster_id for other, host in state.hosts.items() if host.marker and other != name}
     return (
-        list(state.cluster_ids) != [id] or (formed is not None and formed.cluster_id == id) or others == {id}
+        list(state.cluster_ids) != [cluster_id]
+        or (formed is not None and formed.cluster_id == cluster_id)
+        or others == {cluster_id}
     )
 
 
-def with_lost_markers(cluster: ClusterSpec, state: ClusterState, held: Generation | None) -> ClusterState:
+def with_lost_markers(
+    cluster: ClusterSpec, state: ClusterState, generation: Generation | None
+) -> ClusterState:
     """Give a marker back to a host that lost it or its identity file, but kept its data. Its log has the ids.
 
     The cluster id must be the one that other hosts or the certificate store know. The member id must be this
     node's own: with another member's disk, or a copy of it, one member would run twice.
     """
-    known = {host.marker.cluster_id for host in state.hosts.values() if host.marker}
-    if held and held.formed:
-        logs = [host.written_by for host in state.hosts.values() if host.token == held.token]
-        known |= {held.formed.cluster_id, *(ids[0] for ids in logs if ids)}
+    our_cluster_ids = {host.marker.cluster_id for host in state.hosts.values() if host.marker}
+    if generation and generation.formed:
+        logs = [host.written_by for host in state.hosts.values() if host.token == generation.token]
+        our_cluster_ids |= {
+            generation.formed.cluster_id,
+            *(cluster_id for cluster_id, _ in filter(None, logs)),
+        }
     peers = {member.id: member.peer_urls for member in state.members}
     hosts = dict(state.hosts)
     for name, host in state.hosts.items():
@@ -199,20 +216,26 @@ def with_lost_markers(cluster: ClusterSpec, state: ClusterState, held: Generatio
         marked = host.marker and host.marker.cluster
         if marked or starting or host.data is not Data.MEMBER or host.written_by is None:
             continue
-        whose, mine = host.written_by
-        listed = cluster.peer_url(cluster.node(name)) in peers.get(mine, ()) if peers else True
-        ours = whose in known or (whose in state.cluster_ids and not host.marker)
-        if ours and listed and mine not in _other_member_ids(cluster, state, name, held):
-            hosts[name] = replace(host, marker=Marker(cluster.name, whose, mine, name))
+        log_cluster_id, log_member_id = host.written_by
+        listed = not peers or cluster.peer_url(cluster.node(name)) in peers.get(log_member_id, ())
+        ours = log_cluster_id in our_cluster_ids or (log_cluster_id in state.cluster_ids and not host.marker)
+        if ours and listed and log_member_id not in _other_member_ids(cluster, state, name, generation):
+            hosts[name] = replace(host, marker=Marker(cluster.name, log_cluster_id, log_member_id, name))
     return replace(state, hosts=hosts)
 
 
 def _other_member_ids(
-    cluster: ClusterSpec, state: ClusterState, name: str, held: Generation | None
+    cluster: ClusterSpec, state: ClusterState, name: str, generation: Generation | None
 ) -> set[int | None]:
     """Return the other nodes' member ids: as they report them, from their logs, and as first assigned by etcd."""
     others = [host for other, host in state.hosts.items() if other != name]
-    said = {host.member_id for host in others} | {host.marker.member_id for host in others if host.marker}
-    logs = {host.written_by[1] for host in others if host.written_by}
-    nodes = [node for node in cluster.nodes if held and node.name != name]
-    return said | logs | {member_id([cluster.peer_url(node)], held.token) for node in nodes if held}
+    reported = {host.member_id for host in others} | {host.marker.member_id for host in others if host.marker}
+    in_logs = {host.written_by[1] for host in others if host.written_by}
+    founding = set()
+    if generation:
+        founding = {
+            member_id([cluster.peer_url(node)], generation.token)
+            for node in cluster.nodes
+            if node.name != name
+        }
+    return reported | in_logs | founding

@@ -46,11 +46,11 @@ def _unwritable(path: Path, why: str) -> UsageError:
 def rendered(helps: Mapping[str, str], cluster: str, samples: Iterable[Sample]) -> str:
     """Render every metric with its help and its type; each set of labels once, with the lowest value."""
     lines: list[str] = []
-    found = {name: dict[str, float]() for name in helps}
+    metrics = {name: dict[str, float]() for name in helps}
     for name, labels, value in samples:
         key = _labels({"cluster": cluster, **labels})
-        found[name][key] = min(value, found[name].get(key, value))
-    for name, values in found.items():
+        metrics[name][key] = min(value, metrics[name].get(key, value))
+    for name, values in metrics.items():
         lines += [f"# HELP {PREFIX}_{name} {helps[name]}", f"# TYPE {PREFIX}_{name} gauge"]
         lines += [f"{PREFIX}_{name}{{{labels}}} {value:.0f}" for labels, value in values.items()]
     return "\n".join(lines) + "\n"

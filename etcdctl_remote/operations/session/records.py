@@ -30,16 +30,18 @@ class Records:
     @property
     def last(self) -> Record | None:
         """The record that most hosts have; among equals, the latest."""
-        found = [host.record for host in self.voters.values()]
-        return max(found, key=lambda each: (found.count(each), each.by.at if each else ""), default=None)
+        records = [host.record for host in self.voters.values()]
+        return max(
+            records, key=lambda record: (records.count(record), record.by.at if record else ""), default=None
+        )
 
     @property
     def shared(self) -> SharedCopy | None:
         """The file that a majority vouches for. The only survivor of several hosts could lie."""
         voters = (host for name, host in self.voters.items() if name in self.hosts)
         copies = [host.record.shared for host in voters if host.record and host.record.shared]
-        enough = (each for each in copies if copies.count(each) > 1 or len(self.hosts) == 1)
-        return next((each for each in enough if self.majority(copies.count(each))), None)
+        credible = (copy for copy in copies if copies.count(copy) > 1 or len(self.hosts) == 1)
+        return next((copy for copy in credible if self.majority(copies.count(copy))), None)
 
     def majority(self, count: int) -> bool:
         """Whether so many voters outnumber the others, even if all silent hosts are against them."""

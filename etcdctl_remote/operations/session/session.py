@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from .observer import Observer
 
 
-def _unconfirmed() -> None:
+def _refuse_unconfirmed() -> None:
     raise RuntimeError("a change was started outside `carry_out`")
 
 
@@ -66,7 +66,7 @@ class Guards:
     """Called before each stage and its gate. It may wait, or stop the run."""
     unedited: Callable[[], None] = lambda: None
     """Raises if the inventory was edited after this session read it."""
-    begin: Callable[[], object] = _unconfirmed
+    begin: Callable[[], object] = _refuse_unconfirmed
     """Called before each change. It raises unless the session comes from `carry_out`."""
     confirmed: ConfirmedPlan | None = None
     """The confirmed plan, from `carry_out`. No other step is executed."""
@@ -95,11 +95,11 @@ class Session:
     contact: Contact = field(default_factory=Contact)
     guards: Guards = field(default_factory=Guards)
     make_observer: Callable[..., Observer] = _our_observer
-    """An attached cluster has its own."""
+    """Makes the observer. An attached cluster has another kind."""
 
     @property
     def certs(self) -> LocalCertificates:
-        """Made on demand, like `observer`: tasks copy a session with other nodes or addresses."""
+        """The certificates on this computer. Not cached, because tasks copy a session with other nodes or addresses."""
         return LocalCertificates(self.cluster, self.access, self.contact.listening)
 
     @property
