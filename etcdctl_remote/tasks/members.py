@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING
 from invoke.context import Context
 from invoke.exceptions import Exit
 
-from ..operations.session.cache import work_folder
 from ..operations.session.duties import Duties, Job, upkeep
 from .runner.flags import command, helps, inventory_path
 from .runner.running import ChangeFlags, change, changing, look, screen
@@ -173,13 +172,9 @@ def readdress(context: Context, asked: ChangeFlags, name: str = "", address: str
     mistakes.readdress(inventory_path(asked.inventory), name, address)
 
     def run(opened: Session, consent: Consent) -> Plan:
-        from ..operations.members.readdress_one import readdress_one
-        from ..operations.members.readdress_rolling import readdress_rolling
+        from ..operations.members.readdress import readdress
 
-        if address and opened.cluster.node(name).advertised != address:
-            return readdress_one(opened, consent, name, address)
-        with work_folder() as folder:
-            return readdress_rolling(opened, consent, folder, name)
+        return readdress(opened, consent, name, address)
 
     noted = {"name": name, "address": address}
     done = (

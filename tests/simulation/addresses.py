@@ -7,7 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.operations.members import readdress_rebuild, readdress_rolling
+from etcdctl_remote.operations.members import readdress_rebuild
+from etcdctl_remote.operations.members.readdress import follow_inventory
 from etcdctl_remote.operations.recovery import other_members, rebuild, recover, resume
 from etcdctl_remote.operations.rollout import apply
 from etcdctl_remote.operations.rollout import stability as settle
@@ -63,7 +64,7 @@ def change_addresses(deployment: Deployment) -> None:
 def readdress(deployment: Deployment, folder: Path, *, dry_run: bool = False) -> Plan:
     """What the advice says: `readdress --confirm demo`."""
     agreed = unattended_consent(deployment.shown, dry_run=dry_run, confirm="demo")
-    return readdress_rolling.readdress_rolling(proven_session(deployment), agreed, folder, "")
+    return follow_inventory(proven_session(deployment), agreed, folder, "")
 
 
 def proven_session(deployment: Deployment) -> Session:

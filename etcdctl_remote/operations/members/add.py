@@ -44,35 +44,33 @@ def add_node(session: Session, consent: Consent, named: Sequence[str]) -> Plan:
 
     membership.refuse_no_quorum(desired.cluster, state)
     refuse_misplaced(desired.cluster, state)
-    _refuse_instead_of_lost(desired, state, names)
+    _refuse_while_voter_lost(desired, state, names)
     new_hosts.refuse_unfit_nodes(desired, state, names)
 
     desired = apply.with_archives(session, desired, new_hosts.only(state, names), dry_run=consent.dry_run)
-    todo = with_package_warnings(
-        with_unsigned(plan(desired, state, names), desired), desired.cluster, session.fleet, names
-    )
+    task_plan = with_unsigned(plan(desired, state, names), desired)
+    task_plan = with_package_warnings(task_plan, desired.cluster, session.fleet, names)
     if not named:
-        todo = with_unreachable(todo, session.cluster, state)
-    if todo:
+        task_plan = with_unreachable(task_plan, session.cluster, state)
+    if task_plan:
         refuse_different(session, state, dry_run=consent.dry_run)
-        todo = node_users.first(session, state, desired.generation, names, todo)
-    if not todo or consent.dry_run:
-        return todo
+        task_plan = node_users.first(session, state, desired.generation, names, task_plan)
+    if not task_plan or consent.dry_run:
+        return task_plan
 
     def run(session: Session) -> None:
         nonlocal desired
         desired = new_hosts.issue_certificates(session, desired)
-        session.execute(
-            node_users.first(session, state, desired.generation, names, plan(desired, state, names))
-        )
+        signed_plan = plan(desired, state, names)
+        session.execute(node_users.first(session, state, desired.generation, names, signed_plan))
 
-    new_hosts.preflight(session, desired, state, todo, new_hosts.Turnover(names))
-    carry_out(session, consent, todo, state, run)
+    new_hosts.preflight(session, desired, state, task_plan, new_hosts.Turnover(names))
+    carry_out(session, consent, task_plan, state, run)
 
     state = apply.observe(session, desired)
     membership.verify_done(plan(desired, state, names), "not every node has become a member")
     pending_change.clear(session, state, names)
-    return todo
+    return task_plan
 
 
 def missing(desired: DesiredState, state: ClusterState) -> list[str]:
@@ -80,19 +78,19 @@ def missing(desired: DesiredState, state: ClusterState) -> list[str]:
     return [
         node.name
         for node in desired.cluster.nodes
-        if node.name in state.hosts and _missing(desired, state, node)
+        if node.name in state.hosts and _is_missing(desired, state, node)
     ]
 
 
-def _missing(desired: DesiredState, state: ClusterState, node: NodeSpec) -> bool:
-    """A founding member that never started does not count as missing: `deploy` starts it."""
+def _is_missing(desired: DesiredState, state: ClusterState, node: NodeSpec) -> bool:
+    """Whether a node needs `add-node`. A founding member that never started does not: `deploy` starts it."""
     member = member_of(desired.cluster, state, node)
     if member is None or member.learner:
         return True
-    return not member.started and member.id != desired.bootstrap_ids(node)[1]
+    return not member.started and member.id != desired.bootstrap_member_id(node)
 
 
-def _refuse_instead_of_lost(desired: DesiredState, state: ClusterState, names: Sequence[str]) -> None:
+def _refuse_while_voter_lost(desired: DesiredState, state: ClusterState, names: Sequence[str]) -> None:
     """Refuse while a lost voter keeps etcd from adding a member, and name the replacement that works."""
     new = [name for name in names if member_of(desired.cluster, state, desired.cluster.node(name)) is None]
     commands = [place.command for place in vacancies(desired.cluster, state) if place.new in new]
@@ -129,7 +127,7 @@ def _notes(voters: int) -> Iterator[str]:
         yield f"{voters} voters tolerate no more failures than {voters - 1}: an odd number is better"
 
 
-def with_unreachable(todo: Plan, cluster: ClusterSpec, state: ClusterState) -> Plan:
+def with_unreachable(task_plan: Plan, cluster: ClusterSpec, state: ClusterState) -> Plan:
     """Report the nodes that should be added and cannot be reached; the task then ends with exit 1."""
     lost = [
         node.name
@@ -137,4 +135,4 @@ def with_unreachable(todo: Plan, cluster: ClusterSpec, state: ClusterState) -> P
         if node.name in state.unreachable and member_of(cluster, state, node) is None
     ]
     notes = (f"{name} is left out: {state.unreachable[name]}" for name in lost)
-    return replace(todo, notes=(*todo.notes, *notes), left_out=tuple(lost), incomplete=bool(lost))
+    return replace(task_plan, notes=(*task_plan.notes, *notes), left_out=tuple(lost), incomplete=bool(lost))

@@ -6,21 +6,21 @@ from collections.abc import Collection, Iterator
 from pathlib import Path
 
 from ...desired.inventory import reader, words
-from ...desired.inventory.model import ClusterSpec
+from ...desired.inventory.model import ClusterSpec, NodeSpec
 from ...errors import UsageError, refuse_mistakes
 
 
 def readdress(path: Path, name: str, address: str) -> None:
     """Refuse a missing or wrong name or address. Without an address, the inventory's is used."""
     if address or name:
-        refuse_mistakes((*_missing(name), *_address(reader.load(path), name, address)))
+        refuse_mistakes((*_missing_name(name), *_move_mistakes(reader.load(path), name, address)))
 
 
-def _address(cluster: ClusterSpec, name: str, address: str) -> Iterator[UsageError]:
+def _move_mistakes(cluster: ClusterSpec, name: str, address: str) -> Iterator[UsageError]:
     """Yield what is wrong with moving a node to an address."""
-    yield from _unknown(cluster, [name])
+    yield from _unknown_names(cluster, [name])
     if address:
-        yield from _unfit(cluster, address)
+        yield from _address_mistakes(cluster, address)
     others = [node for node in cluster.nodes if address and node.name != name]
     if taken := [node.name for node in others if address in (node.address, node.advertise)]:
         yield UsageError(
@@ -28,18 +28,26 @@ def _address(cluster: ClusterSpec, name: str, address: str) -> Iterator[UsageErr
         )
     for node in cluster.nodes:
         if address and node.name == name and (node.interface or node.advertise):
-            key = "`interface`" if node.interface else "a DNS name" if node.dns_name else "`advertise`"
-            yield UsageError(
-                f"{name} is configured with {key}, so --address cannot change it; nothing was changed",
-                f"give it an `address` instead of {key} in {cluster.source.name}, run `deploy`, then run the task again"
-                if node.interface
-                else f"point {node.dns_name} to the new address, then run `readdress`"
-                if node.dns_name
-                else f"change its `address` or `advertise` in {cluster.source.name}, then run `readdress`",
-            )
+            yield _unchangeable_address(cluster, node)
 
 
-def _unfit(cluster: ClusterSpec, address: str) -> Iterator[UsageError]:
+def _unchangeable_address(cluster: ClusterSpec, node: NodeSpec) -> UsageError:
+    """Say how to move a node that has `interface` or `advertise`."""
+    if node.interface:
+        key = "`interface`"
+        hint = f"give it an `address` instead of {key} in {cluster.source.name}, run `deploy`, then run the task again"
+    elif node.dns_name:
+        key = "a DNS name"
+        hint = f"point {node.dns_name} to the new address, then run `readdress`"
+    else:
+        key = "`advertise`"
+        hint = f"change its `address` or `advertise` in {cluster.source.name}, then run `readdress`"
+    return UsageError(
+        f"{node.name} is configured with {key}, so --address cannot change it; nothing was changed", hint
+    )
+
+
+def _address_mistakes(cluster: ClusterSpec, address: str) -> Iterator[UsageError]:
     try:
         words.address(address)
     except ValueError as error:
@@ -54,7 +62,7 @@ def _unfit(cluster: ClusterSpec, address: str) -> Iterator[UsageError]:
 
 def remove_node(path: Path, name: str) -> None:
     """Refuse a missing name, or the only node. A name that is not in the inventory may still be a member."""
-    refuse_mistakes((*_missing(name), *_only_node(reader.load(path), name)))
+    refuse_mistakes((*_missing_name(name), *_only_node(reader.load(path), name)))
 
 
 def _only_node(cluster: ClusterSpec, name: str) -> Iterator[UsageError]:
@@ -69,28 +77,28 @@ def _only_node(cluster: ClusterSpec, name: str) -> Iterator[UsageError]:
 def replace_node(path: Path, name: str, by: str) -> None:
     """Refuse a missing name or an unknown new node. With --with, the old member need not be in the inventory."""
     cluster = reader.load(path)
-    wrong = [*_missing(name), *_unknown(cluster, [by or name])]
+    mistakes = [*_missing_name(name), *_unknown_names(cluster, [by or name])]
     if name and by == name:
-        wrong.append(
+        mistakes.append(
             UsageError(
                 f"--with {by} names the node that is being replaced; nothing was changed",
                 "omit --with to replace the member on the same host, or name another node",
             )
         )
-    refuse_mistakes(wrong)
+    refuse_mistakes(mistakes)
 
 
 def known(path: Path, *names: str) -> None:
     """Refuse names that are not in the inventory. Empty names are ignored."""
-    refuse_mistakes(_unknown(reader.load(path), names))
+    refuse_mistakes(_unknown_names(reader.load(path), names))
 
 
-def _missing(name: str) -> Iterator[UsageError]:
+def _missing_name(name: str) -> Iterator[UsageError]:
     if not name:
         yield UsageError("--name is missing", "name a member; `members` lists them")
 
 
-def _unknown(cluster: ClusterSpec, names: Collection[str]) -> Iterator[UsageError]:
+def _unknown_names(cluster: ClusterSpec, names: Collection[str]) -> Iterator[UsageError]:
     known = [node.name for node in cluster.nodes]
     if unknown := [name for name in names if name and name not in known]:
         yield UsageError(

@@ -27,13 +27,13 @@ def value(cluster: ClusterSpec, members: Sequence[Member]) -> str:
     existing members by their URLs (`ValidateClusterAndAssignIDs`).
     """
     nodes = {peer_url(cluster, node): node.name for node in cluster.nodes}
-    named = Counter(member.name for member in members)
-    pairs = sorted(
-        (nodes.get(url) or (m.name if named[m.name] == 1 and m.name else f"{m.id:x}"), url)
-        for m in members
-        for url in m.peer_urls
-    )
-    return ",".join(f"{name}={url}" for name, url in pairs)
+    name_counts = Counter(member.name for member in members)
+    pairs = []
+    for member in members:
+        has_unique_name = member.name and name_counts[member.name] == 1
+        own_name = member.name if has_unique_name else f"{member.id:x}"
+        pairs += [(nodes.get(url) or own_name, url) for url in member.peer_urls]
+    return ",".join(f"{name}={url}" for name, url in sorted(pairs))
 
 
 def updating(
@@ -58,4 +58,4 @@ def updating(
 def in_unit(unit: str, wanted: str) -> str:
     """Return the unit with another `initial-cluster`, and nothing else changed."""
     line = systemd(f"--initial-cluster={wanted}")
-    return _FLAG.sub(lambda found: f"  {line}{found[2] or ''}", unit)
+    return _FLAG.sub(lambda match: f"  {line}{match[2] or ''}", unit)

@@ -38,7 +38,7 @@ NEAR = 0.9
 class Joiner:
     """A node that becomes a member."""
 
-    want: DesiredState
+    desired: DesiredState
     node: NodeSpec
     host: HostState
     """Its present state, or its state once the old member's files are removed."""
@@ -48,7 +48,7 @@ class Joiner:
     @property
     def url(self) -> str:
         """The peer URL it will have."""
-        return self.want.cluster.peer_url(self.node)
+        return self.desired.cluster.peer_url(self.node)
 
     @property
     def member(self) -> Member | None:
@@ -64,7 +64,7 @@ class Joiner:
     def members_after(self) -> tuple[Member, ...]:
         """The member list once it has joined; etcd chooses its id."""
         others = (member for member in self.members if self.url not in member.peer_urls)
-        own = Member(0, self.node.name, (self.url,), (self.want.cluster.client_url(self.node),))
+        own = Member(0, self.node.name, (self.url,), (self.desired.cluster.client_url(self.node),))
         return (*others, own)
 
     @property
@@ -76,9 +76,9 @@ class Joiner:
 
     def spec(self) -> HostSpec:
         """Say what its host should look like before its first start: no marker yet, and no identity."""
-        whole = initial_cluster.value(self.want.cluster, self.members_after)
-        joining = replace(self.want.membership(self.node), initial_cluster=whole)
-        return self.want.spec_as(self.node, self.host, joining)
+        member_list = initial_cluster.value(self.desired.cluster, self.members_after)
+        joining = replace(self.desired.membership(self.node), initial_cluster=member_list)
+        return self.desired.spec_as(self.node, self.host, joining)
 
 
 def join(joiner: Joiner, state: ClusterState) -> Iterator[Stage]:
@@ -105,12 +105,14 @@ def catching_up(start: StartEtcd, gate: Gate) -> Stage:
 
 def _record_ids(joiner: Joiner) -> Iterator[Stage]:
     """Write the identity of a learner that a reboot started before it was written. Its log has the ids."""
-    cluster = joiner.want.cluster
+    cluster = joiner.desired.cluster
     name = joiner.node.name
-    ids = joiner.host.written_by
     path = cluster.paths.identity
-    if path not in joiner.host.paths and ids and joiner.member and joiner.member.id == ids[1]:
-        file = FileSpec(path, Identity(cluster.name, f"{ids[0]:x}", f"{ids[1]:x}", name).encode())
+    if path in joiner.host.paths or not joiner.host.written_by:
+        return
+    cluster_id, member_id = joiner.host.written_by
+    if joiner.member and joiner.member.id == member_id:
+        file = FileSpec(path, Identity(cluster.name, f"{cluster_id:x}", f"{member_id:x}", name).encode())
         yield Stage(f"Record the ids of {name}", (WriteFiles(name, f"write {path}", (file,)),))
 
 
@@ -119,7 +121,7 @@ def _set_aside(joiner: Joiner, state: ClusterState) -> Iterator[Stage]:
 
     A host that was rebooted after the install starts etcd before it is in the member list, and etcd keeps failing.
     """
-    cluster = joiner.want.cluster
+    cluster = joiner.desired.cluster
     name = joiner.node.name
     alone = replace(state, hosts={name: joiner.host})
     stopping = failing(alone, [name]) if joiner.member else started_without_log(alone)
@@ -132,20 +134,22 @@ def _install_and_add(joiner: Joiner, state: ClusterState) -> Iterator[Stage]:
     """Install etcd and add the learner. For a voter that was added by hand, only record its id."""
     name = joiner.node.name
     spec = joiner.spec()
-    install = (*installing(joiner.want, spec, joiner.host), installed(joiner.want, state, spec))
+    install = (*installing(joiner.desired, spec, joiner.host), installed(joiner.desired, state, spec))
     by_hand = joiner.member is not None and not joiner.member.learner
     gate = _blank(name) if by_hand else conditions.every(_blank(name), _addable(joiner))
     yield Stage(f"Install on {name}", install, gate=gate)
     title = f"Set up {name} as the voter that was already added" if by_hand else f"Add {name} as a learner"
-    yield Stage(title, (replace(_add(joiner, state), listed=by_hand),), gate=gate)
+    yield Stage(title, (replace(_add_step(joiner, state), listed=by_hand),), gate=gate)
 
 
-def _add(joiner: Joiner, state: ClusterState) -> JoinAsLearner:
+def _add_step(joiner: Joiner, state: ClusterState) -> JoinAsLearner:
     """Build the step that adds the node, using its own etcdctl against the healthy voters."""
-    cluster = joiner.want.cluster
+    cluster = joiner.desired.cluster
     nodes = membership.nodes_by_id(cluster, state)
-    serve = [node for member in state.voters if (node := nodes.get(member.id)) and node.name in state.serving]
-    endpoints = ",".join(cluster.endpoint(node.advertised) for node in serve)
+    healthy = [
+        node for member in state.voters if (node := nodes.get(member.id)) and node.name in state.serving
+    ]
+    endpoints = ",".join(cluster.endpoint(node.advertised) for node in healthy)
     etcdctl = cluster.paths.argv(endpoints)
     return JoinAsLearner(joiner.node.name, joiner.url, cluster.name, cluster.paths.identity, etcdctl)
 
@@ -181,7 +185,7 @@ def _blank(name: str) -> Gate:
 def _addable(joiner: Joiner) -> Gate:
     """etcd would add the node."""
     advice = ": fix that, or replace a lost voter with `replace-node --name NODE`, which removes it first"
-    return lambda now: unaddable(joiner.want.cluster, joiner.node, now, advice)
+    return lambda state: unaddable(joiner.desired.cluster, joiner.node, state, advice)
 
 
 def unaddable(cluster: ClusterSpec, node: NodeSpec, state: ClusterState, advice: str = "") -> str | None:
@@ -199,22 +203,24 @@ def unaddable(cluster: ClusterSpec, node: NodeSpec, state: ClusterState, advice:
             f"{other} has an unusable peer URL in the member list, and a new member needs all peer URLs: "
             f"run `remove-node --name {other}` before you add {node.name}"
         )
-    few = None if at(state.members, peer) else _too_few(state)
-    return few and few + advice
+    if at(state.members, peer):
+        return None
+    reason = _why_too_few(state)
+    return reason + advice if reason else None
 
 
-def _too_few(state: ClusterState) -> str | None:
+def _why_too_few(state: ClusterState) -> str | None:
     """Say why too few voters are healthy. etcd needs the quorum of one more member; before 3.5.30 and 3.6.11, all."""
     voters = state.voters
-    away = membership.silent_voters(state)
-    strict = any(_wants_all(host.endpoint.version) for host in state.hosts.values() if host.endpoint)
-    need = len(voters) if strict or len(voters) == 1 else quorum(len(voters) + 1)
-    if len(voters) - len(away) >= need:
+    unhealthy = membership.silent_voters(state)
+    strict = any(_needs_all_voters(host.endpoint.version) for host in state.hosts.values() if host.endpoint)
+    needed = len(voters) if strict or len(voters) == 1 else quorum(len(voters) + 1)
+    if len(voters) - len(unhealthy) >= needed:
         return None
-    return f"etcd adds a member only if {need} of {len(voters)} voters are healthy (unhealthy: {', '.join(away)})"
+    return f"etcd adds a member only if {needed} of {len(voters)} voters are healthy (unhealthy: {', '.join(unhealthy)})"
 
 
-def _wants_all(version: str) -> bool:
+def _needs_all_voters(version: str) -> bool:
     """Whether this version adds no member while any voter is unavailable (etcd-io/etcd#21667)."""
     try:
         running = Version.leading(version)
@@ -230,8 +236,8 @@ def _listed(joiner: Joiner) -> Gate:
     def gate(state: ClusterState) -> str | None:
         if joiner.host.data is Data.MEMBER and joiner.member:
             return None
-        found = at(state.members, joiner.url)
-        return None if found else f"{joiner.node.name} is not in the member list at {joiner.url}"
+        member = at(state.members, joiner.url)
+        return None if member else f"{joiner.node.name} is not in the member list at {joiner.url}"
 
     return gate
 
@@ -252,28 +258,30 @@ class CatchUp:
         if host is None or not host.unit.running:
             return conditions.name_unhealthy(state, self.node)
         if host.endpoint is None:
-            return self._received(state, host.received) or conditions.name_unhealthy(state, self.node)
+            return self._describe_download(state, host.received) or conditions.name_unhealthy(
+                state, self.node
+            )
         furthest = state.furthest
         applied = host.endpoint.raft_applied
         if host.health.serves_reads or (furthest - applied <= LAG and applied >= NEAR * furthest):
             return None
-        pace = self._pace("entries", state, applied, furthest, lambda rate: f"{rate:.0f}")
+        pace = self._describe_pace("entries", state, applied, furthest, lambda rate: f"{rate:.0f}")
         return f"{self.node} has applied {applied} of {furthest} entries{pace}"
 
-    def _received(self, state: ClusterState, there: int) -> str:
+    def _describe_download(self, state: ClusterState, received: int) -> str:
         """Say how much of the database has arrived; empty while none has."""
-        whole = state.largest_database
-        if not there:
+        total = state.largest_database
+        if not received:
             return ""
-        if there >= whole:
-            return f"{self.node} has received the database ({size(there)}) and is loading it"
-        pace = self._pace("bytes", state, there, whole, size)
-        return f"{self.node} has received {size(there)} of the database's {size(whole)}{pace}"
+        if received >= total:
+            return f"{self.node} has received the database ({size(received)}) and is loading it"
+        pace = self._describe_pace("bytes", state, received, total, size)
+        return f"{self.node} has received {size(received)} of the database's {size(total)}{pace}"
 
-    def _pace(
-        self, what: str, state: ClusterState, there: int, whole: int, show: Callable[[float], str]
+    def _describe_pace(
+        self, unit: str, state: ClusterState, done: int, total: int, show: Callable[[float], str]
     ) -> str:
         """Report the speed since the first observation, and the time left; empty while there is no progress."""
-        since, before = self.first.setdefault(what, (state.taken_at, there))
-        rate = (there - before) / max(state.taken_at - since, 0.001)
-        return f", {show(rate)} per second, about {(whole - there) / rate:.0f} s left" if rate > 0 else ""
+        since, before = self.first.setdefault(unit, (state.taken_at, done))
+        rate = (done - before) / max(state.taken_at - since, 0.001)
+        return f", {show(rate)} per second, about {(total - done) / rate:.0f} s left" if rate > 0 else ""

@@ -40,7 +40,7 @@ class Leaver:
 
     cluster: ClusterSpec
     held: Generation | None
-    """None for a cluster that we do not manage."""
+    """The certificates in our store; None for a cluster that we do not manage."""
     target: Target
     at: datetime
 
@@ -59,7 +59,7 @@ class Leaver:
         return self.held is not None and may_change(self.cluster, host, self.held.token)
 
     def others(self, members: Sequence[Member]) -> tuple[Member, ...]:
-        """Return a member list without it."""
+        """Return a member list without the member that leaves."""
         own = self.target.member
         return tuple(member for member in members if own is None or member.id != own.id)
 
@@ -74,11 +74,11 @@ def from_list(leaver: Leaver, state: ClusterState, gate: Permit) -> Iterator[Sta
     if node in state.hosts and not member.learner:
         yield from led_by_another(node, state, "is removed")
     voter, _ = membership.voter_to_ask(state, but=[node])
-    also = filter(None, (gate.also, None if member.learner else conditions.up_long_enough))
+    extra_gates = filter(None, (gate.also, None if member.learner else conditions.up_long_enough))
     yield Stage(
         f"Remove {target.name} from the member list",
         (RemoveMember(voter, target.name, member.id, state.installed[voter].client),),
-        gate=replace(gate, also=conditions.every(*also)),
+        gate=replace(gate, also=conditions.every(*extra_gates)),
         until=membership.absent(member, node),
         deadline=membership.CONFIRMED,
     )
@@ -117,7 +117,7 @@ def _unlisted(member: Member | None, node: str) -> Gate:
         if not state.members:
             return "no member reports the member list"
         claimed = membership.claimed_ids(state.hosts.get(node))
-        listed = any(each.id in claimed for each in state.members)
+        listed = any(entry.id in claimed for entry in state.members)
         return f"{node} is a member of the cluster" if listed else None
 
     return gate
@@ -132,12 +132,14 @@ def from_inventory(session: Session, state: ClusterState, node: NodeSpec) -> Non
     source = session.cluster.source
     if reason := membership.confirmed(state, partial(listed_as, session.cluster, state, node), but=name):
         raise Failed(f"{name} stays in {source.name}: {reason}", "see `members`, then run the task again")
-    held = session.certs.held()
-    if held and any(owner == name for owner, _ in held.credentials):
-        credentials = {slot: each for slot, each in held.credentials.items() if slot[0] != name}
-        leaves = {slot: leaf for slot, leaf in held.leaves.items() if slot[0] != name}
+    generation = session.certs.held()
+    if generation and any(owner == name for owner, _ in generation.credentials):
+        credentials = {
+            slot: credential for slot, credential in generation.credentials.items() if slot[0] != name
+        }
+        leaves = {slot: leaf for slot, leaf in generation.leaves.items() if slot[0] != name}
         reason = f"{name} is no longer a node"
-        session.certs.save(replace(held, credentials=credentials, leaves=leaves, issued=(reason,)))
+        session.certs.save(replace(generation, credentials=credentials, leaves=leaves, issued=(reason,)))
     editing.drop_node(source, name)
     session.ui.tell(f"{name} was removed from {source.name}")
 
@@ -148,9 +150,9 @@ def listed_as(
     """Name the member of a list that may be this node: by its name, its address, or what its host claims."""
     url = peer_url(cluster, node)
     claimed = membership.claimed_ids(state.hosts.get(node.name))
-    found = [m for m in members if m.name == node.name or url in m.peer_urls or m.id in claimed]
-    if found:
-        return f"member {found[0].id:x} at {' '.join(found[0].peer_urls)} is still in the member list"
+    for member in members:
+        if member.name == node.name or url in member.peer_urls or member.id in claimed:
+            return f"member {member.id:x} at {' '.join(member.peer_urls)} is still in the member list"
     return None
 
 

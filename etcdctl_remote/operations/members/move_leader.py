@@ -9,7 +9,7 @@ from ...observed.member.member_state import Member
 from ...observed.state import ClusterState
 from ...plan.permit import planned, without_recent_boots
 from ...plan.quorum_gate import Act, Intent
-from ...plan.quorum_view import JUST_BOOTED, quorum_view
+from ...plan.quorum_view import JUST_BOOTED
 from ...plan.step import Fact, Gate, Plan, Stage, Transient
 from ...plan.steps.leadership import MoveLeader
 from ..carry_out import carry_out
@@ -24,10 +24,10 @@ def move_leader(session: Session, consent: Consent, to: str = "") -> Plan:
     """Move leadership to `to`, or to the follower that has applied the most."""
     cluster = session.cluster
     state = observe_members(session)
-    todo = membership.with_risks(plan(cluster, state, to))
-    if todo:
-        carry_out(session, consent, todo, state)
-    return todo
+    task_plan = membership.with_risks(plan(cluster, state, to))
+    if task_plan:
+        carry_out(session, consent, task_plan, state)
+    return task_plan
 
 
 def plan(cluster: ClusterSpec, state: ClusterState, to: str) -> Plan:
@@ -42,7 +42,7 @@ def plan(cluster: ClusterSpec, state: ClusterState, to: str) -> Plan:
         )
     if to == leader:
         return Plan(title, notes=(Fact(f"{to} is already the leader"),))
-    successor = _successor(cluster, state, to, leader)
+    successor = _require_successor(cluster, state, to) if to else _choose_successor(state, leader)
     config = state.hosts[leader].installed
     if config is None:
         raise Refused(
@@ -60,44 +60,49 @@ def plan(cluster: ClusterSpec, state: ClusterState, to: str) -> Plan:
     return Plan(title, (stage,))
 
 
-def _successor(cluster: ClusterSpec, state: ClusterState, to: str, leader: str) -> Member:
-    """Choose the new leader: a voter that counts for the quorum, or will once the gate has waited."""
-    soon = without_recent_boots(state)
-    if to:
-        found = member_of(cluster, state, cluster.node(to))
-        if found is None or found.learner:
-            raise UsageError(
-                f"{to} is {'a learner' if found else 'not a member'}, so it cannot become the leader; nothing was changed",
-                f"run `promote --name {to}` first" if found else f"run `add-node --name {to}` first",
-            )
-        if to not in state.serving:
-            raise Refused(
-                f"{to} is unhealthy, so it cannot become the leader; nothing was changed",
-                f"see `logs --node {to}`",
-            )
-        if reason := _why_not_counted(found, soon):
-            raise Refused(
-                f"{reason}, so it should not become the leader; nothing was changed",
-                "fix that, or name another member",
-            )
-        return found
-    able = {
-        name: -state.apart(name) for name, host in state.serving.items() if host.endpoint and name != leader
-    }
-    followers = [m for m in state.voters if state.node_of(m) in able and _why_not_counted(m, soon) is None]
-    if not followers:
-        why = "; ".join(
-            reason
-            for m in state.voters
-            if state.node_of(m) != leader and (reason := _why_not_counted(m, soon))
+def _require_successor(cluster: ClusterSpec, state: ClusterState, to: str) -> Member:
+    """Return the member of the node `to`. Refuse unless it counts for the quorum, or will once the gate has waited."""
+    member = member_of(cluster, state, cluster.node(to))
+    if member is None or member.learner:
+        raise UsageError(
+            f"{to} is {'a learner' if member else 'not a member'}, so it cannot become the leader; nothing was changed",
+            f"run `promote --name {to}` first" if member else f"run `add-node --name {to}` first",
         )
+    if to not in state.serving:
+        raise Refused(
+            f"{to} is unhealthy, so it cannot become the leader; nothing was changed",
+            f"see `logs --node {to}`",
+        )
+    if reason := _why_not_counted(member, without_recent_boots(state)):
+        raise Refused(
+            f"{reason}, so it should not become the leader; nothing was changed",
+            "fix that, or name another member",
+        )
+    return member
+
+
+def _choose_successor(state: ClusterState, leader: str) -> Member:
+    """Choose the follower with the least lag that counts for the quorum, or will once the gate has waited."""
+    after_wait = without_recent_boots(state)
+    lags = {
+        name: state.apart(name) for name, host in state.serving.items() if host.endpoint and name != leader
+    }
+    followers = [voter for voter in state.voters if state.node_of(voter) != leader]
+    candidates = [
+        voter
+        for voter in followers
+        if state.node_of(voter) in lags and _why_not_counted(voter, after_wait) is None
+    ]
+    if not candidates:
+        reasons = (_why_not_counted(voter, after_wait) for voter in followers)
+        why = "; ".join(filter(None, reasons))
         raise Refused(
             f"{leader} is the leader, and no other voter is ready to take over{f': {why}' if why else ''}; "
             "nothing was changed",
             "see `status`",
         )
-    counted = [member for member in followers if _why_not_counted(member, state) is None]
-    return max(counted or followers, key=lambda member: (able[state.node_of(member) or ""], member.name))
+    ready_now = [voter for voter in candidates if _why_not_counted(voter, state) is None]
+    return max(ready_now or candidates, key=lambda voter: (-lags[state.node_of(voter) or ""], voter.name))
 
 
 def _fit_to_lead(member: Member) -> Gate:
@@ -113,10 +118,12 @@ def _fit_to_lead(member: Member) -> Gate:
 
 
 def _why_not_counted(member: Member, state: ClusterState) -> str | None:
-    found = dict(zip((m.id for m in state.members), quorum_view(state).members, strict=True)).get(member.id)
-    if found is None:
+    view = membership.views_by_id(state).get(member.id)
+    if view is None:
         return f"member {member.id:x} is not in the member list"
-    return None if found.counts_for_quorum else found.why or f"{found.name} is unhealthy"
+    if view.counts_for_quorum:
+        return None
+    return view.why or f"{view.name} is unhealthy"
 
 
 def _leads(name: str) -> Gate:

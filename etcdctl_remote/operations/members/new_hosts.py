@@ -34,10 +34,12 @@ class Turnover:
 def refuse_unreachable(session: Session, names: Collection[str]) -> None:
     """Refuse unreachable hosts: nothing can be installed there."""
     if problems := {name: session.unreachable[name] for name in names if name in session.unreachable}:
-        keys = [problem.hint for problem in problems.values() if isinstance(problem, HostKeyRefused)]
+        host_key_hints = [
+            problem.hint for problem in problems.values() if isinstance(problem, HostKeyRefused)
+        ]
         raise Unreachable(
             f"{', '.join(problems)} cannot be reached; nothing was changed",
-            "; ".join(dict.fromkeys(keys))
+            "; ".join(dict.fromkeys(host_key_hints))
             or "fix the connection; if the host is lost for good, add a new one to the inventory, "
             "then run `replace-node --name OLD --with NEW`",
             {name: bare(name, problem) for name, problem in problems.items()},
@@ -66,20 +68,25 @@ def _refuse_address(desired: DesiredState, state: ClusterState, node: NodeSpec) 
     """Refuse a node that is a member at another address, and an address that another member has."""
     peer = desired.cluster.peer_url(node)
     host = state.hosts.get(node.name)
-    found = at(state.members, peer)
-    own = member_of(desired.cluster, state, node)
-    if own and found is None:
+    holder = at(state.members, peer)
+    own_member = member_of(desired.cluster, state, node)
+    if own_member and holder is None:
         raise Refused(
-            f"{node.name} is member {own.id:x} at {' '.join(own.peer_urls)}, but the inventory gives it {peer}; "
-            "nothing was changed",
+            f"{node.name} is member {own_member.id:x} at {' '.join(own_member.peer_urls)}, "
+            f"but the inventory gives it {peer}; nothing was changed",
             f"its host does not have that member's data: run `replace-node --name {node.name}`"
             if host and host.data is not Data.MEMBER
-            else advise_peer_url(desired.cluster, node, own),
+            else advise_peer_url(desired.cluster, node, own_member),
         )
-    if found and found.started and found.name != node.name and found.id not in membership.claimed_ids(host):
+    if (
+        holder
+        and holder.started
+        and holder.name != node.name
+        and holder.id not in membership.claimed_ids(host)
+    ):
         raise Refused(
-            f"{peer} is the address of member {found.id:x} ({found.name}), not of {node.name}; nothing was changed",
-            f"see `members`; remove that member first with `remove-node --name {found.id:x}`, or give the node another "
+            f"{peer} is the address of member {holder.id:x} ({holder.name}), not of {node.name}; nothing was changed",
+            f"see `members`; remove that member first with `remove-node --name {holder.id:x}`, or give the node another "
             "address or its old name",
         )
 
@@ -90,7 +97,7 @@ def only(state: ClusterState, names: Collection[str]) -> ClusterState:
 
 
 def preflight(
-    session: Session, desired: DesiredState, state: ClusterState, todo: Plan, turnover: Turnover
+    session: Session, desired: DesiredState, state: ClusterState, plan: Plan, turnover: Turnover
 ) -> None:
     """Check the hosts, the network between them and the members, and the settings.
 
@@ -98,18 +105,18 @@ def preflight(
     members in other directories than the inventory's a reason to refuse a replacement: they are replaced next.
     """
     # During an adoption, a member under its old unit would look like a foreign process on our ports.
-    checked = session.among([name for name, host in state.hosts.items() if not host.old_unit]).fleet
+    fleet = session.among([name for name, host in state.hosts.items() if not host.old_unit]).fleet
     cluster = replace(
-        desired.cluster, nodes=tuple(node for node in desired.cluster.nodes if node.name in checked.hosts)
+        desired.cluster, nodes=tuple(node for node in desired.cluster.nodes if node.name in fleet.hosts)
     )
     elsewhere = [name for name, host in state.serving.items() if not in_place(cluster, host)]
-    added = {step.host: state.largest_database for step in todo.steps if isinstance(step, JoinAsLearner)}
+    added = {step.host: state.largest_database for step in plan.steps if isinstance(step, JoinAsLearner)}
     # A host with an old unit has been a member until now, so it needs no checks to join again.
-    if checked.hosts.keys() >= set(turnover.joining):
+    if fleet.hosts.keys() >= set(turnover.joining):
         checks.refuse_failing(
             cluster,
             desired.generation,
-            checked,
+            fleet,
             checks.Scope(units=unit.customised(cluster, turnover.joining), joining=added),
             cleared=(*turnover.leaving, *elsewhere) if turnover.leaving else (),
             leaving=set(turnover.leaving) - set(turnover.joining),

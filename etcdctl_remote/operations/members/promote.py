@@ -30,11 +30,11 @@ DEADLINE = 120.0
 def promote(session: Session, consent: Consent, name: str = "") -> Plan:
     """Promote the named learner, or all learners."""
     state = observe_members(session, require_certificates(session))
-    todo = membership.with_risks(plan(session.cluster, state, name))
-    if todo:
+    task_plan = membership.with_risks(plan(session.cluster, state, name))
+    if task_plan:
         refuse_different(session, state, dry_run=consent.dry_run)
-        carry_out(session, consent, todo, state)
-    return todo
+        carry_out(session, consent, task_plan, state)
+    return task_plan
 
 
 def plan(cluster: ClusterSpec, state: ClusterState, name: str) -> Plan:
@@ -58,13 +58,13 @@ def plan(cluster: ClusterSpec, state: ClusterState, name: str) -> Plan:
     if not stages and not name:
         notes.append(Fact("there is no learner"))
     stages.append(initial_cluster.updating(cluster, state, state.members, {}))
-    todo = tuple(stage for stage in stages if stage.steps)
+    with_steps = tuple(stage for stage in stages if stage.steps)
     lost = [node.name for node in cluster.nodes if node.name in state.unreachable]
     notes += [
-        f"{each} is left out, so its unit keeps the old member list: {state.unreachable[each]}"
-        for each in lost
+        f"{lost_node} is left out, so its unit keeps the old member list: {state.unreachable[lost_node]}"
+        for lost_node in lost
     ]
-    return Plan(title, todo, tuple(notes), left_out=tuple(lost), incomplete=bool(lost))
+    return Plan(title, with_steps, tuple(notes), left_out=tuple(lost), incomplete=bool(lost))
 
 
 def _votes(name: str) -> Gate:
@@ -88,11 +88,11 @@ def _refuse_unstarted(state: ClusterState, name: str, member: Member) -> None:
 
 
 def promoting(state: ClusterState, name: str, url: str) -> Iterator[Stage]:
-    """Ask a voter to promote it. Done once a majority lists it as a voter, and it is healthy."""
-    via, _ = membership.voter_to_ask(state, but=[name])
+    """Ask a voter to promote a learner. Done once a majority lists it as a voter, and it is healthy."""
+    voter, _ = membership.voter_to_ask(state, but=[name])
     yield Stage(
         f"Promote {name} to a voter",
-        (PromoteMember(via, name, url, state.installed[via].client),),
+        (PromoteMember(voter, name, url, state.installed[voter].client),),
         gate=planned(Intent(Act.PROMOTE, name), state=state),
         until=conditions.every(
             membership.voter_at(url, name),

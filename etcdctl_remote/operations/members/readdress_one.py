@@ -33,14 +33,14 @@ def readdress_one(session: Session, consent: Consent, name: str, address: str) -
     state = apply.observe(session, DesiredState(cluster, session.certs.prepare()))
 
     node = cluster.node(name)
-    there = moved(cluster, name, address)
+    after_move = moved(cluster, name, address)
     membership.refuse_no_quorum(cluster, state)
     refuse_unreachable(state)
-    refuse_non_voter(there, state, name)
+    refuse_non_voter(after_move, state, name)
     _refuse_absent(session, name, address, node.bind)
     ssh_address.refuse_out_of_reach(session, node, node.bind, address)
 
-    move = readdress_rolling.survey(replace(session, cluster=there), state, frozenset({name}))
+    move = readdress_rolling.survey(replace(session, cluster=after_move), state, frozenset({name}))
     notes = (
         f"the new address is written to {cluster.source.name} first; the host needs both addresses until the move is done",
         *move.notes,
@@ -54,7 +54,7 @@ def readdress_one(session: Session, consent: Consent, name: str, address: str) -
 def moved(cluster: ClusterSpec, name: str, address: str) -> ClusterSpec:
     """Return the cluster with a node at another address, which is dropped from its `names`."""
     nodes = tuple(
-        replace(node, address=address, names=tuple(each for each in node.names if each != address))
+        replace(node, address=address, names=tuple(extra for extra in node.names if extra != address))
         if node.name == name
         else node
         for node in cluster.nodes

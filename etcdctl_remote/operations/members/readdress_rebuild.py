@@ -59,12 +59,22 @@ def readdress_rebuild(session: Session, consent: Consent, folder: Path) -> Plan:
 
     installation = installation.with_release(state, dry_run=consent.dry_run)
     command = revisions.restore_command(cluster.version)
-    job = Rebuild(MOVE, installation, state, folder / SNAPSHOT, command, datetime.now(UTC), earlier)
-    todo = plan(job, choice, NOTHING_LOST)
+    job = Rebuild(
+        MOVE,
+        installation,
+        state,
+        snapshot=folder / SNAPSHOT,
+        command=command,
+        at=datetime.now(UTC),
+        earlier=earlier,
+    )
+    task_plan = plan(job, choice, NOTHING_LOST)
     recreated = Coded("rebuilds", "the members are recreated at their new addresses")
-    todo = replace(todo, dangers=(recreated, *todo.dangers[1:]))
-    carry_out(session, consent, todo, state, lambda ready: execute(ready, todo, job, choice), canary=False)
-    return todo
+    task_plan = replace(task_plan, dangers=(recreated, *task_plan.dangers[1:]))
+    carry_out(
+        session, consent, task_plan, state, lambda ready: execute(ready, task_plan, job, choice), canary=False
+    )
+    return task_plan
 
 
 def _refuse_minority(cluster: ClusterSpec, state: ClusterState, best: Survivor) -> None:
@@ -72,13 +82,12 @@ def _refuse_minority(cluster: ClusterSpec, state: ClusterState, best: Survivor) 
 
     The unit of a host that was unreachable while members joined lists too few, so the longest list counts.
     """
-    having = [host for host in state.hosts.values() if host.data is Data.MEMBER]
-    size = max((len(host.installed.listed) for host in having if host.installed), default=0) or len(
-        cluster.nodes
-    )
-    if len(having) < quorum(size):
+    with_data = [host for host in state.hosts.values() if host.data is Data.MEMBER]
+    longest_list = max((len(host.installed.listed) for host in with_data if host.installed), default=0)
+    size = longest_list or len(cluster.nodes)
+    if len(with_data) < quorum(size):
         raise Refused(
-            f"only {len(having)} of {size} members of {cluster.name} have their data; nothing was changed",
+            f"only {len(with_data)} of {size} members of {cluster.name} have their data; nothing was changed",
             f"run `recover --node {best.node} --confirm {cluster.name}`: {best.node} has the newest data that is left, "
             "and later writes may be lost",
         )

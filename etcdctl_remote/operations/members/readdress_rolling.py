@@ -1,4 +1,4 @@
-"""Move members to the addresses that the inventory gives them, whether the old ones still exist or not.
+"""Move members to new addresses one at a time, while the cluster keeps its quorum.
 
 Dangers, and what is done about them:
 
@@ -6,26 +6,20 @@ Dangers, and what is done about them:
   for its source address, which certificates and inventory then name as well.
 - Between the change of the member list and its restart, the others cannot reach a member. Members move one at a
   time, behind the same gate as any restart, and certificates name both addresses until then.
-- If the old addresses are gone there is no quorum to change the list. A majority of the logs has all that was
-  acknowledged, so the cluster is rebuilt from the longest, as in a recovery.
-- The inventory may name another cluster's hosts. A host is identified by its files, never by its address.
 """
 
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, replace
-from pathlib import Path
 
 from ... import scripts
 from ...desired.inventory import editing
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused
-from ...observed.diagnosis.data_loss import majority_readdressed, moved
-from ...observed.diagnosis.new_address import lost_address
 from ...observed.member.matching import at, member_of
 from ...observed.member.ports import as_running, rebinding
-from ...observed.state import ClusterState, Data
+from ...observed.state import ClusterState
 from ...pki.generation import Generation
 from ...pki.profiles import Kind, node_profiles
 from ...plan.permit import ROUTINE, risks, within
@@ -36,57 +30,12 @@ from ...preflight.packages import with_package_warnings
 from ...remote.host import Command, Host
 from ...values import untrusted
 from ..carry_out import announced, carry_out
-from ..deploy.deploy import deploy
 from ..rollout import apply, membership, planner
-from ..rollout.checks.safety import refuse_unreachable, refuse_wiped
 from ..rollout.desired_state import DesiredState
 from ..rollout.plan_notes import with_unsigned
-from ..rollout.restore_state import unfinished
 from ..session.consent import Consent
-from ..session.session import Session, resolved
-from .readdress_rebuild import MOVE, readdress_rebuild
+from ..session.session import Session
 from .target import refuse_ambiguous
-
-
-def readdress_rolling(session: Session, consent: Consent, folder: Path, name: str) -> Plan:
-    """Move the named member, or all members, to their addresses in the inventory."""
-    cluster = resolved(session.cluster)
-    desired = DesiredState(cluster, session.certs.prepare())
-    state = apply.observe(session, desired)
-    begun = unfinished(cluster, state)
-    cut_off = begun is not None and begun.task == MOVE
-    session = session.among(_members(cluster, state))
-    if cut_off or (majority_readdressed(cluster, state) and not name):
-        return readdress_rebuild(session, consent, folder)
-    if not state.has_quorum and rebinding(cluster, state) and not (name or moved(cluster, state)):
-        return deploy(session, consent)  # the member list has names, and stays as it is
-    membership.refuse_no_quorum(cluster, state)
-    refuse_unreachable(state)
-    refuse_wiped(desired, state)
-    going = frozenset(each for each in _misplaced(session.cluster, state) if name in ("", each))
-    if not going:
-        _refuse_outdated(session, state, name)
-        who = name or "every member"
-        return Plan(
-            f"move {who}", notes=(Fact(f"{who} already has the address given in {cluster.source.name}"),)
-        )
-    return one_by_one(session, consent, survey(session, state, going))
-
-
-def _refuse_outdated(session: Session, state: ClusterState, name: str) -> None:
-    """Refuse if a member cannot serve because its host has lost the address that the inventory still gives it."""
-    unwell = [
-        node
-        for node in session.cluster.nodes
-        if name in ("", node.name)
-        if lost_address(state.hosts[node.name]) or not state.hosts[node.name].health.ok
-    ]
-    if lost := {node.name: node.bind for node in unwell if lacks_address(session, node.name, node.bind)}:
-        raise Refused(
-            f"{session.cluster.source.name} has an old address for {', '.join(lost)}; nothing was changed",
-            "write the host's new address into the node's `address`, then run `readdress`",
-            {each: f"does not have the address {address}" for each, address in lost.items()},
-        )
 
 
 def lacks_address(session: Session, name: str, address: str) -> bool:
@@ -101,23 +50,15 @@ def lacks_address(session: Session, name: str, address: str) -> bool:
     return session.fleet.hosts[name].run(command).text.split() == ["absent"]
 
 
-def _members(cluster: ClusterSpec, state: ClusterState) -> set[str]:
-    """Name the nodes that are members. Other nodes can join afterwards."""
-    if state.has_quorum:
-        return {node.name for node in cluster.nodes if member_of(cluster, state, node)}
-    listed = {pair.partition("=")[0] for config in state.installed.values() for pair in config.listed}
-    return listed | {name for name, host in state.hosts.items() if host.data is Data.MEMBER}
-
-
 @dataclass(frozen=True)
 class Move:
     """The members that move, and what inventory and certificates have to name for it."""
 
     going: frozenset[str]
     after: ClusterSpec
-    """The cluster once they have moved; other members stay where they run."""
+    """The cluster after the move. The other members stay where they run."""
     during: ClusterSpec
-    """The same with their former addresses as extra names: peers connect to those until a member restarts."""
+    """The cluster during the move. Former addresses are extra names: peers use them until a member restarts."""
     edited: frozenset[str]
     """The nodes whose address and names the inventory takes from `after`."""
     notes: tuple[str, ...]
@@ -126,13 +67,13 @@ class Move:
 def survey(session: Session, state: ClusterState, going: frozenset[str]) -> Move:
     """Work out the move of these members to their addresses in the session's cluster."""
     cluster = session.cluster
-    held = session.certs.held()
-    for other in sorted(_misplaced(cluster, state) - going):
-        cluster = staying(cluster, state, other, held)
+    generation = session.certs.held()
+    for other in sorted(misplaced_members(cluster, state) - going):
+        cluster = staying(cluster, state, other, generation)
     refuse_taken(cluster, state, going)
     sources = source_addresses(session, cluster)
     after = _with_names(cluster, sources)
-    during = _with_names(after, {name: _former_addresses(after, state, name, held) for name in going})
+    during = _with_names(after, {name: _former_addresses(after, state, name, generation) for name in going})
     return Move(going, after, during, frozenset(sources), tuple(_source_notes(after, sources)))
 
 
@@ -142,48 +83,48 @@ def one_by_one(session: Session, consent: Consent, move: Move) -> Plan:
     edits = [(move.after.source, node.name, node.bind, node.names) for node in nodes]
     for edit in edits:
         editing.refuse_uneditable(editing.set_address, *edit)
-    moving = replace(session, cluster=move.during)
-    desired = DesiredState(move.during, moving.certs.prepare(), {}, move.going)
-    state = apply.observe(moving, desired)
+    moving_session = replace(session, cluster=move.during)
+    desired = DesiredState(move.during, moving_session.certs.prepare(), {}, move.going)
+    state = apply.observe(moving_session, desired)
     apply.refuse(desired, state)
 
-    desired = apply.with_archives(moving, desired, state, dry_run=consent.dry_run)
-    todo = _plan(moving, desired, state, move)
+    desired = apply.with_archives(moving_session, desired, state, dry_run=consent.dry_run)
+    plan = _plan(moving_session, desired, state, move)
 
     def run(session: Session) -> None:
-        signed, agreed = _signed_plan(session, desired, state, risks(todo))
+        signed, signed_plan = _sign_and_plan(session, desired, state, risks(plan))
         # The inventory first: after an interruption, every task then advises the `readdress` that finishes the move.
         for edit in edits:
             editing.set_address(*edit)
-        apply.execute_and_verify(session, signed, state, agreed)
+        apply.execute_and_verify(session, signed, state, signed_plan)
         if move.during != move.after:
             _drop_former_addresses(announced(replace(session, cluster=move.after), WriteFiles))
 
-    if todo and not consent.dry_run:
-        apply.check(moving, desired, state, todo)
-    carry_out(moving, consent, todo, state, run)
-    return todo
+    if plan and not consent.dry_run:
+        apply.check(moving_session, desired, state, plan)
+    carry_out(moving_session, consent, plan, state, run)
+    return plan
 
 
 def _plan(session: Session, desired: DesiredState, state: ClusterState, move: Move) -> Plan:
-    todo = with_unsigned(planner.plan(desired, state), desired)
-    if todo:
-        todo = membership.with_risks(todo.with_notes(move.notes))
-    if todo and move.during != move.after:
-        todo = todo.with_notes([Fact("then the moved members get certificates without their old addresses")])
+    plan = with_unsigned(planner.plan(desired, state), desired)
+    if plan:
+        plan = membership.with_risks(plan.with_notes(move.notes))
+    if plan and move.during != move.after:
+        plan = plan.with_notes([Fact("then the moved members get certificates without their old addresses")])
     moves = ", ".join(f"{name} to {desired.cluster.node(name).advertised}" for name in sorted(move.going))
-    return with_package_warnings(replace(todo, title=f"move {moves}"), desired.cluster, session.fleet)
+    return with_package_warnings(replace(plan, title=f"move {moves}"), desired.cluster, session.fleet)
 
 
-def _signed_plan(
+def _sign_and_plan(
     session: Session, desired: DesiredState, state: ClusterState, agreed: Collection[Risk]
 ) -> tuple[DesiredState, Plan]:
     """Have the certificates signed and tested, and plan with them. It may refuse; it changes no host."""
     signed = apply.signed(session, desired)
-    todo = within(planner.plan(signed, state), agreed)
+    plan = within(planner.plan(signed, state), agreed)
     if desired.generation.pending:
-        apply.check_leaves(session, signed, state, todo)
-    return signed, todo
+        apply.check_leaves(session, signed, state, plan)
+    return signed, plan
 
 
 def _drop_former_addresses(session: Session) -> None:
@@ -191,8 +132,8 @@ def _drop_former_addresses(session: Session) -> None:
     desired = DesiredState(session.cluster, session.certs.prepare())
     state = apply.observe(session, desired)
     apply.check(session, desired, state, planner.plan(desired, state))
-    signed, todo = _signed_plan(session, desired, state, ROUTINE)
-    apply.execute_and_verify(session, signed, state, todo)
+    signed, plan = _sign_and_plan(session, desired, state, ROUTINE)
+    apply.execute_and_verify(session, signed, state, plan)
 
 
 def refuse_taken(cluster: ClusterSpec, state: ClusterState, going: Collection[str]) -> None:
@@ -211,16 +152,16 @@ def refuse_taken(cluster: ClusterSpec, state: ClusterState, going: Collection[st
             )
 
 
-def _misplaced(cluster: ClusterSpec, state: ClusterState) -> set[str]:
+def misplaced_members(cluster: ClusterSpec, state: ClusterState) -> set[str]:
     """Name the members whose listed or running peer URL, or whose bound address, differs from the inventory's."""
-    found = set(rebinding(cluster, state))
+    names = set(rebinding(cluster, state))
     for node in cluster.nodes:
         running = as_running(cluster, state.hosts[node.name])
         url = cluster.peer_url(node)
         member = member_of(cluster, state, node)
         if (member and url not in member.peer_urls) or url != running.peer_url(running.node(node.name)):
-            found.add(node.name)
-    return found
+            names.add(node.name)
+    return names
 
 
 def source_addresses(session: Session, cluster: ClusterSpec) -> Mapping[str, tuple[str, ...]]:
@@ -229,7 +170,7 @@ def source_addresses(session: Session, cluster: ClusterSpec) -> Mapping[str, tup
     A host's answer is not trusted: an address that its present certificate does not name never enters a new one.
     """
     nodes = [node for node in cluster.nodes if not node.interface]
-    held = session.certs.held()
+    generation = session.certs.held()
 
     def ask(host: Host) -> tuple[str, ...]:
         others = tuple(node.bind for node in cluster.nodes if node.name != host.name)
@@ -241,43 +182,47 @@ def source_addresses(session: Session, cluster: ClusterSpec) -> Mapping[str, tup
             root=False,
         )
         known = node_profiles(cluster, cluster.node(host.name))[Kind.PEER].names
-        found = set(host.run(command).text.split()) & _certified(held, host.name)
-        return tuple(sorted(found - known))
+        addresses = set(host.run(command).text.split()) & _certified_names(generation, host.name)
+        return tuple(sorted(addresses - known))
 
     hosts = [node.name for node in nodes]
     answers = session.fleet.each(
         ask, hosts=hosts, doing="finding the source addresses of connections to peers"
     )
-    return {name: found for name, found in answers.items() if found}
+    return {name: addresses for name, addresses in answers.items() if addresses}
 
 
-def _certified(held: Generation | None, name: str) -> frozenset[str]:
+def _certified_names(generation: Generation | None, name: str) -> frozenset[str]:
     """Return what a node's peer certificate names."""
-    leaf = held.leaves.get((name, Kind.PEER)) if held else None
+    leaf = generation.leaves.get((name, Kind.PEER)) if generation else None
     return leaf.names if leaf else frozenset()
 
 
 def _former_addresses(
-    cluster: ClusterSpec, state: ClusterState, name: str, held: Generation | None
+    cluster: ClusterSpec, state: ClusterState, name: str, generation: Generation | None
 ) -> tuple[str, ...]:
     """Return the addresses at which peers reach a member until it restarts, and that its new certificates would lack."""
-    there = as_running(cluster, state.hosts[name]).node(name)
+    running = as_running(cluster, state.hosts[name]).node(name)
     node = cluster.node(name)
-    found = {there.bind, there.advertised.lower()} & _certified(held, name)
-    return tuple(sorted(found - {each.lower() for each in (node.bind, node.advertised, *node.names)}))
+    certified = {running.bind, running.advertised.lower()} & _certified_names(generation, name)
+    return tuple(
+        sorted(certified - {address.lower() for address in (node.bind, node.advertised, *node.names)})
+    )
 
 
-def staying(cluster: ClusterSpec, state: ClusterState, name: str, held: Generation | None) -> ClusterSpec:
+def staying(
+    cluster: ClusterSpec, state: ClusterState, name: str, generation: Generation | None
+) -> ClusterSpec:
     """Return the cluster with a member at its running address; Refused if its certificate does not name that."""
-    there = as_running(cluster, state.hosts[name])
-    node = there.node(name)
-    if unnamed := {node.bind, node.advertised.lower()} - _certified(held, name):
-        said = untrusted.line(", ".join(sorted(unnamed)), 200)
+    running = as_running(cluster, state.hosts[name])
+    node = running.node(name)
+    if unnamed := {node.bind, node.advertised.lower()} - _certified_names(generation, name):
+        addresses = untrusted.line(", ".join(sorted(unnamed)), 200)
         raise Refused(
-            f"{name} reports the address {said}, which its certificate does not name; nothing was changed",
+            f"{name} reports the address {addresses}, which its certificate does not name; nothing was changed",
             f"see `members` and `logs --node {name}`",
         )
-    return replace(there, ports=cluster.ports)
+    return replace(running, ports=cluster.ports)
 
 
 def _with_names(cluster: ClusterSpec, more: Mapping[str, tuple[str, ...]]) -> ClusterSpec:

@@ -49,36 +49,37 @@ def remove_node(session: Session, consent: Consent, name: str) -> Plan:
     if not session.cluster.managed:
         return remove_dead(session, consent, name)
     cluster = session.cluster
-    held = require_certificates(session)
-    state = observe_members(session, held)
+    generation = require_certificates(session)
+    state = observe_members(session, generation)
     if is_unknown(cluster, state, name) and was_node(session.certs.store().root, name):
-        done = _removed_already(cluster, held, name)
+        done = _report_removed(cluster, generation, name)
         if not consent.dry_run:
             pending_change.clear(session, state, [name])
         return done
 
-    leaver = Leaver(cluster, held, find(cluster, state, name), datetime.now(UTC))
+    leaver = Leaver(cluster, generation, find(cluster, state, name), datetime.now(UTC))
     editing.refuse_uneditable(editing.drop_node, cluster.source, name)
 
-    todo = membership.with_risks(plan(leaver, state))
+    task_plan = membership.with_risks(plan(leaver, state))
     if (member := leaver.target.member) and member.started and not member.learner:
         refuse_different(session, state, name, dry_run=consent.dry_run)
-    if not (carry_out(session, consent, todo, state) if todo else consent.given(todo)):
-        return todo
+    agreed = carry_out(session, consent, task_plan, state) if task_plan else consent.given(task_plan)
+    if not agreed:
+        return task_plan
 
     if node := leaver.target.node:
-        state = observe_members(session, held)
+        state = observe_members(session, generation)
         remains = replace(leaver, target=Target(name, node, member_of(cluster, state, node)))
         membership.verify_done(plan(remains, state), "the member is not completely removed")
         leave.from_inventory(session, state, node)
         pending_change.clear(session, state, [name])
-    return todo
+    return task_plan
 
 
-def _removed_already(cluster: ClusterSpec, held: Generation, name: str) -> Plan:
+def _report_removed(cluster: ClusterSpec, generation: Generation, name: str) -> Plan:
     """Report that a former node is gone. UsageError if its certificates remain: a removal drops them last."""
     source = cluster.source.name
-    if any(node == name for node, _ in held.leaves):
+    if any(node == name for node, _ in generation.leaves):
         raise UsageError(
             f"{name} is not a member and not in {source}, but its removal has not finished: its etcd may still be running; "
             "nothing was changed",
@@ -94,14 +95,14 @@ def plan(leaver: Leaver, state: ClusterState) -> Plan:
     target = leaver.target
     membership.refuse_no_quorum(cluster, state)
     _refuse_only_voter(leaver, state)
-    left = leaver.others(state.members)
+    remaining = leaver.others(state.members)
     stages = (
         *_recording(target, state),
         *leave.from_list(leaver, state, planned(leaver.removal, state=state)),
         *leave.from_host(leaver, state),
-        initial_cluster.updating(cluster, state, left, {}),
+        initial_cluster.updating(cluster, state, remaining, {}),
     )
-    notes = (*_notes(left), *leave.member_notes(target, state), *kept_log_files(cluster, [target.name]))
+    notes = (*_notes(remaining), *leave.member_notes(target, state), *kept_log_files(cluster, [target.name]))
     return Plan(
         f"remove {target.name} from {cluster.name}",
         tuple(stage for stage in stages if stage.steps),
@@ -125,7 +126,7 @@ def _recording(target: Target, state: ClusterState) -> Iterator[Stage]:
         yield pending_change.recording(note, state)
 
 
-def _notes(left: Sequence[Member]) -> Iterator[str]:
-    voters = sum(not member.learner for member in left)
+def _notes(remaining: Sequence[Member]) -> Iterator[str]:
+    voters = sum(not member.learner for member in remaining)
     if voters % 2 == 0:
         yield f"{voters} voters will be left, and they tolerate no more failures than {voters - 1}: an odd number is better"

@@ -36,23 +36,23 @@ def remove_dead(session: Session, consent: Consent, name: str) -> Plan:
     state = observe_members(session)
     target = find(cluster, state, name)
     editing.refuse_uneditable(editing.drop_node, cluster.source, name)
-    if alive := _dead(target.name)(state):
+    if sign_of_life := _dead(target.name)(state):
         raise unchanged(
             Refused(
-                f"{alive}, and only a dead member of an attached cluster is removed",
+                f"{sign_of_life}, and only a dead member of an attached cluster is removed",
                 f"remove it with {OWNER}",
             )
         )
-    todo = membership.with_risks(plan(Leaver(cluster, None, target, datetime.now(UTC)), state))
+    task_plan = membership.with_risks(plan(Leaver(cluster, None, target, datetime.now(UTC)), state))
     if target.member and target.member.started and not target.member.learner:
         refuse_different(session, state, name, dry_run=consent.dry_run)
-    if carry_out(session, consent, todo, state) and target.node:
+    if carry_out(session, consent, task_plan, state) and target.node:
         leave.from_inventory(session, observe_members(session), target.node)
-    return todo
+    return task_plan
 
 
 def plan(leaver: Leaver, state: ClusterState) -> Plan:
-    """Ask a voter to remove it; a majority confirms that."""
+    """Ask a voter to remove the dead member, and wait until a majority confirms the removal."""
     target = leaver.target
     title = f"remove {target.name} from {leaver.cluster.name}"
     node = target.node.name if target.node else ""

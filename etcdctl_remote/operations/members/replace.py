@@ -52,28 +52,27 @@ def replace_node(session: Session, consent: Consent, old: str, new: str) -> Plan
     """Replace the member `old` by a new one on the node `new`, which may be the same."""
     hosts, state = observe_hosts(session, old, new)
     membership.refuse_no_quorum(hosts.cluster, state)
-    leaver = Leaver(
-        hosts.cluster, hosts.held, replaced_member.find_old(session, state, old, new), datetime.now(UTC)
-    )
+    target = replaced_member.find_old(session, state, old, new)
+    leaver = Leaver(hosts.cluster, hosts.held, target, datetime.now(UTC))
     change = replaced_member.identify(hosts.is_joining, state, leaver, hosts.cluster.node(new))
     leaving = change.name if change.going else ""
-    compared = refuse_different(session, state, leaving, dry_run=consent.dry_run)
-    unreadable = leaving in compared.serving and leaving in compared.skipped and not consent.dry_run
-    change = replace(change, odd=unreadable or leaving in compared.odd)
+    comparison = refuse_different(session, state, leaving, dry_run=consent.dry_run)
+    unreadable = leaving in comparison.serving and leaving in comparison.skipped and not consent.dry_run
+    change = replace(change, odd=unreadable or leaving in comparison.odd)
     refuse(hosts, state, change)
 
     hosts = hosts.with_release(session, new_hosts.only(state, [new]), dry_run=consent.dry_run)
-    todo = hosts.completed(session, state, change, membership.with_risks(plan(hosts, state, change)))
+    task_plan = hosts.completed(session, state, change, membership.with_risks(plan(hosts, state, change)))
 
     def run(session: Session) -> None:
         hosts.execute(session, state, change, lambda ready: plan(ready, state, change))
 
-    if todo and not consent.dry_run:
-        hosts.preflight(session, state, todo, new_hosts.Turnover([new], [old]))
-    if todo and carry_out(session, consent, todo, state, run):
+    if task_plan and not consent.dry_run:
+        hosts.preflight(session, state, task_plan, new_hosts.Turnover([new], [old]))
+    if task_plan and carry_out(session, consent, task_plan, state, run):
         state = settled(session, dict.fromkeys(session.fleet.hosts, (Layout.PENDING_CHANGE,)))
     if consent.dry_run:
-        return todo
+        return task_plan
 
     _verify(change, state)
     if any(status.alarms for status in state.endpoints.values()):
@@ -81,7 +80,7 @@ def replace_node(session: Session, consent: Consent, old: str, new: str) -> Plan
     if leaver.target.node and not change.same_host:
         leave.from_inventory(session, state, leaver.target.node)
     pending_change.clear(session, state, [old, new])
-    return todo
+    return task_plan
 
 
 def _joins_first(change: Replacement, state: ClusterState) -> bool:
@@ -116,19 +115,22 @@ def refuse(hosts: MemberHosts, state: ClusterState, change: Replacement) -> None
     if not _joins_first(change, state) and (reason := unaddable(cluster, change.new, after)):
         raise Refused(
             f"etcd would not add {new} once the old member {old} is removed: {reason}; nothing was changed",
-            _bring_back(cluster, after),
+            _advise_return(cluster, after),
         )
 
 
-def _bring_back(cluster: ClusterSpec, state: ClusterState) -> str:
+def _advise_return(cluster: ClusterSpec, state: ClusterState) -> str:
     """Say what brings back the voters without which etcd adds no member."""
     down = membership.silent_voters(state)
     if not down:
         return "fix that first"
-    away = [name for name in down if name in state.unreachable]
-    back = f"make {' and '.join(away)} reachable" if away else advise_start(cluster, state)
-    gone = " and ".join(f"`remove-node --name {name}`" for name in down)
-    return f"bring {' and '.join(down)} back first: {back}. If the loss is permanent, run {gone}, then run the task again"
+    unreachable = [name for name in down if name in state.unreachable]
+    advice = f"make {' and '.join(unreachable)} reachable" if unreachable else advise_start(cluster, state)
+    removals = " and ".join(f"`remove-node --name {name}`" for name in down)
+    return (
+        f"bring {' and '.join(down)} back first: {advice}. "
+        f"If the loss is permanent, run {removals}, then run the task again"
+    )
 
 
 # -- the plan ----------------------------------------------------------------------------------
@@ -179,7 +181,7 @@ def _release_first(stages: list[Stage]) -> list[Stage]:
 def _permit_after_join(change: Replacement, state: ClusterState) -> Permit:
     """Make the gate for the removal, with the risks that it will have once the new member votes."""
     before = quorum_view(without_recent_boots(state))
-    others = (each for each in before.members if each.name != change.new.name)
+    others = (member for member in before.members if member.name != change.new.name)
     after = replace(before, members=(*others, MemberView(change.new.name)))
     return permit(change.old.removal, accepted=judge(Act.REMOVE, [change.old.target.name], after).risks)
 
@@ -219,7 +221,6 @@ def _dangers(change: Replacement, state: ClusterState) -> Iterator[str]:
 
 def _verify(change: Replacement, state: ClusterState) -> None:
     """Fail unless the old member is removed from the cluster and the new node is a voter."""
-    if change.old.others(state.members) != state.members or not replaced_member.votes(
-        change.old.cluster, state, change.new
-    ):
+    still_listed = change.old.others(state.members) != state.members
+    if still_listed or not replaced_member.votes(change.old.cluster, state, change.new):
         raise Failed(f"{change.name} is not replaced yet", "run the task again: it continues from here")

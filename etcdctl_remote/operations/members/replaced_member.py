@@ -24,10 +24,10 @@ class Replacement:
     """The member that is removed, and the node that gets the new one."""
 
     old: Leaver
-    """Its target has no member once that is removed."""
+    """The member that leaves. After its removal, `old.target.member` is None."""
     new: NodeSpec
     resumed: bool
-    """Whether an interrupted run started it. Then the new node's member was added by this replacement."""
+    """Whether an interrupted run began this replacement. Then that run added the new node's member."""
     odd: bool = False
     """Whether the old member serves data that the majority does not confirm."""
 
@@ -60,14 +60,14 @@ def find_old(session: Session, state: ClusterState, old: str, new: str) -> Targe
 
 def _refuse_unless_done(cluster: ClusterSpec, state: ClusterState, old: str, new: str) -> None:
     """Refuse a former node's name unless nothing is left to do. Otherwise the member that the user meant would stay."""
-    seen = f"{old} is no longer a node or a member; nothing was changed"
+    message = f"{old} is no longer a node or a member; nothing was changed"
     if any(new in note.names for note in pending_change.read(state)):
         raise UsageError(
-            seen, f"another change of {new} has not finished: find that task with `audit` and run it again"
+            message, f"another change of {new} has not finished: find that task with `audit` and run it again"
         )
     if not votes(cluster, state, cluster.node(new)):
         raise UsageError(
-            seen,
+            message,
             f"`members` lists the members that can be replaced; to only add {new}, run `add-node --name {new}`",
         )
 
@@ -90,8 +90,10 @@ def identify(
     note = _note(state, change.name, new.name)
     if member is None or not change.same_host:
         return replace(change, resumed=note is not None and (member is None or member.id == note.member_id))
-    if is_joining(state, new, member) or (note and member.id != note.member_id and _has_joined(state, new)):
-        return Replacement(replace(old, target=replace(old.target, member=None)), new, note is not None)
+    added_since_note = note is not None and member.id != note.member_id
+    if is_joining(state, new, member) or (added_since_note and _has_joined(state, new)):
+        removed = replace(old, target=replace(old.target, member=None))
+        return Replacement(removed, new, resumed=note is not None)
     return change
 
 

@@ -32,9 +32,9 @@ def refuse_out_of_reach(session: Session, node: NodeSpec, old: str, new: str) ->
     cluster = session.cluster
     if not follows(cluster, node, old, new):
         return
-    there = replace(cluster, nodes=(replace(node, host=new),))
+    after_move = replace(cluster, nodes=(replace(node, host=new),))
     try:
-        fleet, _ = Fleet.connect(there, read_only=True, password=session.ui.password)
+        fleet, _ = Fleet.connect(after_move, read_only=True, password=session.ui.password)
     except Problem as problem:
         raise Refused(
             f"SSH will use {new} after the move, but cannot log in there; nothing was changed: {problem.message}",
@@ -47,14 +47,15 @@ def refuse_out_of_reach(session: Session, node: NodeSpec, old: str, new: str) ->
 _BOOT = Command(scripts.load("observe/boot_id"), about="read the boot id", writes=False, root=False)
 
 
-def refuse_other_machine(known: Host, found: Host, address: str) -> None:
+def refuse_other_machine(known: Host, reached: Host, address: str) -> None:
     """Refuse if the machine at an address is not the node's: its boot id differs."""
-    own, there = (untrusted.line(host.run(_BOOT).text, 100) for host in (known, found))
-    if own != there:
+    known_id = untrusted.line(known.run(_BOOT).text, 100)
+    reached_id = untrusted.line(reached.run(_BOOT).text, 100)
+    if known_id != reached_id:
         raise Refused(
             f"SSH to {address} reaches a different machine than {known.name}; nothing was changed",
-            f"its boot id is {there}, and that of {known.name} is {own}: check which machine has {address}, and your "
-            "SSH configuration",
+            f"its boot id is {reached_id}, and that of {known.name} is {known_id}: check which machine has {address}, "
+            "and your SSH configuration",
         )
 
 

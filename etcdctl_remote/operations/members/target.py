@@ -31,16 +31,20 @@ def find(cluster: ClusterSpec, state: ClusterState, name: str) -> Target:
         refuse_ambiguous(cluster, state, node, member)
         return Target(gate_name(state, member) if member else name, node, member)
     nodes = nodes_by_id(cluster, state)
-    absent = [member for member in state.members if member.id not in nodes]
-    same = [member for member in absent if name in (member.name, f"{member.id:x}")]
-    if len(same) > 1:
-        ids = ", ".join(f"{member.id:x}" for member in same)
-        raise UsageError(f"{len(same)} members are named {name}", f"name one by its id: {ids}")
-    if same:
-        return Target(gate_name(state, same[0]), None, same[0])
-    if owner := next((nodes[m.id].name for m in state.members if m.id in nodes and name == f"{m.id:x}"), ""):
-        raise UsageError(f"member {name} is the node {owner}", f"use its name: --name {owner}")
-    known = [node.name for node in cluster.nodes] + [member.name or f"{member.id:x}" for member in absent]
+    without_node = [member for member in state.members if member.id not in nodes]
+    matches = [member for member in without_node if name in (member.name, f"{member.id:x}")]
+    if len(matches) > 1:
+        ids = ", ".join(f"{member.id:x}" for member in matches)
+        raise UsageError(f"{len(matches)} members are named {name}", f"name one by its id: {ids}")
+    if matches:
+        return Target(gate_name(state, matches[0]), None, matches[0])
+    for member in state.members:
+        if member.id in nodes and name == f"{member.id:x}":
+            owner = nodes[member.id].name
+            raise UsageError(f"member {name} is the node {owner}", f"use its name: --name {owner}")
+    known = [node.name for node in cluster.nodes] + [
+        member.name or f"{member.id:x}" for member in without_node
+    ]
     raise UsageError(
         f"no node or member is named {name}; nothing was changed", f"choose one of: {', '.join(known)}"
     )
@@ -48,19 +52,20 @@ def find(cluster: ClusterSpec, state: ClusterState, name: str) -> Target:
 
 def is_unknown(cluster: ClusterSpec, state: ClusterState, name: str) -> bool:
     """Whether no node has this name, and no listed member this name or id."""
-    called = {each for member in state.members for each in (member.name, f"{member.id:x}")}
-    return name not in called | {node.name for node in cluster.nodes}
+    is_member = any(name in (member.name, f"{member.id:x}") for member in state.members)
+    is_node = any(node.name == name for node in cluster.nodes)
+    return not (is_member or is_node)
 
 
 def refuse_ambiguous(
     cluster: ClusterSpec, state: ClusterState, node: NodeSpec, member: Member | None
 ) -> None:
     """Refuse unless it is certain which member a node is: the wrong member could be changed."""
-    if seen := list(_ambiguities(cluster, state, node, member)):
+    if reasons := list(_ambiguities(cluster, state, node, member)):
         raise Refused(
             f"it is not certain which member {node.name} is; nothing was changed",
             "`members` lists all members; you can also name a member by its id",
-            {node.name: "; ".join(seen)},
+            {node.name: "; ".join(reasons)},
         )
 
 
@@ -69,31 +74,35 @@ def _ambiguities(
 ) -> Iterator[str]:
     host = state.hosts.get(node.name)
     if host and host.marker and host.marker.name and host.marker.name != node.name:
-        back = advise_name(cluster, node.name, host.marker.name)
-        yield f"its host is marked as the member {host.marker.name}: {back}"
+        advice = advise_name(cluster, node.name, host.marker.name)
+        yield f"its host is marked as the member {host.marker.name}: {advice}"
     if member:
         yield from _conflicts(cluster, state, node, member)
     nodes = nodes_by_id(cluster, state)
-    for same in state.members:
-        if same.name == node.name and (member is None or same.id != member.id):
-            own = nodes.get(same.id)
-            fix = f"it belongs to node {own.name}" if own else f"run `remove-node --name {same.id:x}` first"
-            yield f"member {same.id:x} at {' '.join(same.peer_urls)} is also named {node.name}: {fix}"
-    absent = [each for each in state.members if each.id not in nodes]
-    if member is None and host is None and absent:
-        found = ", ".join(f"{each.id:x} ({each.name or 'never started'})" for each in absent)
+    for other in state.members:
+        if other.name == node.name and (member is None or other.id != member.id):
+            owner = nodes.get(other.id)
+            fix = (
+                f"it belongs to node {owner.name}"
+                if owner
+                else f"run `remove-node --name {other.id:x}` first"
+            )
+            yield f"member {other.id:x} at {' '.join(other.peer_urls)} is also named {node.name}: {fix}"
+    without_node = [entry for entry in state.members if entry.id not in nodes]
+    if member is None and host is None and without_node:
+        listing = ", ".join(f"{entry.id:x} ({entry.name or 'never started'})" for entry in without_node)
         yield (
-            f"its host cannot be asked, and these members belong to no node: {found}. "
+            f"its host cannot be asked, and these members belong to no node: {listing}. "
             f"If {node.name} is one of them, remove that member first with `remove-node --name NAME`"
         )
 
 
 def _conflicts(cluster: ClusterSpec, state: ClusterState, node: NodeSpec, member: Member) -> Iterator[str]:
     """Say what contradicts a member that was found by its id."""
-    twice = [
+    claimants = [
         name for name, host in state.hosts.items() if name != node.name and member.id in claimed_ids(host)
     ]
-    if twice:
-        yield f"{', '.join(twice)} also claims to be member {member.id:x}: one host has a copy of the other's disk"
+    if claimants:
+        yield f"{', '.join(claimants)} also claims to be member {member.id:x}: one host has a copy of the other's disk"
     if member.name not in ("", node.name) and own_peer_url(cluster, state, node) not in member.peer_urls:
         yield f"member {member.id:x} is named {member.name} and is at {' '.join(member.peer_urls)}"

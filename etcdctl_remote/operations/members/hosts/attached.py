@@ -82,7 +82,7 @@ def _unsupported(why: str) -> Refused:
 
 @dataclass(frozen=True)
 class AttachedHost(MemberHosts):
-    """The old and the new member have the same host."""
+    """The host of an attached cluster on which both the old and the new member run."""
 
     installation: AttachedInstallation
     node: str
@@ -98,7 +98,7 @@ class AttachedHost(MemberHosts):
         return self.installation.members[self.node]
 
     def is_joining(self, state: ClusterState, node: NodeSpec, member: Member) -> bool:
-        """Any other learner may have acknowledged entries that it no longer has."""
+        """Whether the member is a learner with intact data. Any other may have lost entries that it acknowledged."""
         host = state.hosts[node.name]
         damaged = host.failure is not None and host.failure.kind is Topic.DATA
         return member.learner and host.holds == member.id and not damaged
@@ -107,21 +107,21 @@ class AttachedHost(MemberHosts):
         obstacles.refuse_bad_certificates(self.installation.observer)
         usual = obstacles.obstacles(self.located, state.hosts[self.node], self.surroundings)
         to_join = () if self._successor(state, change) else self._obstacles_to_join(state, change)
-        if found := "; ".join((*usual, *to_join)):
+        if reasons := "; ".join((*usual, *to_join)):
             raise unchanged(
-                Refused(f"{self.node} cannot join again", "follow the advice above", {self.node: found})
+                Refused(f"{self.node} cannot join again", "follow the advice above", {self.node: reasons})
             )
 
     def with_release(self, session: Session, state: ClusterState, *, dry_run: bool) -> Self:
         return replace(self, installation=self.installation.with_release(state, dry_run=dry_run))
 
     def trials(self, state: ClusterState, change: Replacement) -> Iterable[Stage]:
-        """A member with data may only be down for a wrong setting, and would then be removed in vain."""
+        """Try the settings of a member with data. If only a setting is wrong, it would be removed in vain."""
         has_data = self.node in state.serving or state.hosts[self.node].data is Data.MEMBER
         return self.installation.trial_stages([self.node]) if change.going and has_data else ()
 
     def clearing(self, state: ClusterState, change: Replacement) -> Iterator[Stage]:
-        """Stop it even without a process: systemd or kubelet may be about to try again."""
+        """Stop the old member even without a process: systemd or kubelet may be about to try again."""
         if self._successor(state, change):
             return
         if self._stops_api_server(state, change):
@@ -132,7 +132,7 @@ class AttachedHost(MemberHosts):
     def joining(
         self, state: ClusterState, change: Replacement, members: tuple[Member, ...]
     ) -> Iterator[Stage]:
-        """The promotion comes last, because `status` reports an unfinished run only until then."""
+        """Plan the join. The promotion comes last, because `status` reports an unfinished run only until then."""
         node = self.node
         successor = self._successor(state, change)
         if successor and not successor.learner:
@@ -163,8 +163,8 @@ class AttachedHost(MemberHosts):
                 f"cluster: it stays in {aside} on {self.node}. Afterwards, restart the clients that have used it",
             )
 
-    def completed(self, session: Session, state: ClusterState, change: Replacement, todo: Plan) -> Plan:
-        return todo.with_notes(obstacles.bound_units(self.node, self.surroundings))
+    def completed(self, session: Session, state: ClusterState, change: Replacement, plan: Plan) -> Plan:
+        return plan.with_notes(obstacles.bound_units(self.node, self.surroundings))
 
     def _obstacles_to_join(self, state: ClusterState, change: Replacement) -> Iterator[str]:
         """Say what would keep the new member from joining, once the old one is removed."""
@@ -217,16 +217,16 @@ class AttachedHost(MemberHosts):
         yield Stage(f"Switch {node} to the new data", (UseReceivedData(node, places),), gate=stopped)
 
     def _command(self, members: tuple[Member, ...], urls: tuple[str, ...]) -> tuple[str, ...]:
-        """etcd matches the other members by their URLs, so their IDs do as names."""
+        """Return the temporary etcd's command. It matches the other members by URL, so their IDs serve as names."""
         etcd = self.located.etcd
         version = self.cluster.version
-        given = {name: value for name, value in etcd.flags.items() if name.startswith(_FOR_PEERS)}
-        ignored = set(config.ignored(given, version, in_file=bool(etcd.config_file)))
+        owners_flags = {name: value for name, value in etcd.flags.items() if name.startswith(_FOR_PEERS)}
+        ignored = set(config.ignored(owners_flags, version, in_file=bool(etcd.config_file)))
         others = [f"{member.id:x}={url}" for member in members for url in member.peer_urls]
-        own = [f"{given['name']}={url}" for url in urls]
+        own = [f"{owners_flags['name']}={url}" for url in urls]
         flags = {
             "advertise-client-urls": "http://localhost:2379",
-            **{name: value for name, value in given.items() if name not in ignored},
+            **{name: value for name, value in owners_flags.items() if name not in ignored},
             _PEER_URLS: ",".join(urls),
             "initial-cluster": ",".join(others + own),
         }

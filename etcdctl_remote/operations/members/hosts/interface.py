@@ -18,7 +18,7 @@ from ..replaced_member import Replacement
 
 
 class MemberHosts(ABC):
-    """In its methods, `members` is the member list at the time when the new member joins."""
+    """The hosts in a replacement. In all methods, `members` is the member list when the new member joins."""
 
     held: Generation | None = None
     """The certificates in our store, which prove a host to be ours."""
@@ -56,16 +56,17 @@ class MemberHosts(ABC):
     def afterwards(
         self, state: ClusterState, change: Replacement, members: tuple[Member, ...]
     ) -> Iterable[Stage]:
+        """Plan what follows once the old member is removed and the new one votes."""
         return ()
 
     def dangers(self, state: ClusterState, change: Replacement) -> Iterable[Coded]:
         return ()
 
-    def completed(self, session: Session, state: ClusterState, change: Replacement, todo: Plan) -> Plan:
+    def completed(self, session: Session, state: ClusterState, change: Replacement, plan: Plan) -> Plan:
         """Return the plan as the operator confirms it."""
-        return todo
+        return plan
 
-    def preflight(self, session: Session, state: ClusterState, todo: Plan, turnover: Turnover) -> None:
+    def preflight(self, session: Session, state: ClusterState, plan: Plan, turnover: Turnover) -> None:
         """Make the checks that a dry run cannot make."""
         return
 

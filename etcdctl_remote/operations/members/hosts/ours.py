@@ -47,7 +47,7 @@ def observe(session: Session, old: str, new: str) -> tuple[OurHosts, ClusterStat
 
 @dataclass(frozen=True)
 class OurHosts(MemberHosts):
-    """The new member's host may be blank."""
+    """The hosts of our own installation in a replacement. The new member's host may be blank."""
 
     desired: DesiredState
     held: Generation | None = None
@@ -57,11 +57,11 @@ class OurHosts(MemberHosts):
         return self.desired.cluster
 
     def is_joining(self, state: ClusterState, node: NodeSpec, member: Member) -> bool:
-        """It is a learner, or was added and never started."""
+        """Whether the member is a learner, or was added and never started. It must not have lost any data."""
         host = state.hosts.get(node.name)
         if host and membership.lost_data(member, host):
             return False
-        return member.learner or not (member.name or member.id == self.desired.bootstrap_ids(node)[1])
+        return member.learner or not (member.name or member.id == self.desired.bootstrap_member_id(node))
 
     def refuse_unfit(self, state: ClusterState, change: Replacement) -> None:
         _refuse_intact(change, state)
@@ -85,20 +85,20 @@ class OurHosts(MemberHosts):
         final = change.old.others(joiner.members_after)
         yield initial_cluster.updating(self.cluster, state, final, {change.new.name: joiner.host_after})
 
-    def completed(self, session: Session, state: ClusterState, change: Replacement, todo: Plan) -> Plan:
+    def completed(self, session: Session, state: ClusterState, change: Replacement, plan: Plan) -> Plan:
         nodes = [change.new.name]
-        todo = with_package_warnings(with_unsigned(todo, self.desired), self.cluster, session.fleet, nodes)
-        return node_users.first(session, state, self.desired.generation, nodes, todo) if todo else todo
+        plan = with_package_warnings(with_unsigned(plan, self.desired), self.cluster, session.fleet, nodes)
+        return node_users.first(session, state, self.desired.generation, nodes, plan) if plan else plan
 
-    def preflight(self, session: Session, state: ClusterState, todo: Plan, turnover: Turnover) -> None:
-        new_hosts.preflight(session, self.desired, state, todo, turnover)
+    def preflight(self, session: Session, state: ClusterState, plan: Plan, turnover: Turnover) -> None:
+        new_hosts.preflight(session, self.desired, state, plan, turnover)
 
     def execute(
         self, session: Session, state: ClusterState, change: Replacement, plan: Callable[[MemberHosts], Plan]
     ) -> None:
         signed = new_hosts.issue_certificates(session, self.desired)
-        todo = plan(replace(self, desired=signed))
-        session.execute(node_users.first(session, state, signed.generation, [change.new.name], todo))
+        signed_plan = plan(replace(self, desired=signed))
+        session.execute(node_users.first(session, state, signed.generation, [change.new.name], signed_plan))
 
     def _joiner(self, state: ClusterState, change: Replacement, members: tuple[Member, ...]) -> Joiner:
         return Joiner(self.desired, change.new, _once_cleared(change, state).hosts[change.new.name], members)
@@ -145,18 +145,18 @@ def _has_remains(change: Replacement, state: ClusterState) -> bool:
         return False
     if change.going:
         return True
-    marked = host.marker.member_id if host.marker else host.member_id
+    claimed_id = host.marker.member_id if host.marker else host.member_id
     if successor := member_of(cluster, state, change.new):
-        return marked not in (None, successor.id)
-    return host.unit.running or host.data in (Data.MEMBER, Data.NO_LOG) or marked is not None
+        return claimed_id not in (None, successor.id)
+    return host.unit.running or host.data in (Data.MEMBER, Data.NO_LOG) or claimed_id is not None
 
 
-def _once_cleared(change: Replacement, now: ClusterState) -> ClusterState:
+def _once_cleared(change: Replacement, state: ClusterState) -> ClusterState:
     """Predict the observation from which a host that stays will join: no old member, and no remains of it."""
-    after = once_removed(change, now) if change.same_host else now
-    if not _has_remains(change, now):
+    after = once_removed(change, state) if change.same_host else state
+    if not _has_remains(change, state):
         return after
-    host = now.hosts[change.new.name]
+    host = state.hosts[change.new.name]
     cluster = change.old.cluster
     moved = (path for path in _data_to_move(cluster, host) if not has_other_files(host, path))
     gone = {Layout.UNIT, cluster.paths.marker, cluster.paths.identity, *moved}
@@ -165,7 +165,7 @@ def _once_cleared(change: Replacement, now: ClusterState) -> ClusterState:
         unit=UnitState(),
         installed=None,
         old_unit="",
-        paths={path: state for path, state in host.paths.items() if path not in gone},
+        paths={path: path_state for path, path_state in host.paths.items() if path not in gone},
         data=Data.ABSENT if host.data in OURS else host.data,
         wal=Data.ABSENT if host.wal in OURS else host.wal,
         marker=None,

@@ -13,6 +13,7 @@ from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.operations.deploy.start_stop import plan_start
 from etcdctl_remote.operations.members import readdress_one, readdress_rolling, ssh_address
+from etcdctl_remote.operations.members.readdress import follow_inventory
 from etcdctl_remote.operations.members.readdress_rolling import staying
 from etcdctl_remote.operations.recovery.recover import refuse_startable
 from etcdctl_remote.operations.rollout import apply, stability
@@ -189,7 +190,7 @@ def test_readdress_advises_replace_node_for_a_blank_host(
         want.cluster, fleet, None, UserInterface(), access=StoreAccess(proven=True), world=world
     )
     with pytest.raises(Refused) as caught:
-        readdress_rolling.readdress_rolling(session, unattended_consent([]), tmp_path, name)
+        follow_inventory(session, unattended_consent([]), tmp_path, name)
     assert "`replace-node --name n3`" in str(caught.value), str(caught.value)
 
 
@@ -211,7 +212,7 @@ def test_certificates_name_the_old_address_until_all_is_done(
     session = SimulatedSession(
         want.cluster, fleet, None, UserInterface(), access=StoreAccess(proven=True), world=world
     )
-    todo = readdress_rolling.readdress_rolling(session, unattended_consent(shown), tmp_path, "")
+    todo = follow_inventory(session, unattended_consent(shown), tmp_path, "")
     assert [todo.title] == [plan.title for plan in shown] == ["move n2 to 10.1.0.2"]
     assert world.roster[world.who["n2"]].peer == "https://10.1.0.2:2380"
     held = session.certs.held()
@@ -220,7 +221,7 @@ def test_certificates_name_the_old_address_until_all_is_done(
     assert "10.1.0.2" in names
     assert "10.0.0.2" not in names
     assert world.strangers == []
-    again = readdress_rolling.readdress_rolling(session, unattended_consent(shown), tmp_path, "")
+    again = follow_inventory(session, unattended_consent(shown), tmp_path, "")
     assert not again
     assert "every member already has the address given in inventory.yaml" in again.notes
 
@@ -253,7 +254,7 @@ def test_a_new_address_is_in_the_inventory_before_the_first_step(
         assert source.read_text() == THREE_NODES.replace("10.0.0.2", "10.1.0.2")
         world.budget = None
         again = replace(session, cluster=reader.load(source))
-        readdress_rolling.readdress_rolling(again, unattended_consent([]), tmp_path, "")
+        follow_inventory(again, unattended_consent([]), tmp_path, "")
         assert world.roster[world.who["n2"]].peer == "https://10.1.0.2:2380"
         assert not plan(DesiredState(again.cluster, again.certs.prepare(), {}), world.observe()), cut
 

@@ -1,0 +1,90 @@
+"""Move members to new addresses, whether the old ones still exist or not. This module chooses the way.
+
+- `readdress_one` moves a member to an address that is not in the inventory yet.
+- `readdress_rolling` moves members one at a time, while there is a quorum.
+- `readdress_rebuild` is for a cluster whose old addresses are gone, so that there is no quorum to change the member list.
+  A majority of the logs has all that was acknowledged, so the cluster is rebuilt as in a recovery.
+
+The inventory may name another cluster's hosts. So a host is identified by its files, never by its address.
+"""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from ...desired.inventory.model import ClusterSpec
+from ...errors import Refused
+from ...observed.diagnosis.data_loss import majority_readdressed, moved
+from ...observed.diagnosis.new_address import lost_address
+from ...observed.member.matching import member_of
+from ...observed.member.ports import rebinding
+from ...observed.state import ClusterState, Data
+from ...plan.step import Fact, Plan
+from ..deploy.deploy import deploy
+from ..rollout import apply, membership
+from ..rollout.checks.safety import refuse_unreachable, refuse_wiped
+from ..rollout.desired_state import DesiredState
+from ..rollout.restore_state import unfinished
+from ..session.cache import work_folder
+from ..session.consent import Consent
+from ..session.session import Session, resolved
+from .readdress_one import readdress_one
+from .readdress_rebuild import MOVE, readdress_rebuild
+from .readdress_rolling import lacks_address, misplaced_members, one_by_one, survey
+
+
+def readdress(session: Session, consent: Consent, name: str, address: str) -> Plan:
+    """Move the named member to `address`. Without an address, move it, or all members, as the inventory says."""
+    if address and session.cluster.node(name).advertised != address:
+        return readdress_one(session, consent, name, address)
+    with work_folder() as folder:
+        return follow_inventory(session, consent, folder, name)
+
+
+def follow_inventory(session: Session, consent: Consent, folder: Path, name: str) -> Plan:
+    """Move the named member, or all members, to their addresses in the inventory."""
+    cluster = resolved(session.cluster)
+    desired = DesiredState(cluster, session.certs.prepare())
+    state = apply.observe(session, desired)
+    note = unfinished(cluster, state)
+    rebuild_unfinished = note is not None and note.task == MOVE
+    session = session.among(_members(cluster, state))
+    if rebuild_unfinished or (majority_readdressed(cluster, state) and not name):
+        return readdress_rebuild(session, consent, folder)
+    if not state.has_quorum and rebinding(cluster, state) and not (name or moved(cluster, state)):
+        return deploy(session, consent)  # the member list has names, and stays as it is
+    membership.refuse_no_quorum(cluster, state)
+    refuse_unreachable(state)
+    refuse_wiped(desired, state)
+    going = frozenset(node for node in misplaced_members(session.cluster, state) if name in ("", node))
+    if not going:
+        _refuse_outdated(session, state, name)
+        who = name or "every member"
+        return Plan(
+            f"move {who}", notes=(Fact(f"{who} already has the address given in {cluster.source.name}"),)
+        )
+    return one_by_one(session, consent, survey(session, state, going))
+
+
+def _refuse_outdated(session: Session, state: ClusterState, name: str) -> None:
+    """Refuse if a member cannot serve because its host has lost the address that the inventory still gives it."""
+    unhealthy = [
+        node
+        for node in session.cluster.nodes
+        if name in ("", node.name)
+        if lost_address(state.hosts[node.name]) or not state.hosts[node.name].health.ok
+    ]
+    if lost := {node.name: node.bind for node in unhealthy if lacks_address(session, node.name, node.bind)}:
+        raise Refused(
+            f"{session.cluster.source.name} has an old address for {', '.join(lost)}; nothing was changed",
+            "write the host's new address into the node's `address`, then run `readdress`",
+            {host: f"does not have the address {address}" for host, address in lost.items()},
+        )
+
+
+def _members(cluster: ClusterSpec, state: ClusterState) -> set[str]:
+    """Name the nodes that are members. Other nodes can join afterwards."""
+    if state.has_quorum:
+        return {node.name for node in cluster.nodes if member_of(cluster, state, node)}
+    listed = {pair.partition("=")[0] for config in state.installed.values() for pair in config.listed}
+    return listed | {name for name, host in state.hosts.items() if host.data is Data.MEMBER}
