@@ -258,9 +258,8 @@ class CatchUp:
         if host is None or not host.unit.running:
             return conditions.name_unhealthy(state, self.node)
         if host.endpoint is None:
-            return self._describe_download(state, host.received) or conditions.name_unhealthy(
-                state, self.node
-            )
+            download = self._describe_download(state, host.received)
+            return download or conditions.name_unhealthy(state, self.node)
         furthest = state.furthest
         applied = host.endpoint.raft_applied
         if host.health.serves_reads or (furthest - applied <= LAG and applied >= NEAR * furthest):

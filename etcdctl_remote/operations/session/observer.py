@@ -244,10 +244,7 @@ class Observer:
         if host_state.wire:
             metrics = result_within(LINK_SECONDS, started(connections.metrics, *place))
             peers = active_peers(metrics or "")
-            host_state = (
-                host_state
-                if peers is None
-                else replace(host_state, wire=replace(host_state.wire, links=peers))
-            )
+            if peers is not None:
+                host_state = replace(host_state, wire=replace(host_state.wire, links=peers))
         answer = result_within(TIMEOUT, answers)
         return answer.of(host_state) if answer and answer.endpoint.member_id == host_state.member_id else None

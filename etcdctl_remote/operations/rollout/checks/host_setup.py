@@ -35,8 +35,8 @@ def unfit_data_directory(desired: DesiredState, state: ClusterState) -> dict[str
 def data_directory_faults(cluster: ClusterSpec, host: HostState) -> Iterator[str]:
     """Say why a directory cannot be given to etcd's user.
 
-    A directory that holds other files is refused if its path lacks "etcd", because it may be mainly for those files.
-    It is also refused if it would pass between two users other than root, because the former owner would lose all files.
+    Another user's directory with other files is refused if its path lacks "etcd": it may be mainly for those files.
+    It is also refused if neither user is root, because all files of the former owner would change hands.
     The missing target of a link is never created: its disk may just not be mounted.
     """
     user = cluster.user

@@ -58,9 +58,8 @@ def lost_quorum(desired: DesiredState, state: ClusterState) -> Refused:
         return Refused(message, advise_start(desired.cluster, state), reasons)
     majority_has_data = len(with_data(state)) >= quorum(state.size(len(desired.cluster.nodes)))
     hint = "run `start`" if majority_has_data else advise_recovery(desired.cluster, state)
-    if majority_has_data and any(
-        host.data is Data.MEMBER and host.installed is None for host in state.hosts.values()
-    ):
+    needs_install = any(host.data is Data.MEMBER and host.installed is None for host in state.hosts.values())
+    if majority_has_data and needs_install:
         without_data = " ".join(
             sorted(name for name, host in state.hosts.items() if host.data is not Data.MEMBER)
         )

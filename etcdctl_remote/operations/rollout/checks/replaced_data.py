@@ -34,9 +34,8 @@ def refuse_unlinked_log(plan: Plan, state: ClusterState) -> None:
 def v2_dangers(cluster: ClusterSpec, hosts: Iterable[HostState], plan: Plan) -> Iterator[Coded]:
     """Warn that the keys of the v2 API will be lost: new data comes from a snapshot, which has only those of v3."""
     v2_enabled = any(node.settings.get("enable-v2") == "true" for node in cluster.nodes)
-    if any(isinstance(step, PrepareData) for step in plan.steps) and (
-        v2_enabled or any(map(serves_v2, hosts))
-    ):
+    replaces_data = any(isinstance(step, PrepareData) for step in plan.steps)
+    if replaces_data and (v2_enabled or any(map(serves_v2, hosts))):
         yield Coded(
             "v2-keys", "the v2 API is on, and all its keys will be lost: the new data has only those of v3"
         )

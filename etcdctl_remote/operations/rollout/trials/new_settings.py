@@ -101,6 +101,8 @@ def _trial_step(desired: DesiredState, state: ClusterState, spec: HostSpec, plac
         missing_dirs = ()
     elif on_own_host:
         missing_dirs = (cluster.paths.config, *dirs, *logs.directories(flags))
+    writable_dirs = [f"{path}/." for path in dirs if path not in given]
+    peers = () if desired.generation.pending else tuple(_healthy_peer_urls(desired, state, trial_node.name))
     return TrialStart(
         trial_node.name,
         str(cluster.version),
@@ -113,12 +115,8 @@ def _trial_step(desired: DesiredState, state: ClusterState, spec: HostSpec, plac
         alone=_single_member_flags(cluster.version, flags),
         pki=pki,
         certificates=place.certificates,
-        writes=(*(f"{path}/." for path in dirs if path not in given), *logs.files(flags))
-        if on_own_host
-        else (),
-        peers=()
-        if desired.generation.pending
-        else tuple(_healthy_peer_urls(desired, state, trial_node.name)),
+        writes=(*writable_dirs, *logs.files(flags)) if on_own_host else (),
+        peers=peers,
         first=place.first,
         adopting=bool(state.hosts[trial_node.name].old_unit),
     )
