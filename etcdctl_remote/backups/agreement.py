@@ -10,7 +10,7 @@ from .fields import SAID, Message, NodeName
 
 
 class Confirmation(StrEnum):
-    """Manifests store the values: never change one."""
+    """How far the other members confirm a backup's data. Manifests store the values: never change one."""
 
     CONFIRMED = "confirmed"
     """A majority of the voters held this data."""
@@ -32,16 +32,16 @@ class Agreement:
     others: tuple[NodeName, ...] = ()
     """The nodes that held other data."""
     why: Message = ""
-    """Why it is not confirmed."""
+    """Why the backup is not confirmed."""
 
     @property
     def objection(self) -> str:
-        """Say why the backup does not count; empty if it may."""
+        """Say why the backup does not count; empty if the comparison does not speak against it."""
         doubted = self.verdict in (Confirmation.DISPUTED, Confirmation.UNCONFIRMED)
         return f"it is {self.verdict}: {self.why}" if doubted else ""
 
     def document(self) -> dict[str, object]:
-        """Convert it to JSON values that read back unchanged."""
+        """Return JSON values that read back unchanged."""
         return {
             "verdict": self.verdict.value,
             "members": list(self.members),

@@ -22,7 +22,7 @@ class Certificates:
 
     @property
     def command(self) -> str:
-        """The commands that import them."""
+        """The commands that import the certificates."""
         if is_address(self.url):
             return f"`{copying(self.url, self.name)}`, then `certs.restore --from {self.name}`"
         return f"`certs.restore --from {shlex.quote(f'{self.url}/{self.name}')}`"
@@ -30,10 +30,10 @@ class Certificates:
 
 def certificates(stores: Iterable[BackupStore], cluster: str) -> Certificates | None:
     """Find the newest certificates in any store. A store that does not respond is skipped."""
-    found: list[Certificates] = []
+    copies: list[Certificates] = []
     for store in stores:
         with suppress(Problem):
             if name := newest_pki(store.sizes(), cluster):
-                found.append(Certificates(store.url, name))
+                copies.append(Certificates(store.url, name))
     # Among equal names prefer a local folder: its file need not be copied first.
-    return max(found, key=lambda each: (each.name, not is_address(each.url)), default=None)
+    return max(copies, key=lambda copy: (copy.name, not is_address(copy.url)), default=None)

@@ -40,14 +40,15 @@ T = TypeVar("T")
 PART = 8 << 20
 """The size of a part, and of the largest file sent in one request. Parts grow if there would be more than `PARTS`."""
 PARTS = 9000
-"""S3 allows ten thousand."""
+"""The most parts of one upload. S3 allows ten thousand."""
 AT_A_TIME = 4
 """Parts uploaded in parallel."""
 PIECE = 16 << 20
 """Bytes that are fetched in one request."""
 WORD = timedelta(seconds=20)
+"""The timeout of a request without data."""
 LOAD = timedelta(minutes=5)
-"""Timeouts for a request without data, and for one with a part. Four parts take that long at 1 Mbit/s."""
+"""The timeout of a request with a part. Four parts take that long at 1 Mbit/s."""
 PATIENCE = timedelta(seconds=30)
 """How long a request is retried after a lost connection. A request without data gets a third of that."""
 BACKOFF = {"init_backoff": timedelta(milliseconds=200), "max_backoff": timedelta(seconds=5), "base": 2}
@@ -55,7 +56,7 @@ BACKOFF = {"init_backoff": timedelta(milliseconds=200), "max_backoff": timedelta
 
 @dataclass
 class Bucket:
-    """Objects below a prefix; see `Store`. Safe to use from several threads."""
+    """Objects below a prefix; see `BackupStore`. Safe to use from several threads."""
 
     url: str
     place: StoreAddress
@@ -74,10 +75,10 @@ class Bucket:
             ) from error
         drop_empty_variables()
         self._options = options(self.place)
-        self._plain = any(value.startswith("http://") for value in self._options.values())
-        self._roots = _bundle() if self.place.kind == "s3" else {}
+        self._uses_http = any(value.startswith("http://") for value in self._options.values())
+        self._ca_options = _read_ca_bundle() if self.place.kind == "s3" else {}
         try:
-            self._quick = self._store(WORD, self.patience / 3)
+            self._quick_client = self._new_client(WORD, self.patience / 3)
         except (obstore.exceptions.BaseError, ValueError) as error:
             raise UsageError(f"{self.url}: {str(error).partition(chr(10))[0]}", CREDENTIALS) from error
 
@@ -85,17 +86,19 @@ class Bucket:
         """List the objects."""
         import obstore
 
-        found = self._asked("cannot be listed", lambda: obstore.list_with_delimiter(self._quick)["objects"])
-        return listed({each["path"]: each["size"] for each in found})
+        objects = self._request(
+            "cannot be listed", lambda: obstore.list_with_delimiter(self._quick_client)["objects"]
+        )
+        return listed({metadata["path"]: metadata["size"] for metadata in objects})
 
     def put(self, name: str, source: Path, sent: Sent) -> None:
-        """Store a file; see `Store.put`."""
+        """Store a file; see `BackupStore.put`."""
         with source.open("rb") as file:
             upload = Upload(file, sent, os.fstat(file.fileno()).st_size)
-            ours = self._head(name) is None and self._sent(name, upload)
-            if self._holds(name, upload, ours=ours):
+            just_uploaded = self._head(name) is None and self._try_upload(name, upload)
+            if self._holds(name, upload, just_uploaded=just_uploaded):
                 return
-        if not ours:
+        if not just_uploaded:
             raise taken(self.url, name)
         self.remove(name)
         raise Failed(
@@ -103,27 +106,27 @@ class Bucket:
         )
 
     def get(self, name: str, into: Path, sent: Sent, check: Check | None = None) -> None:
-        """Fetch an object; see `Store.get`."""
-        found = self._head(name)
-        if found is None:
+        """Fetch an object; see `BackupStore.get`."""
+        metadata = self._head(name)
+        if metadata is None:
             raise Failed(f"{self.url}: {name} was not found")
         with writing(into) as file:
-            self._read(name, found["size"], piece_writer(file, into, sent, check))
+            self._read(name, metadata["size"], piece_writer(file, into, sent, check))
 
     def remove(self, name: str) -> None:
-        """Delete an object; see `Store.remove`."""
+        """Delete an object; see `BackupStore.remove`."""
         import obstore
 
         with suppress(Missing):
-            self._asked(f"{name} cannot be deleted", lambda: obstore.delete(self._quick, name))
+            self._request(f"{name} cannot be deleted", lambda: obstore.delete(self._quick_client, name))
 
     def version(self, name: str) -> str | None:
         """Return an object's version ID, if it has one."""
-        found = self._head(name)
-        return found["version"] if found else None
+        metadata = self._head(name)
+        return metadata["version"] if metadata else None
 
     def query(self, words: Mapping[str, str]) -> ElementTree.Element | None:
-        """Ask S3 about the bucket what the library cannot; None if the store refuses, fails or is not S3.
+        """Send S3 a query that the library lacks; None if the store refuses, fails or is not S3.
 
         The library still signs the request, as it has the credentials. It appends "/" and the object's name to
         the endpoint: with an empty name, that completes `delimiter=/`.
@@ -132,33 +135,33 @@ class Bucket:
             return None
         trust = ssl.create_default_context()
         with suppress(Problem, OSError, ValueError, http.client.HTTPException, ElementTree.ParseError):
-            bucket = self._signed(self._options).partition("?")[0]
+            bucket = self._sign_url(self._options).partition("?")[0]
             endpoint = f"{bucket}?{urlencode(words, quote_via=quote)}&delimiter="
-            url = self._signed(
+            url = self._sign_url(
                 self._options | {S3_ENDPOINT: endpoint, "virtual_hosted_style_request": "true"}
             )
-            if self._roots:
+            if self._ca_options:
                 trust.load_verify_locations(Path(os.environ["AWS_CA_BUNDLE"]).expanduser())
             with urllib.request.urlopen(url, timeout=WORD.total_seconds(), context=trust) as answer:  # noqa: S310 (a checked endpoint)
                 return ElementTree.fromstring(answer.read(PIECE))  # noqa: S314 (bounded; expat limits entities)
         return None
 
-    def _signed(self, settings: Mapping[str, Any]) -> str:
+    def _sign_url(self, settings: Mapping[str, Any]) -> str:
         """Sign a GET of the bucket's root."""
         from obstore import sign, store
 
-        client: Any = self._roots
+        client: Any = self._ca_options
         root = store.S3Store(
             self.place.host, client_options=client, retry_config={"max_retries": 0}, **settings
         )
-        return self._asked("cannot be read", lambda: sign(root, "GET", "", LOAD))
+        return self._request("cannot be read", lambda: sign(root, "GET", "", LOAD))
 
-    def _sent(self, name: str, upload: Upload) -> bool:
+    def _try_upload(self, name: str, upload: Upload) -> bool:
         """Upload a file. False if that failed but the name exists now: maybe only the response was lost."""
         fleet = Fleet({})
         upload.over = fleet.stopping
         try:
-            self._asked(f"{name} cannot be stored", lambda: self._upload(name, upload), fleet)
+            self._request(f"{name} cannot be stored", lambda: self._upload(name, upload), fleet)
         except Problem:
             if self._head(name) is None:
                 raise
@@ -175,52 +178,56 @@ class Bucket:
             if self.summing or self.place.kind != "s3" or not wants_sums(error):
                 raise
             self.summing = True
-            self._slow = self._store(LOAD, self.patience)
+            self._data_client = self._new_client(LOAD, self.patience)
             upload.again()
             self._send(name, upload)
 
     def _send(self, name: str, upload: Upload) -> None:
-        """Upload a file in parts; one that goes in one request makes sure that the name is still free."""
+        """Upload a large file in parts, and a small one in a single request that fails if the name is taken."""
         import obstore
         from obstore.exceptions import AlreadyExistsError, BaseError
 
         if upload.size > PART:
             parts = iter(partial(upload.read, upload.part), b"")
-            obstore.put(self._slow, name, parts, chunk_size=upload.part, max_concurrency=AT_A_TIME)
+            obstore.put(self._data_client, name, parts, chunk_size=upload.part, max_concurrency=AT_A_TIME)
             return
         content = upload.read(PART)
         try:
-            obstore.put(self._store(LOAD, timedelta(0)), name, content, mode="create")
+            obstore.put(self._new_client(LOAD, timedelta(0)), name, content, mode="create")
         except AlreadyExistsError:
             raise
         except BaseError as error:
             # Some stores, such as Backblaze, lack conditional writes; the name was checked before.
             if wants_sums(error):
                 raise
-            obstore.put(self._slow, name, content, mode=None if "NotImplemented" in str(error) else "create")
+            obstore.put(
+                self._data_client, name, content, mode=None if "NotImplemented" in str(error) else "create"
+            )
 
-    def _holds(self, name: str, upload: Upload, *, ours: bool) -> bool:
+    def _holds(self, name: str, upload: Upload, *, just_uploaded: bool) -> bool:
         """Whether the stored object equals our file.
 
         S3 reports a checksum unless a cloud key encrypts the object; then it is read back. Google and Azure report none:
         for a file that was just sent over TLS, the size has to be enough.
         """
-        enough = ours and not self._plain and self.place.kind != "s3"
-        found = self._head(name)
-        if found is None or found["size"] != upload.size:
+        size_is_enough = just_uploaded and not self._uses_http and self.place.kind != "s3"
+        metadata = self._head(name)
+        if metadata is None or metadata["size"] != upload.size:
             return False
-        if enough or (found["e_tag"] or "").strip('"') == upload.tag():
+        if size_is_enough or (metadata["e_tag"] or "").strip('"') == upload.tag():
             return True
-        total = hashlib.sha256()
-        self._read(name, upload.size, total.update)
+        checksum = hashlib.sha256()
+        self._read(name, upload.size, checksum.update)
         upload.file.seek(0)
-        return total.digest() == hashlib.file_digest(upload.file, "sha256").digest()  # type: ignore[arg-type]
+        return checksum.digest() == hashlib.file_digest(upload.file, "sha256").digest()  # type: ignore[arg-type]
 
     def _head(self, name: str) -> ObjectMeta | None:
         import obstore
 
         try:
-            return self._asked(f"{name} cannot be looked up", lambda: obstore.head(self._quick, name))
+            return self._request(
+                f"{name} cannot be looked up", lambda: obstore.head(self._quick_client, name)
+            )
         except Missing:
             return None
 
@@ -230,39 +237,40 @@ class Bucket:
 
         for start in range(0, size, PIECE):
             end = min(size, start + PIECE)
-            piece = partial(obstore.get_range, self._slow, name, start=start, end=end)
-            take(bytes(self._asked(f"{name} cannot be fetched", piece)))
+            piece = partial(obstore.get_range, self._data_client, name, start=start, end=end)
+            take(bytes(self._request(f"{name} cannot be fetched", piece)))
 
-    def _asked(self, what: str, ask: Callable[[], T], fleet: Fleet | None = None) -> T:
+    def _request(self, what: str, ask: Callable[[], T], fleet: Fleet | None = None) -> T:
         """Send a request from a thread, because the library ignores Ctrl-C."""
         from obstore.exceptions import BaseError
 
-        found = (fleet or Fleet({})).spread({"": ask}, lambda each: each())[""]
-        if isinstance(found, BaseError | OSError):
-            raise describe(f"{self.url}: {what}", found, self.place.kind) from found
-        if isinstance(found, Exception):
-            raise found
-        return found
+        fleet = fleet or Fleet({})
+        (answer,) = fleet.spread({"": ask}, lambda request: request()).values()
+        if isinstance(answer, BaseError | OSError):
+            raise describe(f"{self.url}: {what}", answer, self.place.kind) from answer
+        if isinstance(answer, Exception):
+            raise answer
+        return answer
 
     @cached_property
-    def _slow(self) -> Any:
-        return self._store(LOAD, self.patience)
+    def _data_client(self) -> Any:
+        return self._new_client(LOAD, self.patience)
 
-    def _store(self, answer: timedelta, patience: timedelta) -> Any:
+    def _new_client(self, timeout: timedelta, patience: timedelta) -> Any:
         """Create the library's store. It keeps its connections open, and retries interrupted requests."""
         from obstore import store
 
         kinds = {"s3": store.S3Store, "gs": store.GCSStore, "az": store.AzureStore}
-        client = {"timeout": answer, "connect_timeout": timedelta(seconds=10), "allow_http": self._plain}
+        client = {"timeout": timeout, "connect_timeout": timedelta(seconds=10), "allow_http": self._uses_http}
         retries = {"max_retries": 20 if patience else 0, "retry_timeout": patience, "backoff": BACKOFF}
-        single = {"disable_bulk_delete": True} if self.place.kind == "s3" else {}
+        single_deletes = {"disable_bulk_delete": True} if self.place.kind == "s3" else {}
         sums = {"checksum_algorithm": "SHA256"} if self.summing else {}
         return kinds[self.place.kind](
             self.place.host,
             prefix=self.place.path or None,
-            client_options=client | self._roots,
+            client_options=client | self._ca_options,
             retry_config=retries,
-            **single,
+            **single_deletes,
             **sums,
             **self._options,
         )
@@ -310,10 +318,11 @@ class Upload:
             pass
         if self.size > PART:
             return f"{_md5(b''.join(self.sums)).hex()}-{len(self.sums)}"
-        return (self.sums or [_md5(b"")])[0].hex()
+        checksum = self.sums[0] if self.sums else _md5(b"")
+        return checksum.hex()
 
 
-def _bundle() -> dict[str, Any]:
+def _read_ca_bundle() -> dict[str, Any]:
     """Read the CAs that Amazon's own tools would trust as well."""
     name = os.environ.get("AWS_CA_BUNDLE")
     try:

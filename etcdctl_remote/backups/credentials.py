@@ -58,7 +58,7 @@ _HINTS = {
     "az": "export AZURE_STORAGE_ACCOUNT_KEY or AZURE_STORAGE_SAS_TOKEN; or run `az login` and export "
     "AZURE_USE_AZURE_CLI=true",
 }
-_ELSEWHERE = {"gs": ("base_url", "GOOGLE_BASE_URL"), "az": ("endpoint", "AZURE_STORAGE_ENDPOINT")}
+_CUSTOM_ENDPOINT = {"gs": ("base_url", "GOOGLE_BASE_URL"), "az": ("endpoint", "AZURE_STORAGE_ENDPOINT")}
 """The library's option for a custom endpoint, and the environment variable that holds it."""
 _GOOGLE_FILE = ".config/gcloud/application_default_credentials.json"
 
@@ -74,26 +74,27 @@ def options(place: StoreAddress, environ: Mapping[str, str] = os.environ) -> dic
     """Return what the library does not find by itself; UsageError at once if it has no credentials that it can use."""
     home = Path(environ.get("HOME") or "~").expanduser()
     if place.kind == "s3":
-        return _amazon(place, environ, home)
+        return _amazon_options(place, environ, home)
     if place.kind == "gs":
         _check_google(place, environ, home)
     else:
         _check_azure(place, environ)
-    name, variable = _ELSEWHERE[place.kind]
-    return {name: _url(place, variable, environ[variable])} if environ.get(variable) else {}
+    name, variable = _CUSTOM_ENDPOINT[place.kind]
+    return {name: _require_url(place, variable, environ[variable])} if environ.get(variable) else {}
 
 
 def _check_google(place: StoreAddress, environ: Mapping[str, str], home: Path) -> None:
-    if _any(_GOOGLE[1:], environ):
+    file_variable, *other_variables = _GOOGLE
+    if _first_set(other_variables, environ):
         return
-    file = Path(environ.get(_GOOGLE[0]) or home / _GOOGLE_FILE)
-    if not _any(_GOOGLE, environ) and not file.is_file():
+    file = Path(environ.get(file_variable) or home / _GOOGLE_FILE)
+    if not environ.get(file_variable) and not file.is_file():
         raise _refusal(place)
     with suppress(OSError, ValueError, LookupError, TypeError):  # the library reports a damaged file
-        if file.is_file() and (kind := json.loads(whole(file))["type"]) not in (
-            "service_account",
-            "authorized_user",
-        ):
+        if not file.is_file():
+            return
+        kind = json.loads(whole(file))["type"]
+        if kind not in ("service_account", "authorized_user"):
             raise _refusal(
                 place, f"{file} has credentials of the type {line(kind, 60)}, which is not supported"
             )
@@ -101,8 +102,8 @@ def _check_google(place: StoreAddress, environ: Mapping[str, str], home: Path) -
 
 def _check_azure(place: StoreAddress, environ: Mapping[str, str]) -> None:
     by_tool = environ.get("AZURE_USE_AZURE_CLI", "").lower() in ("1", "true", "on", "yes", "y")
-    usable = by_tool or _complete(place, _AZURE, environ)
-    if not usable and (other := _any(_UNUSABLE_AZURE, environ)):
+    usable = by_tool or _check_login_variables(place, _AZURE, environ)
+    if not usable and (other := _first_set(_UNUSABLE_AZURE, environ)):
         raise _refusal(place, f"{other} is not supported")
     if not environ.get("AZURE_STORAGE_ACCOUNT_NAME"):
         raise UsageError(
@@ -112,46 +113,52 @@ def _check_azure(place: StoreAddress, environ: Mapping[str, str]) -> None:
         raise _refusal(place)
 
 
-def _amazon(place: StoreAddress, environ: Mapping[str, str], home: Path) -> dict[str, str]:
+def _amazon_options(place: StoreAddress, environ: Mapping[str, str], home: Path) -> dict[str, str]:
     """Read the profile of `aws configure`. The environment overrides it, and the address overrides both."""
-    chosen = _any(("AWS_PROFILE", "AWS_DEFAULT_PROFILE"), environ)
-    name = environ[chosen] if chosen else "default"
+    profile_variable = _first_set(("AWS_PROFILE", "AWS_DEFAULT_PROFILE"), environ)
+    name = environ[profile_variable] if profile_variable else "default"
     config = Path(environ.get("AWS_CONFIG_FILE") or home / ".aws/config").expanduser()
     keys = Path(environ.get("AWS_SHARED_CREDENTIALS_FILE") or home / ".aws/credentials").expanduser()
-    sections = [_section(config, "default") if name == "default" else None]
-    sections += [_section(config, f"profile {name}"), _section(keys, name)]
-    if name != "default" and all(each is None for each in sections):  # it may have named another server
+    sections = [_read_section(config, "default") if name == "default" else None]
+    sections += [_read_section(config, f"profile {name}"), _read_section(keys, name)]
+    # A missing profile is an error, because it may have been meant to name another server.
+    if name != "default" and all(section is None for section in sections):
         raise UsageError(
             f"s3://{place.host}: the profile {name} is in neither {config} nor {keys}",
-            f"correct or unset {chosen}",
+            f"correct or unset {profile_variable}",
         )
-    profile = {key: value for each in sections for key, value in (each or {}).items()}
-    found = _amazon_keys(place, environ, name, profile)
+    profile: dict[str, str] = {}
+    for section in sections:
+        profile |= section or {}
+    settings = _amazon_keys(place, environ, name, profile)
     if "region" in place.options:
-        found["region"] = place.options["region"]
-    elif "region" in profile and not _any(("AWS_REGION", "AWS_DEFAULT_REGION"), environ):
-        found["region"] = profile["region"]
+        settings["region"] = place.options["region"]
+    elif "region" in profile and not _first_set(("AWS_REGION", "AWS_DEFAULT_REGION"), environ):
+        settings["region"] = profile["region"]
     if "endpoint" in place.options:
-        found[S3_ENDPOINT] = place.options["endpoint"]
-    elif variable := _any(("AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL", "AWS_ENDPOINT"), environ):
-        found[S3_ENDPOINT] = _url(place, variable, environ[variable])
+        settings[S3_ENDPOINT] = place.options["endpoint"]
+    elif variable := _first_set(("AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL", "AWS_ENDPOINT"), environ):
+        settings[S3_ENDPOINT] = _require_url(place, variable, environ[variable])
     elif endpoint := _profile_endpoint(place, name, profile, config):
-        found[S3_ENDPOINT] = _url(place, f"endpoint_url of the profile {name}", endpoint)
-    return found
+        settings[S3_ENDPOINT] = _require_url(place, f"endpoint_url of the profile {name}", endpoint)
+    return settings
 
 
 def _amazon_keys(
     place: StoreAddress, environ: Mapping[str, str], name: str, profile: Mapping[str, str]
 ) -> dict[str, str]:
-    """Choose as Amazon's tools do: the environment, the profile, the container. The library finds the other two."""
-    if _complete(place, _AMAZON, environ):
+    """Choose the keys as Amazon's tools do: from the environment, else the profile, else the container.
+
+    Only a profile's keys are returned, because the library finds the others itself.
+    """
+    if _check_login_variables(place, _AMAZON, environ):
         return {}
     if profile.get("aws_access_key_id") and profile.get("aws_secret_access_key"):
         names = ("access_key_id", "secret_access_key", "session_token")
         return {each: profile[f"aws_{each}"] for each in names if profile.get(f"aws_{each}")}
-    if other := _any(_UNUSABLE_AMAZON, profile):
+    if other := _first_set(_UNUSABLE_AMAZON, profile):
         raise _refusal(place, f"the profile {name} uses {other}, which is not supported")
-    if not _complete(place, _CONTAINER, environ):
+    if not _check_login_variables(place, _CONTAINER, environ):
         raise _refusal(place)
     return {}
 
@@ -160,7 +167,7 @@ def _profile_endpoint(place: StoreAddress, name: str, profile: Mapping[str, str]
     """Return a profile's `endpoint_url`. Refuse if it names another server in a subsection: its keys belong there."""
     endpoint = profile.get("endpoint_url", "")
     fix = "export AWS_ENDPOINT_URL_S3="
-    services = _section(config, f"services {profile['services']}") if "services" in profile else {}
+    services = _read_section(config, f"services {profile['services']}") if "services" in profile else {}
     if services is None:
         raise UsageError(
             f"s3://{place.host}: {config} lacks the `services` section of the profile {name}",
@@ -176,20 +183,20 @@ def _profile_endpoint(place: StoreAddress, name: str, profile: Mapping[str, str]
     return endpoint
 
 
-def _complete(place: StoreAddress, groups: Sequence[str], environ: Mapping[str, str]) -> bool:
-    """Whether all variables of one way are set; UsageError if there is only a part of one."""
-    lacking = {
-        first: [name for name in rest if not environ.get(name)]
-        for first, *rest in map(str.split, groups)
-        if environ.get(first)
-    }
+def _check_login_variables(place: StoreAddress, groups: Sequence[str], environ: Mapping[str, str]) -> bool:
+    """Whether all variables of one way to log in are set; UsageError if only some of them are."""
+    lacking = {}
+    for group in groups:
+        selector, *needed = group.split()
+        if environ.get(selector):
+            lacking[selector] = [name for name in needed if not environ.get(name)]
     if lacking and all(lacking.values()):
-        first, missing = next(iter(lacking.items()))
-        raise _refusal(place, f"{first} cannot be used without {' and '.join(missing)}")
+        selector, missing = next(iter(lacking.items()))
+        raise _refusal(place, f"{selector} cannot be used without {' and '.join(missing)}")
     return bool(lacking)
 
 
-def _url(place: StoreAddress, source: str, text: str) -> str:
+def _require_url(place: StoreAddress, source: str, text: str) -> str:
     """Check an endpoint: the library crashes on one that is no URL."""
     if not re.fullmatch(r"https?://[^\s/?#]+(?:/[^\s?#]*)?", text):
         raise UsageError(
@@ -198,8 +205,8 @@ def _url(place: StoreAddress, source: str, text: str) -> str:
     return text
 
 
-def _section(file: Path, name: str) -> dict[str, str] | None:
-    """Read one section of such a file; None if the file or the section is missing."""
+def _read_section(file: Path, name: str) -> dict[str, str] | None:
+    """Read one section of a file of `aws configure`; None if the file or the section is missing."""
     parser = configparser.RawConfigParser()
     try:
         parser.read(file, "utf-8")
@@ -210,7 +217,7 @@ def _section(file: Path, name: str) -> dict[str, str] | None:
     return dict(parser[name]) if parser.has_section(name) else None
 
 
-def _any(names: Iterable[str], values: Mapping[str, str]) -> str:
+def _first_set(names: Iterable[str], values: Mapping[str, str]) -> str:
     """Return the first name that has a value; "" if none has."""
     return next((name for name in names if values.get(name)), "")
 

@@ -19,7 +19,7 @@ from ..etcd_files.bbolt import Database, Entry, Malformed
 
 _COMPACTIONS = (b"scheduledCompactRev", b"finishedCompactRev")
 """The entries of the bucket `meta` that say how far the history is compacted."""
-_NAME = 17
+_PUT_NAME_BYTES = 17
 """Bytes of a revision's name. That of a deletion is longer."""
 
 
@@ -30,7 +30,7 @@ class Difference:
     key: bytes
     revision: int
     missing_on: str = ""
-    """The node that lacks it; empty if both have it, with different contents."""
+    """The node that lacks the revision; empty if both have it, with different contents."""
 
 
 @dataclass(frozen=True)
@@ -46,40 +46,42 @@ class History:
     def read(cls, node: str, path: Path) -> History:
         """Read the whole file once. Raises Malformed if its structure is damaged."""
         marks = (value for name, value, _ in _bucket(path, b"meta") if name in _COMPACTIONS)
-        compacted = max(map(_number, marks), default=0)
+        compacted = max(map(_revision_number, marks), default=0)
         last = b""
         for name, _, _ in _bucket(path, b"key"):
             if name <= last:
                 raise Malformed("a revision is out of order")
             last = name
-        return cls(node, path, compacted, max(compacted, _number(last), 1))
+        return cls(node, path, compacted, max(compacted, _revision_number(last), 1))
 
 
-def differences(one: History, other: History, reached: int = 0) -> Iterator[Difference]:
+def differences(first: History, second: History, reached: int = 0) -> Iterator[Difference]:
     """List what differs up to the last revision of both, or up to one that both must have `reached`."""
-    end = max(reached, min(one.last, other.last))
-    # A compaction drops only what was overwritten or deleted before it. These still wait for that proof.
+    end = max(reached, min(first.last, second.last))
+    # A compaction drops only what was overwritten or deleted before it. So a revision that one file lacks
+    # waits here, until a later revision of its key shows that a compaction has dropped it.
     dropped: dict[bytes, Difference] = {}
-    compacted = {each.node: each.compacted for each in (one, other)}
-    for name, messages in _side_by_side(one, other):
-        revision = _number(name)
-        if revision > max(end, one.compacted, other.compacted):
+    compacted = {history.node: history.compacted for history in (first, second)}
+    for name, messages in _side_by_side(first, second):
+        revision = _revision_number(name)
+        if revision > max(end, first.compacted, second.compacted):
             break
-        same = messages.get(one.node) == messages.get(other.node)
+        same = messages.get(first.node) == messages.get(second.node)
         if same and not dropped:
             continue
-        # The shorter one: with a damaged length, a key would include a part of its value.
+        # Take the shorter of the two keys: with a damaged length, a key would include a part of its value.
         key = min(filter(None, map(_key, messages.values())), key=len, default=b"")
         if key in dropped and revision <= compacted[dropped[key].missing_on]:
             del dropped[key]
         if same or revision > end:
             continue
-        having, lacking = (one, other) if one.node in messages else (other, one)
+        having = first if first.node in messages else second
+        lacking = second if having is first else first
         if lacking.node in messages:
             yield Difference(key, revision)
         elif revision > lacking.compacted:
             yield Difference(key, revision, lacking.node)
-        elif key and len(name) == _NAME and having.last >= lacking.compacted:
+        elif key and len(name) == _PUT_NAME_BYTES and having.last >= lacking.compacted:
             dropped[key] = Difference(key, revision, lacking.node)
     yield from dropped.values()
 
@@ -103,7 +105,7 @@ def _bucket(path: Path, name: bytes) -> Iterator[Entry]:
         yield from entries
 
 
-def _number(name: bytes) -> int:
+def _revision_number(name: bytes) -> int:
     return int.from_bytes(name[:8])
 
 

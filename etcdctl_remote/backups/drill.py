@@ -34,8 +34,10 @@ from .manifest import Content
 ROOM = 160 << 20
 """Bytes that a member needs besides its database: two log segments, and its own writes."""
 BAD = 65
+"""The script's exit code if the snapshot cannot be restored."""
 NO_ROOM = 28
-"""Exit codes of the script: the snapshot cannot be restored; there is not enough free space."""
+"""The script's exit code if there is not enough free space."""
+_AUTH = "Authentication Status"
 
 
 class Unrestorable(Failed):
@@ -60,9 +62,9 @@ class Restored:
     alarms: tuple[str, ...]
     """The alarms in the snapshot, as `alarm list` prints them."""
     auth: bool
-    """Whether etcd's auth is enabled in it."""
+    """Whether etcd's auth is enabled in the snapshot."""
     where: str
-    """`laptop`, or the node it was done on."""
+    """`laptop`, or the node that ran the test restore."""
     seconds: float
 
 
@@ -72,7 +74,7 @@ def drill_locally(programs: Path, snapshot: Path, place: Path, compact: int = 0)
         str(programs),
         temporary_root(),
         str(snapshot),
-        str(_need(snapshot)),
+        str(_space_needed(snapshot)),
         str(place),
         str(compact),
         "",
@@ -80,8 +82,8 @@ def drill_locally(programs: Path, snapshot: Path, place: Path, compact: int = 0)
     began = time.monotonic()
     code, out, err = _run(["sh", "-c", scripts.load("backups/drill"), "sh", *values])
     if code:
-        raise _explained("this computer", snapshot, code, err)
-    return _read(out, "laptop", time.monotonic() - began)
+        raise _explain_failure("this computer", snapshot, code, err)
+    return _parse_output(out, "laptop", time.monotonic() - began)
 
 
 def _run(words: Sequence[str]) -> tuple[int, str, str]:
@@ -106,7 +108,7 @@ def drill_on_node(
     sent: Callable[[int], None] | None = None,
 ) -> Restored:
     """Restore on a node at low priority, and only if that leaves free space for the node's own member."""
-    need = _need(snapshot) + snapshot.stat().st_size + MARGIN
+    need = _space_needed(snapshot) + snapshot.stat().st_size + MARGIN
     values = (programs, temporary_root(), "-", str(need), Layout.OWN, str(compact), Layout.FORMER_DRILLS)
     began = time.monotonic()
     about = "run a test restore of the snapshot"
@@ -114,15 +116,15 @@ def drill_on_node(
     try:
         answer = compression.upload(host, command, snapshot, sent)
     except CommandFailed as error:
-        raise _explained(host.name, snapshot, error.exit_status, error.stderr) from error
-    return _read(answer.text, host.name, time.monotonic() - began)
+        raise _explain_failure(host.name, snapshot, error.exit_status, error.stderr) from error
+    return _parse_output(answer.text, host.name, time.monotonic() - began)
 
 
-def _need(snapshot: Path) -> int:
+def _space_needed(snapshot: Path) -> int:
     return snapshot.stat().st_size + ROOM
 
 
-def _explained(where: str, snapshot: Path, code: int, stderr: str) -> Failed:
+def _explain_failure(where: str, snapshot: Path, code: int, stderr: str) -> Failed:
     """Say whether the snapshot or the place is at fault."""
     if code == BAD:
         return Unrestorable(
@@ -145,40 +147,37 @@ def content_at(host: Host, client: Client, revision: int, *, hashed: bool) -> Co
     member = member_on(host, client, f"count the keys at revision {revision}")
     try:
         _, compacted, hash = member.hash(revision) if hashed else (0, 0, 0)
-        return Content(
-            revision, compacted, member.count("", prefix=True, revision=revision, wait=HASH_WAIT), hash
-        )
+        keys = member.count("", prefix=True, revision=revision, wait=HASH_WAIT)
+        return Content(revision, compacted, keys, hash)
     except CommandFailed as error:
         if "compacted" in error.stderr:
             raise Compacted(error.host, error.about, error.exit_status, error.stderr, error.hint) from error
         raise
 
 
-def _read(text: str, where: str, seconds: float) -> Restored:
+def _parse_output(text: str, where: str, seconds: float) -> Restored:
     """Parse the script's output: the revision, two JSON lines, one line per alarm, and whether auth is enabled.
 
-    The member may be at a later revision by then, because its leases expire, too.
+    The JSON lines may have a later revision than the snapshot, because leases expire in the temporary member too.
     """
     try:
-        revision, hashed, keys, *more = text.splitlines()
-        content = replace(_content(hashed, keys), revision=untrusted.digits(revision, SIGNED))
+        revision, hashed, keys, *other_lines = text.splitlines()
+        content = replace(_parse_content(hashed, keys), revision=untrusted.digits(revision, SIGNED))
     except (ValueError, LookupError, TypeError, AttributeError, RecursionError) as error:
-        said = untrusted.line(text, 200) or "no output"
+        output = untrusted.line(text, 200) or "no output"
         raise Failed(
-            f"{where}: unexpected response from etcd when counting its keys: {said}",
+            f"{where}: unexpected response from etcd when counting its keys: {output}",
             "see `health`, then run the task again",
         ) from error
-    alarms = tuple(untrusted.clean(line) for line in more if not line.startswith(_AUTH))
-    return Restored(content, alarms, len(alarms) < len(more), where, round(seconds, 3))
+    alarms = tuple(untrusted.clean(line) for line in other_lines if not line.startswith(_AUTH))
+    has_auth = any(line.startswith(_AUTH) for line in other_lines)
+    return Restored(content, alarms, auth=has_auth, where=where, seconds=round(seconds, 3))
 
 
-def _content(hashed: str, keys: str) -> Content:
-    """Parse the output of `holds`: the answers to `hashkv`, and to `get` at the newest revision."""
+def _parse_content(hashed: str, keys: str) -> Content:
+    """Parse etcdctl's answers to `hashkv`, and to `get` at the newest revision."""
     _, compacted, hash = etcdctl.hashed(hashed)
     answer = json.loads(keys)
     revision = answer["header"]["revision"]
     count = answer.get("count", 0)
     return Content(untrusted.number(revision, SIGNED), compacted, untrusted.number(count, SIGNED), hash)
-
-
-_AUTH = "Authentication Status"

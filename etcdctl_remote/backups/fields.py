@@ -21,18 +21,18 @@ def matching(pattern: str) -> StringConstraints:
     return StringConstraints(pattern=re.compile(rf"\A(?:{pattern})\Z"))
 
 
-def with_keys(found: object, *keys: str) -> dict[str, Any]:
-    """Return a JSON object that has these keys."""
-    if not isinstance(found, dict):
+def with_keys(document: object, *keys: str) -> dict[str, Any]:
+    """Return the document; ValueError unless it is a JSON object with these keys."""
+    if not isinstance(document, dict):
         raise ValueError("it is not a JSON object")
-    if missing := [key for key in keys if key not in found]:
+    if missing := [key for key in keys if key not in document]:
         raise ValueError(f"it has no {' and no '.join(missing)}")
-    return found
+    return document
 
 
 def having(*keys: str) -> BeforeValidator:
     """Require these keys in a document, although its class has defaults for them."""
-    return BeforeValidator(lambda found: with_keys(found, *keys))
+    return BeforeValidator(lambda document: with_keys(document, *keys))
 
 
 def _in_utc(time: datetime) -> datetime:

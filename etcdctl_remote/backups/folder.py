@@ -22,11 +22,11 @@ _READING = os.O_RDONLY | os.O_CLOEXEC | os.O_NOFOLLOW | os.O_NONBLOCK
 
 @dataclass
 class Folder:
-    """A folder; see `Store`. A missing folder is created, but not its parent: a disk may not be mounted."""
+    """A folder; see `BackupStore`. A missing folder is created, but not its parent: a disk may not be mounted."""
 
     path: Path
     for_git: bool = False
-    """Whether its files are safe to commit. Otherwise a new folder ignores itself."""
+    """Whether its files are safe to commit. Otherwise a new folder gets a .gitignore."""
     url: str = field(init=False)
     made: bool = field(default=False, init=False)
 
@@ -44,37 +44,37 @@ class Folder:
                     "if it is on a disk or a share, mount it",
                 )
             entries = list(os.scandir(self.path)) if self.path.exists() else []
-            regular = [each for each in entries if each.is_file(follow_symlinks=False)]
-            return listed({each.name: each.stat(follow_symlinks=False).st_size for each in regular})
+            regular = [entry for entry in entries if entry.is_file(follow_symlinks=False)]
+            return listed({entry.name: entry.stat(follow_symlinks=False).st_size for entry in regular})
 
     def put(self, name: str, source: Path, sent: Sent) -> None:
-        """Copy a file in, and read it back from the disk; see `Store.put`."""
-        place = self.path / name
+        """Copy a file in, and read it back from the disk; see `BackupStore.put`."""
+        target = self.path / name
         try:
             self._make()
             sweep(self.path)
-            if os.path.lexists(place):
-                return self._refuse_another(place, source)
-            with source.open("rb") as origin, writing(place) as file:
+            if os.path.lexists(target):
+                return self._require_identical(target, source)
+            with source.open("rb") as origin, writing(target) as file:
                 while piece := origin.read(PIECE):
                     file.write(piece)
                     sent(len(piece))
                 _drop_from_cache(file)
                 if not _same_content(file, origin):
-                    raise _bad_disk(place)
+                    raise _bad_disk(target)
         except OSError as error:
-            raise failed(place, error) from error
+            raise failed(target, error) from error
 
     def take_over(self, source: Path, sha256: str, sent: Sent) -> None:
         """Store a private file that the caller needs no more. On the same file system, it is not copied."""
-        if self._link(source, sha256):
+        if self._try_link(source, sha256):
             sent(source.stat().st_size)
         else:
             self.put(source.name, source, sent)
 
-    def _link(self, source: Path, sha256: str) -> bool:
+    def _try_link(self, source: Path, sha256: str) -> bool:
         """Read a file back from the disk, and link it: a rename could replace a backup. False if it must be copied."""
-        place = self.path / source.name
+        target = self.path / source.name
         try:
             self._make()
             if source.stat().st_dev != self.path.stat().st_dev:
@@ -83,18 +83,18 @@ class Folder:
             with source.open("r+b") as file:
                 _drop_from_cache(file)
                 if hashlib.file_digest(file, "sha256").hexdigest() != sha256:
-                    raise _bad_disk(place)
+                    raise _bad_disk(target)
             try:
-                os.link(source, place)
+                os.link(source, target)
             except OSError:  # no hard links here, or the name is taken
                 return False
             durable.sync_folder(self.path)
         except OSError as error:
-            raise failed(place, error) from error
+            raise failed(target, error) from error
         return True
 
     def get(self, name: str, into: Path, sent: Sent, check: Check | None = None) -> None:
-        """Copy a file out; see `Store.get`."""
+        """Copy a file out; see `BackupStore.get`."""
         with writing(into) as file, explain_errors(f"{self.url}: {name} cannot be read"):
             take = piece_writer(file, into, sent, check)
             with os.fdopen(os.open(self.path / name, _READING), "rb") as origin:
@@ -102,7 +102,7 @@ class Folder:
                     take(piece)
 
     def remove(self, name: str) -> None:
-        """Delete a file; see `Store.remove`."""
+        """Delete a file; see `BackupStore.remove`."""
         with explain_errors(
             f"{self.url}: {name} cannot be deleted", "check the owner and permissions of the folder"
         ):
@@ -117,11 +117,11 @@ class Folder:
             if not self.for_git:
                 gitignore.ignore(self.path)
 
-    def _refuse_another(self, place: Path, source: Path) -> None:
+    def _require_identical(self, target: Path, source: Path) -> None:
         """Refuse unless the existing file is identical to the new one."""
-        with place.open("rb") as there, source.open("rb") as here:
-            if not _same_content(there, here):
-                raise taken(self.url, place.name)
+        with target.open("rb") as existing, source.open("rb") as new:
+            if not _same_content(existing, new):
+                raise taken(self.url, target.name)
 
 
 def _drop_from_cache(file: BinaryIO) -> None:
@@ -141,9 +141,9 @@ def _same_content(file: BinaryIO, other: BinaryIO) -> bool:
     return not other.read(1)
 
 
-def _bad_disk(place: Path) -> Failed:
+def _bad_disk(target: Path) -> Failed:
     return Failed(
-        f"{place}: the data read back from the disk differs from what was written", "replace the disk"
+        f"{target}: the data read back from the disk differs from what was written", "replace the disk"
     )
 
 

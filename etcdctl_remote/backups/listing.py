@@ -40,80 +40,89 @@ class Listing:
     """The backups whose origin is not proven, and why."""
 
 
-def look(store: BackupStore, cluster: str, by: Provenance | None = None) -> Listing:
+def look(store: BackupStore, cluster: str, provenance: Provenance | None = None) -> Listing:
     """List a store's backups of a cluster; Failed or Unreachable if it does not respond."""
-    by = by or Provenance()
-    files = _by_backup(store.sizes(), cluster)
+    provenance = provenance or Provenance()
+    files = _manifests_by_backup(store.sizes(), cluster)
     backups = {name: name for name in files}
-    answers = Fleet({}).spread(backups, lambda name: known(store, name, files[name], by))
+    answers = Fleet({}).spread(backups, lambda name: known(store, name, files[name], provenance))
     _refuse_unresponsive(answers.values())
-    found = []
+    manifests = []
     unknown = {}
     for backup, answer in answers.items():
-        if isinstance(answer, Manifest) and not (other := _other(answer, backup, cluster)):
-            found.append(answer)
-        elif isinstance(answer, Manifest):
-            unknown[backup] = other
-        else:
+        if not isinstance(answer, Manifest):
             unknown[backup] = answer.message if isinstance(answer, Problem) else "it has no manifest"
-    found.sort(key=lambda each: (each.taken_at, each.name), reverse=True)
-    doubts = {each.name: why for each in found if (why := by.doubt(each))}
-    return Listing(tuple(found), files, unknown, doubts)
+        elif mismatch := _mismatch(answer, backup, cluster):
+            unknown[backup] = mismatch
+        else:
+            manifests.append(answer)
+    manifests.sort(key=lambda manifest: (manifest.taken_at, manifest.name), reverse=True)
+    doubts = {manifest.name: why for manifest in manifests if (why := provenance.doubt(manifest))}
+    return Listing(tuple(manifests), files, unknown, doubts)
 
 
-def read_backwards(store: BackupStore, cluster: str, by: Provenance) -> Iterator[Manifest]:
+def read_backwards(store: BackupStore, cluster: str, provenance: Provenance) -> Iterator[Manifest]:
     """Read a cluster's manifests one at a time, the newest first. Leave out those that are invalid or may be forged."""
-    for backup, files in sorted(_by_backup(store.sizes(), cluster).items(), reverse=True):
+    for backup, files in sorted(_manifests_by_backup(store.sizes(), cluster).items(), reverse=True):
         try:
-            manifest = known(store, backup, files, by)
+            manifest = known(store, backup, files, provenance)
         except NoManifest:
             continue
-        if manifest and not _other(manifest, backup, cluster) and not (by.has_key and by.doubt(manifest)):
+        if manifest is None or _mismatch(manifest, backup, cluster):
+            continue
+        may_be_forged = provenance.has_key and provenance.doubt(manifest)
+        if not may_be_forged:
             yield manifest
 
 
-def _other(found: Manifest, backup: str, cluster: str) -> str:
+def _mismatch(manifest: Manifest, backup: str, cluster: str) -> str:
     """Say why a manifest does not belong to this backup. A wrong date could get it pruned, or make it the latest."""
-    if found.name != backup:
-        return f"its manifest belongs to {found.name}"
-    if found.cluster != cluster:
-        return f"its manifest belongs to a backup of {found.cluster}"
-    if name_of(cluster, found.taken_at) != backup.removesuffix(".age"):
-        return f"its manifest says that it was taken at {found.taken_at:{STAMP}}"
+    if manifest.name != backup:
+        return f"its manifest belongs to {manifest.name}"
+    if manifest.cluster != cluster:
+        return f"its manifest belongs to a backup of {manifest.cluster}"
+    if name_of(cluster, manifest.taken_at) != backup.removesuffix(".age"):
+        return f"its manifest says that it was taken at {manifest.taken_at:{STAMP}}"
     return ""
 
 
 def _refuse_unresponsive(answers: Collection[Manifest | Exception | None]) -> None:
     """Raise if the store does not respond, so that its backups do not look damaged. One unreadable file is only listed."""
-    lost = [each for each in answers if isinstance(each, Exception) and not isinstance(each, NoManifest)]
-    fatal = [each for each in lost if isinstance(each, Unreachable) or not isinstance(each, Problem)]
-    if fatal or (lost and len(lost) == len(answers)):
-        raise (fatal or lost)[0]
+    errors = [
+        answer for answer in answers if isinstance(answer, Exception) and not isinstance(answer, NoManifest)
+    ]
+    fatal = [
+        answer for answer in errors if isinstance(answer, Unreachable) or not isinstance(answer, Problem)
+    ]
+    if fatal:
+        raise fatal[0]
+    if errors and len(errors) == len(answers):
+        raise errors[0]
 
 
-def known(store: BackupStore, backup: str, names: Sequence[str], by: Provenance) -> Manifest | None:
+def known(store: BackupStore, backup: str, names: Sequence[str], provenance: Provenance) -> Manifest | None:
     """Read a backup's last proven manifest, or else its last; None if it has none."""
-    first: Manifest | Problem | None = None
-    for name in _tried(backup, names, by):
+    fallback: Manifest | Problem | None = None
+    for name in _names_to_try(backup, names, provenance):
         try:
-            found = read(store, name)
+            manifest = read(store, name)
         except (Failed, Refused) as problem:
-            first = first or problem
+            fallback = fallback or problem
             continue
-        if found.name == backup and not by.doubt(found):
-            return found
-        first = first or found
-    if isinstance(first, Problem):
-        raise first
-    return first
+        if manifest.name == backup and not provenance.doubt(manifest):
+            return manifest
+        fallback = fallback or manifest
+    if isinstance(fallback, Problem):
+        raise fallback
+    return fallback
 
 
-def _tried(backup: str, names: Sequence[str], by: Provenance) -> Sequence[str]:
+def _names_to_try(backup: str, names: Sequence[str], provenance: Provenance) -> Sequence[str]:
     """Return the manifests to read, the last first. Only the last one if there is no key or journal to prove another.
 
     The very first is always included: in a store that forbids deletion it survives, whatever is added later.
     """
-    if not (by.has_key or by.noted):
+    if not (provenance.has_key or provenance.noted):
         return names[-1:]
     first = [name for name in names[:-TRIED] if name == f"{backup}{SUFFIX}"]
     return *reversed(names[-TRIED:]), *first
@@ -121,19 +130,20 @@ def _tried(backup: str, names: Sequence[str], by: Provenance) -> Sequence[str]:
 
 def note(store: BackupStore, manifest: Manifest) -> None:
     """Store a new manifest next to its backup. Then delete the older ones, if the store allows it."""
-    before = manifest_files(store.sizes(), manifest.name)
-    number = _number(before[-1]) + 1 if before else 1
-    name = f"{manifest.name}{f'.{number}' if number > 1 else ''}{SUFFIX}"
+    older_files = manifest_files(store.sizes(), manifest.name)
+    number = _number(older_files[-1]) + 1 if older_files else 1
+    numbering = f".{number}" if number > 1 else ""
+    name = f"{manifest.name}{numbering}{SUFFIX}"
     if not manifest_files([name], manifest.name):
         raise Refused(
-            f"{store.url}: {before[-1]} already has the highest possible manifest number",
+            f"{store.url}: {older_files[-1]} already has the highest possible manifest number",
             "find out where that file came from",
         )
     with tempfile.TemporaryDirectory() as folder:
         file = Path(folder) / name
         file.write_bytes(manifest.encode())
         store.put(name, file, lambda count: None)
-    for old in before:
+    for old in older_files:
         with suppress(Refused):
             store.remove(old)
 
@@ -143,14 +153,19 @@ def backup_pattern(cluster: str) -> re.Pattern[str]:
     return re.compile(rf"{re.escape(cluster)}-[0-9]{{8}}T[0-9]{{6}}Z\.db(?:\.age)?")
 
 
-def _by_backup(sizes: Mapping[str, int], cluster: str) -> dict[str, tuple[str, ...]]:
+def _manifests_by_backup(sizes: Mapping[str, int], cluster: str) -> dict[str, tuple[str, ...]]:
     """Find the backups of a cluster by their names, and the manifests of each in their order."""
-    ours = re.compile(f"({backup_pattern(cluster).pattern})({MANIFEST})?")
-    found: dict[str, list[str]] = {}
+    pattern = re.compile(f"({backup_pattern(cluster).pattern})({MANIFEST})?")
+    manifests: dict[str, list[str]] = {}
     for name in sizes:
-        if match := ours.fullmatch(name):
-            found.setdefault(match[1], []).extend([name] if match[2] else [])
-    return {backup: tuple(sorted(names, key=_number)) for backup, names in found.items() if backup in sizes}
+        if match := pattern.fullmatch(name):
+            backup, manifest_suffix = match.groups()
+            manifests.setdefault(backup, [])
+            if manifest_suffix:
+                manifests[backup].append(name)
+    return {
+        backup: tuple(sorted(names, key=_number)) for backup, names in manifests.items() if backup in sizes
+    }
 
 
 def _number(name: str) -> int:
@@ -167,8 +182,8 @@ def manifest_files(names: Collection[str], backup: str) -> tuple[str, ...]:
 
 def newest_pki(sizes: Collection[str], cluster: str) -> str:
     """Name the newest encrypted certificates of a cluster; empty if none are there."""
-    ours = re.compile(rf"{re.escape(cluster)}-[0-9]{{8}}T[0-9]{{6}}Z\.db{re.escape(PKI)}")
-    return max(filter(ours.fullmatch, sizes), default="")
+    pattern = re.compile(rf"{re.escape(cluster)}-[0-9]{{8}}T[0-9]{{6}}Z\.db{re.escape(PKI)}")
+    return max(filter(pattern.fullmatch, sizes), default="")
 
 
 def read(store: BackupStore, name: str) -> Manifest:

@@ -36,7 +36,7 @@ def writing(path: Path) -> Iterator[BufferedRandom]:
     Refused if the name is taken. Failed if the write fails: then no file has that name.
     """
     try:
-        with durable.atomic(path, rename=_name) as file:
+        with durable.atomic(path, rename=_give_free_name) as file:
             yield file
     except FileExistsError as error:
         raise taken(str(path.parent), path.name) from error
@@ -86,13 +86,13 @@ def taken(where: str, name: str) -> Refused:
 
 def sweep(folder: Path) -> None:
     """Remove what killed runs left half written."""
-    for each in folder.iterdir():
+    for path in folder.iterdir():
         with suppress(OSError):
-            if is_abandoned(each.name, each.lstat().st_mtime):
-                each.unlink()
+            if is_abandoned(path.name, path.lstat().st_mtime):
+                path.unlink()
 
 
-def _name(part: Path, path: Path) -> None:
+def _give_free_name(part: Path, path: Path) -> None:
     """Give a file its name; FileExistsError if that is taken."""
     try:
         os.link(part, path)

@@ -39,11 +39,13 @@ def describe_fewer_keys(before: Manifest, after: Manifest) -> str:
     """Say that a backup has less than half the keys of an earlier one; empty if it has more."""
     if not (before.key_count and after.key_count):
         return ""
-    had = before.key_count.keys
-    has = after.key_count.keys
-    if had < LOSS_FLOOR or 2 * has >= had:
+    keys_before = before.key_count.keys
+    keys_after = after.key_count.keys
+    if keys_before < LOSS_FLOOR or 2 * keys_after >= keys_before:
         return ""
-    return f"{after.name} has {counted(has, 'key')}, less than half of the {had} in {before.name}"
+    return (
+        f"{after.name} has {counted(keys_after, 'key')}, less than half of the {keys_before} in {before.name}"
+    )
 
 
 def _revision_fell(before: Manifest, after: Manifest) -> bool:

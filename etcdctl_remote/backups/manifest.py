@@ -45,7 +45,7 @@ WITH_SIGNATURE = 2
 WITH_AGREEMENT = 3
 FORMAT = 4
 LARGEST = 1 << 20
-"""Bytes; a manifest has a few thousand."""
+"""The most bytes of a manifest. A real one has a few thousand."""
 SUFFIX = ".json"
 """Added to the name of a backup to name its manifest."""
 PKI = ".pki.age"
@@ -57,9 +57,20 @@ DRILLS = 100
 """How many drills a manifest keeps: the most recent ones."""
 
 
-_KEPT = (
-    *("name", "cluster", "cluster_id", "node", "member_id", "version", "taken_at", "size", "sha256"),
-    *("stored_size", "stored_sha256", "content", "drills"),
+_REQUIRED_KEYS = (
+    "name",
+    "cluster",
+    "cluster_id",
+    "node",
+    "member_id",
+    "version",
+    "taken_at",
+    "size",
+    "sha256",
+    "stored_size",
+    "stored_sha256",
+    "content",
+    "drills",
 )
 """The keys that every manifest has, whichever release wrote it."""
 
@@ -70,7 +81,7 @@ class Drill:
 
     at: Time
     where: NodeName
-    """`laptop`, or the node it was done on."""
+    """`laptop`, or the node that ran the test restore."""
     ok: StrictBool
     seconds: Seconds
     said: Message = ""
@@ -108,30 +119,30 @@ class Manifest:
     """The node that the snapshot came from. `member_id` is its member."""
     member_id: Hex
     version: Annotated[str, matching(RELEASE.pattern)]
-    """That member's etcd version. Earlier releases of this program kept a distributor's suffix."""
+    """The etcd version on `node`. Earlier releases of this program kept a distributor's suffix."""
     taken_at: Time
     size: Count
     sha256: Sha256
-    """Of the snapshot itself, its trailer included."""
+    """The checksum of the snapshot itself, its trailer included."""
     stored_size: Count
     stored_sha256: Sha256
-    """Of the stored file. It differs from `sha256` if the file is encrypted."""
+    """The checksum of the stored file. It differs from `sha256` if the file is encrypted."""
     content: Content | None = None
-    """None if it was never restored."""
+    """None if the backup was never restored."""
     drills: tuple[Annotated[Drill, having("said")], ...] = ()
     """Oldest first."""
     seconds: Seconds = 0.0
     """How long it took to save the snapshot and to compare the members."""
     pki: str = ""
-    """The encrypted file beside it that has the certificates and keys of the cluster; empty if there is none."""
+    """The encrypted file beside the backup that has the certificates and keys of the cluster; empty if there is none."""
     pki_sha256: Annotated[str, matching(f"|{SHA256.pattern}")] = ""
-    """Of that file. Only written in a signed manifest."""
+    """The checksum of the file `pki`. It is written only in a signed manifest."""
     signature: Annotated[str, matching("|[0-9a-f]{128}")] = ""
     """The Ed25519 signature of `text`, in hex; empty if it is unsigned."""
     agreement: Annotated[Agreement | None, having("others", "why")] = None
     """None before format 3, and for the backups that hosts take on their own."""
     last_change: Annotated[str, matching("[ -~]*")] = ""
-    """The hosts' record at that time, as `observed/host/change_record.py` encodes it; empty if they had none."""
+    """The hosts' record at `taken_at`, as `observed/host/change_record.py` encodes it; empty if they had none."""
     counted: KeyCount | None = None
     """For a backup that was stored without `content`: read from its file or, by a host's timer, from its member."""
     fell_from: Count = 0
@@ -139,7 +150,7 @@ class Manifest:
 
     @property
     def key_count(self) -> KeyCount | None:
-        """What it holds, with or without a drill; None if that is unknown."""
+        """What the backup holds, with or without a drill; None if that is unknown."""
         return KeyCount(self.content.revision, self.content.keys) if self.content else self.counted
 
     @property
@@ -161,11 +172,11 @@ class Manifest:
 
     @property
     def counts(self) -> bool:
-        """Whether it can be the `latest`, and satisfy `backup.max_age`."""
+        """Whether the backup can be the `latest`, and satisfy `backup.max_age`."""
         return self.drilled and not self.objection
 
     def too_new_for(self, version: Version) -> bool:
-        """Whether a later minor version of etcd saved it. This one may not understand its data."""
+        """Whether a later minor version of etcd saved the backup, so that `version` may not understand its data."""
         saved = Version.leading(self.version)
         return saved.line != version.line and saved > version
 
@@ -179,7 +190,7 @@ class Manifest:
         )
 
     def after(self, drill: Drill) -> Manifest:
-        """The same backup, with one more drill."""
+        """Return this manifest with one more drill."""
         return replace(self, drills=(*self.drills, drill)[-DRILLS:])
 
     @property
@@ -207,7 +218,7 @@ class Manifest:
         return hashlib.sha256(self.text).hexdigest()
 
     def encode(self) -> bytes:
-        """Write it as JSON: ids in hex, times in ISO 8601."""
+        """Write the manifest as JSON: ids in hex, times in ISO 8601."""
         document = _document(self)
         if not self.signature:
             del document["pki_sha256"], document["signature"]
@@ -220,18 +231,18 @@ class Manifest:
         try:
             if len(text) > LARGEST:
                 raise ValueError("it is too large")
-            found = with_keys(_parsed(text), "format", *_KEPT)
-            if number(found.pop("format")) > FORMAT:
+            document = with_keys(_parse_json(text), "format", *_REQUIRED_KEYS)
+            if number(document.pop("format")) > FORMAT:
                 raise NoManifest(
                     f"{where} was written by a newer version of etcdctl-remote", "use that version"
                 )
-            return _validated(found)
+            return _validate(document)
         except (ValueError, TypeError) as error:
             why = line(error, 200)
             raise NoManifest(f"{where} is not a backup manifest: {why}", "check that file") from error
 
 
-def _parsed(text: bytes) -> object:
+def _parse_json(text: bytes) -> object:
     """Read JSON; ValueError with a plain message if it is not JSON."""
     if not text.strip():
         raise ValueError("it is empty")
@@ -245,9 +256,9 @@ class NoManifest(Failed):
     """A file is named like a manifest, but cannot be read as one."""
 
 
-def _document(found: Manifest) -> dict[str, Any]:
-    """Convert it to JSON values that read back unchanged."""
-    content = found.content and {**asdict(found.content), "hash": f"{found.content.hash:08x}"}
+def _document(manifest: Manifest) -> dict[str, Any]:
+    """Convert a manifest to JSON values that read back unchanged."""
+    content = manifest.content and {**asdict(manifest.content), "hash": f"{manifest.content.hash:08x}"}
     drills = [
         {
             **asdict(drill),
@@ -255,22 +266,24 @@ def _document(found: Manifest) -> dict[str, Any]:
             "seconds": float(drill.seconds),
             "said": line(drill.said, SAID),
         }
-        for drill in found.drills
+        for drill in manifest.drills
     ]
     document = {
-        **asdict(found),
-        "cluster_id": f"{found.cluster_id:x}",
-        "member_id": f"{found.member_id:x}",
-        "taken_at": written(found.taken_at),
+        **asdict(manifest),
+        "cluster_id": f"{manifest.cluster_id:x}",
+        "member_id": f"{manifest.member_id:x}",
+        "taken_at": written(manifest.taken_at),
         "content": content,
         "drills": drills,
-        "seconds": float(found.seconds),
+        "seconds": float(manifest.seconds),
     }
     del document["agreement"]
     for optional in ("last_change", "counted", "fell_from"):
         if not document[optional]:
             del document[optional]
-    return {**document, "agreement": found.agreement.document()} if found.agreement else document
+    if manifest.agreement:
+        document["agreement"] = manifest.agreement.document()
+    return document
 
 
 @cache
@@ -278,21 +291,21 @@ def _adapter() -> TypeAdapter[Manifest]:
     return TypeAdapter(Manifest)
 
 
-def _validated(document: Mapping[str, Any]) -> Manifest:
+def _validate(document: Mapping[str, Any]) -> Manifest:
     """Raise ValueError for the first value that is invalid."""
     try:
-        found = _adapter().validate_python(document)
+        manifest = _adapter().validate_python(document)
     except ValidationError as invalid:
-        first = invalid.errors()[0]
-        key = ".".join(map(str, first["loc"]))
-        known = {
+        error = invalid.errors()[0]
+        key = ".".join(map(str, error["loc"]))
+        messages = {
             "missing": f"it has no {key}",
             "unexpected_keyword_argument": f"it has an unknown field: {key}",
         }
-        raise ValueError(known.get(first["type"], f"its {key} cannot be {first['input']!r}")) from invalid
-    if found.pki not in ("", pki_of(found.name)):
-        raise ValueError(f"its pki cannot be {found.pki!r}")
-    return replace(found, drills=found.drills[-DRILLS:])
+        raise ValueError(messages.get(error["type"], f"its {key} cannot be {error['input']!r}")) from invalid
+    if manifest.pki not in ("", pki_of(manifest.name)):
+        raise ValueError(f"its pki cannot be {manifest.pki!r}")
+    return replace(manifest, drills=manifest.drills[-DRILLS:])
 
 
 def pki_of(name: str) -> str:

@@ -30,18 +30,18 @@ class Hidden:
     name: str
     size: int
     command: str
-    """Removes the markers of the backup, its manifests and its certificates, and nothing else."""
+    """The command that removes the markers of the backup, its manifests and its certificates, and nothing else."""
 
     @property
     def advice(self) -> str:
-        """How to get it back."""
+        """How to get the backup back."""
         return f"to get it back, run `{self.command}`"
 
 
 @dataclass
 class _File:
     size: int | None = None
-    """Of the newest version; None if only markers are left."""
+    """The size of the newest version; None if only markers are left."""
     markers: list[str] = field(default_factory=list)
     deleted: bool = False
 
@@ -58,60 +58,61 @@ def keeps_deleted(store: BackupStore, name: str) -> bool:
 
 def hidden_backups(store: BackupStore, cluster: str) -> tuple[Hidden, ...]:
     """Find the deleted backups of a cluster that are still stored, newest first."""
-    found = _hidden(store, f"{cluster}-")
+    hidden = _find_hidden(store, f"{cluster}-")
     return tuple(
-        found[name] for name in sorted(found, reverse=True) if backup_pattern(cluster).fullmatch(name)
+        hidden[name] for name in sorted(hidden, reverse=True) if backup_pattern(cluster).fullmatch(name)
     )
 
 
 def hidden_backup(store: BackupStore, name: str) -> Hidden | None:
     """Find one deleted backup, whatever it is called."""
-    return _hidden(store, name.removesuffix(".age")).get(name)
+    return _find_hidden(store, name.removesuffix(".age")).get(name)
 
 
-def _hidden(store: BackupStore, start: str) -> dict[str, Hidden]:
+def _find_hidden(store: BackupStore, prefix: str) -> dict[str, Hidden]:
     """Find the files that are deleted, or whose manifests all are."""
     if not isinstance(store, Bucket):
         return {}
     try:
-        files = _files(store, start)
+        files = _list_files(store, prefix)
     except ValueError:
         return {}
     manifests: dict[str, list[str]] = {}
     for name in files:
         if match := re.fullmatch(f"(.+?){MANIFEST}", name):
             manifests.setdefault(match[1], []).append(name)
-    found = {}
+    hidden = {}
     for name, file in files.items():
-        own = manifests.get(name, [])
-        if file.deleted or (own and all(files[each].deleted for each in own)):
-            gone = {
-                each: files[each]
-                for each in (name, *own, pki_of(name))
-                if each in files and files[each].deleted
-            }
-            found[name] = Hidden(name, file.size or 0, _undelete(store, gone))
-    return found
+        own_manifests = manifests.get(name, [])
+        lost_manifests = own_manifests and all(files[manifest].deleted for manifest in own_manifests)
+        if file.deleted or lost_manifests:
+            parts = (name, *own_manifests, pki_of(name))
+            deleted = {part: files[part] for part in parts if part in files and files[part].deleted}
+            hidden[name] = Hidden(name, file.size or 0, _undelete_command(store, deleted))
+    return hidden
 
 
-def _files(store: Bucket, start: str) -> dict[str, _File]:
+def _list_files(store: Bucket, prefix: str) -> dict[str, _File]:
     """List the files that have data, deleted or not; ValueError if the answer is not usable."""
     files: dict[str, _File] = {}
-    for page in _pages(store, start):
+    for page in _pages(store, prefix):
         for entry in (*page.iterfind("{*}Version"), *page.iterfind("{*}DeleteMarker")):
-            file = files.setdefault(entry.findtext("{*}Key", "").rpartition("/")[2], _File())
+            _, _, name = entry.findtext("{*}Key", "").rpartition("/")
+            file = files.setdefault(name, _File())
             if entry.tag.endswith("Version"):
-                file.size = digits(entry.findtext("{*}Size", "")) if file.size is None else file.size
+                if file.size is None:
+                    file.size = digits(entry.findtext("{*}Size", ""))
             elif _VERSION.fullmatch(version := entry.findtext("{*}VersionId", "")):
                 file.markers.append(version)
                 file.deleted |= entry.findtext("{*}IsLatest") == "true"
-    return {name: files[name] for name in listed({k: v.size for k, v in files.items() if v.size is not None})}
+    sizes = {name: file.size for name, file in files.items() if file.size is not None}
+    return {name: files[name] for name in listed(sizes)}
 
 
-def _pages(store: Bucket, start: str) -> Iterator[Element]:
+def _pages(store: Bucket, prefix: str) -> Iterator[Element]:
     after: dict[str, str] = {}
     for _ in range(PAGES):
-        page = store.query({"versions": "", "prefix": _key(store, start), **after})
+        page = store.query({"versions": "", "prefix": _key(store, prefix), **after})
         if page is None or not page.tag.endswith("ListVersionsResult"):
             break
         yield page
@@ -124,9 +125,9 @@ def _pages(store: Bucket, start: str) -> Iterator[Element]:
     raise ValueError("the list of versions is incomplete")
 
 
-def _undelete(store: Bucket, files: dict[str, _File]) -> str:
+def _undelete_command(store: Bucket, files: dict[str, _File]) -> str:
     markers = [
-        {"Key": _key(store, name), "VersionId": each} for name in files for each in files[name].markers
+        {"Key": _key(store, name), "VersionId": marker} for name in files for marker in files[name].markers
     ]
     flags = {"endpoint": "--endpoint-url", "region": "--region"}
     options = [word for option, value in store.place.options.items() for word in (flags[option], value)]

@@ -31,7 +31,7 @@ class OnNode:
 
     node: str
     schedule: Schedule | None = None
-    """None: it has none."""
+    """None if the node has no schedule."""
     waits: bool = False
     """Whether its timer is active, and enabled at boot."""
     next: datetime | None = None
@@ -71,52 +71,60 @@ def look(cluster: ClusterSpec, host: Host) -> OnNode:
 def parse(cluster: ClusterSpec, node: str, text: str, now: datetime) -> OnNode:
     """Turn the answer's sections into what is known; what cannot be read is unknown."""
     answer = defaultdict[str, list[str]](list, sections(text))
-    found, passed = _manifests(answer["backups"], now)
-    said, said_at = _said(answer["said"])
-    has = schedule.read("\n".join(answer["schedule"]))
+    manifests, skipped = _parse_manifests(answer["backups"], now)
+    last_line, last_line_at = _last_log_line(answer["said"])
+    installed = schedule.read("\n".join(answer["schedule"]))
     return OnNode(
         node,
-        has,
-        answer["timer"] == ["active", "enabled"],
-        _time(next(iter(answer["next"]), "")),
-        line(next(iter(answer["result"]), ""), 40),
-        said,
-        said_at,
-        found,
-        passed,
-        has is None or _lines(schedule.files(cluster, has, node)[0].data.decode()) == answer["schedule"],
+        schedule=installed,
+        waits=answer["timer"] == ["active", "enabled"],
+        next=_time(_first(answer["next"])),
+        result=line(_first(answer["result"]), 40),
+        said=last_line,
+        said_at=last_line_at,
+        backups=manifests,
+        passed=skipped,
+        current=installed is None or _script_lines(cluster, installed, node) == answer["schedule"],
     )
 
 
-def _lines(text: str) -> list[str]:
-    return [each for each in text.split("\n") if each]
+def _first(lines: list[str]) -> str:
+    return lines[0] if lines else ""
 
 
-def _manifests(lines: Iterable[str], now: datetime) -> tuple[tuple[Manifest, ...], tuple[str, ...]]:
+def _script_lines(cluster: ClusterSpec, installed: Schedule, node: str) -> list[str]:
+    """Return the script that this release would install for a schedule, without its empty lines."""
+    script, *_ = schedule.files(cluster, installed, node)
+    return [text for text in script.data.decode().split("\n") if text]
+
+
+def _parse_manifests(lines: Iterable[str], now: datetime) -> tuple[tuple[Manifest, ...], tuple[str, ...]]:
     """Parse lines of a file name and a manifest. Return the manifests, oldest first, and why others were skipped.
 
-    One that is dated in the future is skipped: it would always be the newest.
+    A manifest that is dated in the future is skipped: it would always be the newest.
     """
-    found = []
-    passed = []
-    for each in lines:
-        name, _, text = each.strip().partition(" ")
+    manifests = []
+    skipped = []
+    for row in lines:
+        name, _, text = row.strip().partition(" ")
         try:
             manifest = Manifest.decode(text.encode(), line(name, 200))
         except Failed as problem:
-            passed.append(problem.message)
+            skipped.append(problem.message)
             continue
         if ahead := manifest.ahead(now):
-            passed.append(f"{line(name, 200)}: {ahead}")
+            skipped.append(f"{line(name, 200)}: {ahead}")
         else:
-            found.append(manifest)
-    return tuple(sorted(found, key=lambda each: each.taken_at)), tuple(passed)
+            manifests.append(manifest)
+    return tuple(sorted(manifests, key=lambda manifest: manifest.taken_at)), tuple(skipped)
 
 
-def _said(lines: list[str]) -> tuple[str, datetime | None]:
+def _last_log_line(lines: list[str]) -> tuple[str, datetime | None]:
     try:
         entry = json.loads(lines[-1])
-        return line(entry["MESSAGE"]), _time(entry["__REALTIME_TIMESTAMP"][:-6])
+        message = line(entry["MESSAGE"])
+        microseconds = entry["__REALTIME_TIMESTAMP"]
+        return message, _time(seconds=microseconds[:-6])
     except (LookupError, ValueError, TypeError, RecursionError):
         return "", None
 

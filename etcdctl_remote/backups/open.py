@@ -20,13 +20,13 @@ def opened(cluster: ClusterSpec, ask: Ask | None = None) -> tuple[BackupStore, .
 
     Nothing is contacted yet. `ask` is asked for the passphrase of an SSH key.
     """
-    found: list[BackupStore] = []
-    wrong: list[UsageError] = []
+    stores: list[BackupStore] = []
+    mistakes: list[UsageError] = []
     for text in cluster.backup.to:
-        with collecting(wrong):
-            found.append(store_of(text, cluster.source, ask))
-    refuse_mistakes(wrong)
-    return tuple(found)
+        with collecting(mistakes):
+            stores.append(store_of(text, cluster.source, ask))
+    refuse_mistakes(mistakes)
+    return tuple(stores)
 
 
 def store_of(text: str, inventory: Path, ask: Ask | None = None) -> BackupStore:

@@ -15,7 +15,7 @@ from datetime import datetime, timedelta
 from .manifest import Manifest
 
 _NEXT = timedelta(microseconds=1)
-"""Manifests have whole seconds."""
+"""Enough to date one backup after another without passing a third: manifests have whole seconds."""
 
 
 def newest_first(
@@ -30,37 +30,50 @@ def newest_first(
     `made` names the backups whose order is known, oldest first. `doubted` backups are placed by date, and never move
     another backup.
     """
-    found = list(manifests)
-    proven = {each.name: each for each in found if each.name not in doubted}
-    dates = _dated([proven[name] for name in dict.fromkeys(made) if name in proven])
+    backups = list(manifests)
+    proven = {backup.name: backup for backup in backups if backup.name not in doubted}
+    dates = _dates_in_order([proven[name] for name in dict.fromkeys(made) if name in proven])
     if by_revision:
-        dates = _raised(proven.values(), dates)
+        dates = _dates_by_revision(proven.values(), dates)
 
-    def place(each: Manifest) -> tuple[datetime, int, str]:
-        return dates.get(each.name, each.taken_at), each.content.revision if each.content else 0, each.name
+    def sort_key(backup: Manifest) -> tuple[datetime, int, str]:
+        date = dates.get(backup.name, backup.taken_at)
+        return date, _revision(backup), backup.name
 
-    return sorted(found, key=place, reverse=True)
+    return sorted(backups, key=sort_key, reverse=True)
 
 
-def _dated(in_order: Iterable[Manifest]) -> dict[str, datetime]:
-    """Date each after the one before it."""
-    found: dict[str, datetime] = {}
+def _dates_in_order(in_order: Iterable[Manifest]) -> dict[str, datetime]:
+    """Return a date for each backup that is later than that of the backup before it."""
+    dates: dict[str, datetime] = {}
     last: datetime | None = None
-    for each in in_order:
-        last = max(each.taken_at, last + _NEXT) if last else each.taken_at
-        found[each.name] = last
-    return found
+    for backup in in_order:
+        last = max(backup.taken_at, last + _NEXT) if last else backup.taken_at
+        dates[backup.name] = last
+    return dates
 
 
-def _raised(manifests: Iterable[Manifest], known: Mapping[str, datetime]) -> dict[str, datetime]:
-    """Date each after those of its cluster that have a lower revision, unless the order of both is `known`."""
+def _dates_by_revision(
+    manifests: Iterable[Manifest], journal_dates: Mapping[str, datetime]
+) -> dict[str, datetime]:
+    """Date each backup after those of its cluster that have a lower revision, unless both are in the journal."""
+    # The latest date so far, by cluster ID and by whether the backup is in the journal.
     latest: dict[tuple[int, bool], datetime] = {}
-    found = dict(known)
-    opened = [(each.content.revision, each.taken_at, each) for each in manifests if each.content]
-    for _, taken_at, each in sorted(opened, key=lambda one: one[:2]):
-        recorded = each.name in known
-        cluster = each.cluster_id
-        lower = [latest[cluster, other] for other in {False, not recorded} if (cluster, other) in latest]
-        found[each.name] = max([known.get(each.name, taken_at), *(date + _NEXT for date in lower)])
-        latest[cluster, recorded] = max(found[each.name], latest.get((cluster, recorded), taken_at))
-    return found
+    dates = dict(journal_dates)
+    with_content = [backup for backup in manifests if backup.content]
+    for backup in sorted(with_content, key=lambda backup: (_revision(backup), backup.taken_at)):
+        in_journal = backup.name in journal_dates
+        date = journal_dates.get(backup.name, backup.taken_at)
+        if lower_outside_journal := latest.get((backup.cluster_id, False)):
+            date = max(date, lower_outside_journal + _NEXT)
+        lower_in_journal = latest.get((backup.cluster_id, True))
+        if lower_in_journal and not in_journal:
+            date = max(date, lower_in_journal + _NEXT)
+        dates[backup.name] = date
+        group = (backup.cluster_id, in_journal)
+        latest[group] = max(date, latest.get(group, backup.taken_at))
+    return dates
+
+
+def _revision(backup: Manifest) -> int:
+    return backup.content.revision if backup.content else 0

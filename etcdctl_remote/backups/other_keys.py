@@ -19,7 +19,7 @@ class OtherKeys:
 
     missing: tuple[bytes, ...]
     different: tuple[bytes, ...]
-    """Both databases have these, with different values."""
+    """The keys that both databases have, with different values."""
 
     def __bool__(self) -> bool:
         return bool(self.missing or self.different)

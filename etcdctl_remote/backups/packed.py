@@ -28,6 +28,7 @@ LARGEST = 16 << 30
 ENTRIES = 10_000
 """The most files and folders in an archive."""
 NAMED = 5
+"""How many names from an archive a message shows."""
 SPARE = 64 << 20
 """Bytes that stay free on this computer."""
 _GZIP = b"\x1f\x8b"
@@ -35,7 +36,7 @@ _ZIP = (b"PK\3\4", b"PK\5\6")
 _TAR = b"ustar"
 _TAR_AT = 257
 _HEAD = 512
-_OTHERS = {
+_UNSUPPORTED = {
     b"\xfd7zXZ\0": "xz",
     b"BZh": "bzip2",
     b"\x28\xb5\x2f\xfd": "zstd",
@@ -61,58 +62,62 @@ class _File(NamedTuple):
 
 def unpack(path: Path, sent: Sent) -> None:
     """Replace a packed file by the one snapshot in it. Any other file stays as it is."""
-    for magic, program in _OTHERS.items():
+    for magic, program in _UNSUPPORTED.items():
         if _head(path).startswith(magic):
             raise _unreadable(path, f"is packed with {program}, but only gzip, zip and tar are read")
     try:
-        if packed := _head(path).startswith(_GZIP):
+        is_gzip = _head(path).startswith(_GZIP)
+        if is_gzip:
             with gzip.open(path) as content:
                 _replace(path, content, sent)
-        if has_magic(head := _head(path)):
+        head = _head(path)
+        if has_magic(head):
             return
         if head.startswith(_ZIP):
             _unzip(path, sent)
         elif head.startswith(_TAR, _TAR_AT):
             _untar(path, sent)
-        elif packed:
+        elif is_gzip:
             raise _unreadable(path, "is packed with gzip, but its content is not a snapshot of etcd")
     except _BROKEN as error:
-        said = f"{path.name} cannot be unpacked: {line(error, 200)}"
+        message = f"{path.name} cannot be unpacked: {line(error, 200)}"
         hint = "the file may be damaged or truncated: copy it again, or choose another backup"
-        raise unchanged(Damaged(said, hint)) from error
+        raise unchanged(Damaged(message, hint)) from error
 
 
 def _unzip(path: Path, sent: Sent) -> None:
     with zipfile.ZipFile(path) as archive:
-        files = _limited(path, archive.infolist())
-        if any(each.flag_bits & _ENCRYPTED for each in files):
+        files = _list_within_limit(path, archive.infolist())
+        if any(entry.flag_bits & _ENCRYPTED for entry in files):
             raise _unreadable(path, "is a zip file with a password")
         # With other methods, Python does not limit the memory of one read.
-        if any(each.compress_type not in (zipfile.ZIP_STORED, zipfile.ZIP_DEFLATED) for each in files):
+        if any(entry.compress_type not in (zipfile.ZIP_STORED, zipfile.ZIP_DEFLATED) for entry in files):
             raise _unreadable(path, "is a zip file with another method than Deflate")
-        _take_snapshot(path, [_File(each.filename, partial(archive.open, each)) for each in files], sent)
+        _take_snapshot(path, [_File(entry.filename, partial(archive.open, entry)) for entry in files], sent)
 
 
 def _untar(path: Path, sent: Sent) -> None:
     with tarfile.open(path, "r:") as archive:
-        files = [each for each in _limited(path, archive) if each.isfile()]
+        files = [entry for entry in _list_within_limit(path, archive) if entry.isfile()]
         extract = partial(tarfile.ExFileObject, archive)
-        _take_snapshot(path, [_File(each.name, partial(extract, each)) for each in files], sent)
+        _take_snapshot(path, [_File(entry.name, partial(extract, entry)) for entry in files], sent)
 
 
-def _limited(path: Path, entries: Iterable[T]) -> list[T]:
-    found = list(islice(entries, ENTRIES + 1))
-    if len(found) > ENTRIES:
+def _list_within_limit(path: Path, entries: Iterable[T]) -> list[T]:
+    listed = list(islice(entries, ENTRIES + 1))
+    if len(listed) > ENTRIES:
         raise _unreadable(path, f"holds more than {ENTRIES} files")
-    return found
+    return listed
 
 
 def _take_snapshot(path: Path, files: Sequence[_File], sent: Sent) -> None:
     snapshots = list(filter(_is_snapshot, files))
     if not snapshots:
-        raise _unreadable(path, f"holds no plain snapshot of etcd (its files: {_named(files) or 'none'})")
+        raise _unreadable(
+            path, f"holds no plain snapshot of etcd (its files: {_first_names(files) or 'none'})"
+        )
     if len(snapshots) > 1:
-        raise _unreadable(path, f"holds {len(snapshots)} snapshots ({_named(snapshots)})")
+        raise _unreadable(path, f"holds {len(snapshots)} snapshots ({_first_names(snapshots)})")
     with snapshots[0].open() as content:
         _replace(path, content, sent)
 
@@ -139,8 +144,9 @@ def _head(path: Path) -> bytes:
         return file.read(_HEAD)
 
 
-def _named(files: Sequence[_File]) -> str:
-    return ", ".join(line(each.name, 100) for each in files[:NAMED]) + (", …" if files[NAMED:] else "")
+def _first_names(files: Sequence[_File]) -> str:
+    names = ", ".join(line(file.name, 100) for file in files[:NAMED])
+    return f"{names}, …" if len(files) > NAMED else names
 
 
 def _unreadable(path: Path, why: str) -> Refused:

@@ -16,7 +16,7 @@ from ..errors import Failed
 from ..releases.acquire import acquire, cached
 
 ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64"}
-"""As Linux calls them, and as etcd does."""
+"""etcd's name for each architecture, by Linux's name."""
 
 
 def local(

@@ -40,19 +40,21 @@ class Provenance:
         """Return the unproven backups that do not count: all if there is a key, and none without a key to check them."""
         return frozenset(doubted if self.has_key else ())
 
-    def doubt(self, found: Manifest) -> str:
+    def doubt(self, manifest: Manifest) -> str:
         """Say why the origin of a backup is not proven; empty if it is."""
-        if found.sum in self.noted or (found.signature and self.signer.signed(found.text, found.signature)):
+        if manifest.sum in self.noted:
             return ""
-        if not found.signature:
+        if not manifest.signature:
             return "it is not signed"
+        if self.signer.signed(manifest.text, manifest.signature):
+            return ""
         return (
             "it is not signed with this cluster's key" if self.has_key else f"it is signed, but {self.lack}"
         )
 
 
 def read_provenance(cluster: ClusterSpec) -> Provenance:
-    """Read the key and the journal. One that cannot be read counts as absent, so that a restore is still possible."""
+    """Read the key and the journal. An unreadable file counts as absent, so that a restore is still possible."""
     journal = Provenance()
     with suppress(UsageError):
         made, noted = saved(lines(beside(cluster.source)))
@@ -63,6 +65,6 @@ def read_provenance(cluster: ClusterSpec) -> Provenance:
         return replace(journal, lack=problem.message)
 
 
-def signed(found: Manifest, signer: Signer) -> Manifest:
+def signed(manifest: Manifest, signer: Signer) -> Manifest:
     """Return a manifest with its signature."""
-    return replace(found, signature=signer.sign(found.text))
+    return replace(manifest, signature=signer.sign(manifest.text))

@@ -13,14 +13,14 @@ from pathlib import Path
 from ..etcd_files.bbolt import MAGIC
 
 _MAGIC = struct.pack("<I", MAGIC)
-_AT = 16
 """The bytes that bbolt writes after the header of its first page."""
+_MAGIC_OFFSET = 16
 _SECTOR = 512
 
 
 def has_magic(head: bytes) -> bool:
     """Whether these are the first bytes of a bbolt database, or of a snapshot."""
-    return head.startswith(_MAGIC, _AT)
+    return head.startswith(_MAGIC, _MAGIC_OFFSET)
 
 
 def is_database(path: Path) -> bool:
@@ -30,7 +30,7 @@ def is_database(path: Path) -> bool:
 
 
 def complete(path: Path) -> None:
-    """Append the checksum."""
+    """Turn a database file into a snapshot, by appending its SHA-256."""
     with path.open("r+b") as file:
         total = hashlib.file_digest(file, "sha256").digest()
         file.seek(0, 2)

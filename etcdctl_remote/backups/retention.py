@@ -4,7 +4,7 @@ One backup is kept for each hour, day, week and month (UTC) that has any: the ne
 the cluster was rebuilt with another id in that period, one is kept for each id.
 
 The policy is also applied without the disputed and unconfirmed backups, so that a long outage pushes out no good one.
-After a downgrade, it is also applied to those that the cluster's version can restore.
+After a downgrade, the policy is also applied to the backups that the cluster's version can restore.
 
 The backups on both sides of a recent loss of data stay, whatever the policy says: see `losses`.
 
@@ -36,6 +36,9 @@ BEFORE_LOSS = "last before a loss"
 AFTER_LOSS = "first after a loss"
 UNCOUNTED = "last without a key count"
 
+_Kept = dict[str, list[Manifest]]
+"""The backups that one pass keeps, by the reason why."""
+
 
 @dataclass(frozen=True)
 class Decision:
@@ -56,31 +59,32 @@ def judge(
     made: Sequence[str] = (),
     version: Version | None = None,
 ) -> tuple[Decision, ...]:
-    """Judge the backups of one cluster in one store, newest first. The origin of the `unproven` ones is not proven.
+    """Judge the backups of one cluster in one store, newest first. `unproven` names those of unknown origin.
 
     If dates and revisions disagree, a backup stays if either order keeps it, unless `made` gives the true order.
 
     Whatever the policy says, the newest stays, the newest that was drilled, and the newest with certificates beside it:
     they may be the last copy of the CAs' keys.
     """
-    everything = sorted(manifests, key=lambda each: (each.taken_at, each.name), reverse=True)
-    ahead = [
-        Decision(each, ("its age is not known",), why) for each in everything if (why := each.ahead(now))
-    ]
-    known = everything[len(ahead) :]
-    by_date = newest_first(known, unproven, made)
-    by_revision = newest_first(known, unproven, made, by_revision=True)
-    passes = list(_staying(by_date, keep, unproven))
+    everything = sorted(manifests, key=lambda backup: (backup.taken_at, backup.name), reverse=True)
+    in_future = [backup for backup in everything if backup.ahead(now)]
+    in_past = everything[len(in_future) :]
+    by_date = newest_first(in_past, unproven, made)
+    by_revision = newest_first(in_past, unproven, made, by_revision=True)
+    passes = list(_policy_passes(by_date, keep, unproven))
     if by_revision != by_date:
-        passes += _staying(by_revision, keep, unproven)
+        passes += _policy_passes(by_revision, keep, unproven)
     if version:
-        passes += _staying([each for each in by_date if not each.too_new_for(version)], keep, unproven)
+        restorable = [backup for backup in by_date if not backup.too_new_for(version)]
+        passes += _policy_passes(restorable, keep, unproven)
+    proven = [backup for backup in by_date if backup.name not in unproven]
     passes.append(_around_losses(by_date, now))
-    passes.append(_around_losses([each for each in by_date if each.name not in unproven], now))
-    return (*ahead, *_decide(by_date, passes))
+    passes.append(_around_losses(proven, now))
+    of_unknown_age = [Decision(backup, ("its age is not known",), backup.ahead(now)) for backup in in_future]
+    return (*of_unknown_age, *_decide(by_date, passes))
 
 
-def _decide(backups: list[Manifest], passes: list[dict[str, list[Manifest]]]) -> Iterator[Decision]:
+def _decide(backups: list[Manifest], passes: list[_Kept]) -> Iterator[Decision]:
     """Keep a backup for every reason that any pass gives."""
     names_by_reason: dict[str, set[str]] = {}
     for kept in passes:
@@ -91,9 +95,12 @@ def _decide(backups: list[Manifest], passes: list[dict[str, list[Manifest]]]) ->
         yield Decision(backup, tuple(reasons))
 
 
-def _around_losses(newest_first: list[Manifest], now: datetime) -> dict[str, list[Manifest]]:
-    """Keep the last backup before each loss, and the last that counts. The one after it shows the loss to the next run."""
-    kept: dict[str, list[Manifest]] = {BEFORE_LOSS: [], AFTER_LOSS: []}
+def _around_losses(newest_first: list[Manifest], now: datetime) -> _Kept:
+    """Keep the last backup before each loss, and the last one before it that counts.
+
+    The first backup after a loss stays too, because it shows the loss to the next run.
+    """
+    kept: _Kept = {BEFORE_LOSS: [], AFTER_LOSS: []}
     for loss in recent_losses(newest_first, now):
         earlier = newest_first[newest_first.index(loss.before) :]
         counting = [backup for backup in earlier if backup.counts]
@@ -105,37 +112,57 @@ def _around_losses(newest_first: list[Manifest], now: datetime) -> dict[str, lis
     return kept
 
 
-def _staying(
-    found: list[Manifest], keep: KeepSpec, unproven: Collection[str]
-) -> Iterator[dict[str, list[Manifest]]]:
+def _policy_passes(
+    newest_first: list[Manifest], keep: KeepSpec, unproven: Collection[str]
+) -> Iterator[_Kept]:
     """List what stays of all backups, of the proven ones, and of the proven ones without an objection."""
-    yield _kept(found, keep)
-    ours = [each for each in found if each.name not in unproven]
-    of_ours = _kept(ours, keep)
-    # A newer unproven backup may have the last copy of the certificates: keep all down to a proven one that has them.
-    last = next((at for at, each in enumerate(found, 1) if each.pki and each in ours), len(found))
-    of_ours[CERTIFICATES] = [each for each in found[:last] if each.pki] if unproven else []
-    yield of_ours
-    yield _kept([each for each in ours if not each.objection], keep)
+    yield _apply_policy(newest_first, keep)
+    proven = [backup for backup in newest_first if backup.name not in unproven]
+    kept_of_proven = _apply_policy(proven, keep)
+    kept_of_proven[CERTIFICATES] = (
+        list(_certificates_down_to_proven(newest_first, unproven)) if unproven else []
+    )
+    yield kept_of_proven
+    yield _apply_policy([backup for backup in proven if not backup.objection], keep)
 
 
-def _kept(found: list[Manifest], keep: KeepSpec) -> dict[str, list[Manifest]]:
+def _certificates_down_to_proven(
+    newest_first: list[Manifest], unproven: Collection[str]
+) -> Iterator[Manifest]:
+    """Yield the backups that have certificates, and end with the first proven one.
+
+    A newer unproven backup may have the last copy of the certificates.
+    """
+    for backup in newest_first:
+        if backup.pki:
+            yield backup
+            if backup.name not in unproven:
+                return
+
+
+def _apply_policy(newest_first: list[Manifest], keep: KeepSpec) -> _Kept:
     """List what stays, by the reason why."""
-    return {
-        NEWEST: found[:1],
-        DRILLED: [each for each in found if each.counts][:1],
-        CERTIFICATES: [each for each in found if each.pki][:1],
-        "last": found[: keep.last],
-        **{period: list(_of_each(period, found, getattr(keep, period))) for period in PERIODS},
+    counting = [backup for backup in newest_first if backup.counts]
+    with_certificates = [backup for backup in newest_first if backup.pki]
+    kept = {
+        NEWEST: newest_first[:1],
+        DRILLED: counting[:1],
+        CERTIFICATES: with_certificates[:1],
+        "last": newest_first[: keep.last],
     }
+    for period in PERIODS:
+        kept[period] = list(_one_per_period(period, newest_first, count=getattr(keep, period)))
+    return kept
 
 
-def _of_each(period: str, newest_first: list[Manifest], count: int) -> Iterator[Manifest]:
-    """Choose one backup from each of the last `count` periods."""
+def _one_per_period(period: str, newest_first: list[Manifest], count: int) -> Iterator[Manifest]:
+    """Choose one backup for each cluster ID in each of the last `count` periods."""
     periods: dict[str, dict[int, list[Manifest]]] = {}
-    for each in newest_first:
-        name = f"{each.taken_at.astimezone(UTC):{PERIODS[period]}}"
-        periods.setdefault(name, {}).setdefault(each.cluster_id, []).append(each)
-    for clusters in list(periods.values())[:count]:
-        for own in clusters.values():
-            yield next((each for each in own if each.counts), own[0])
+    for backup in newest_first:
+        name = f"{backup.taken_at.astimezone(UTC):{PERIODS[period]}}"
+        by_cluster = periods.setdefault(name, {})
+        by_cluster.setdefault(backup.cluster_id, []).append(backup)
+    for by_cluster in list(periods.values())[:count]:
+        for candidates in by_cluster.values():
+            counting = [backup for backup in candidates if backup.counts]
+            yield counting[0] if counting else candidates[0]

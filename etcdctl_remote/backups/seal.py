@@ -24,15 +24,15 @@ SUFFIX = ".age"
 
 def seal(source: Path, into: Path, recipients: Iterable[str], sent: Sent) -> str:
     """Encrypt a file, and return the SHA-256 of the result in hex. On failure no file is left."""
-    to = [recipient(each) for each in recipients]
-    total = hashlib.sha256()
+    public_keys = [recipient(text) for text in recipients]
+    checksum = hashlib.sha256()
     with source.open("rb", buffering=PIECE) as plain, writing(into) as file:
-        ends = _Ends(plain, file, sent, total.update)
+        streams = _Streams(plain, file, sent, checksum.update)
         try:
-            pyrage.encrypt_io(ends, ends, to)
+            pyrage.encrypt_io(streams, streams, public_keys)
         except pyrage.EncryptError as error:
-            raise ends.error or Failed(f"{source}: cannot be encrypted: {error}") from error
-    return total.hexdigest()
+            raise streams.error or Failed(f"{source}: cannot be encrypted: {error}") from error
+    return checksum.hexdigest()
 
 
 def unseal(source: Path, into: Path, identity: Path | None, sent: Sent, check: Check | None = None) -> None:
@@ -42,25 +42,25 @@ def unseal(source: Path, into: Path, identity: Path | None, sent: Sent, check: C
             f"{source.name} is encrypted, but the inventory names no key to decrypt it",
             "set `backup.identity` to the file of an age identity or an SSH private key",
         )
-    by = identities(identity)
+    private_keys = identities(identity)
     with source.open("rb", buffering=PIECE) as sealed, writing(into) as file:
-        ends = _Ends(sealed, file, sent, check)
+        streams = _Streams(sealed, file, sent, check)
         try:
-            pyrage.decrypt_io(ends, ends, by)
+            pyrage.decrypt_io(streams, streams, private_keys)
         except pyrage.DecryptError as error:
-            raise ends.error or UsageError(
+            raise streams.error or UsageError(
                 f"{source.name} cannot be decrypted: it was not encrypted for {identity}, or is damaged ({error})",
                 "set `backup.identity` to another identity, or choose another backup",
             ) from error
         except OSError as error:
-            raise ends.error or Failed(
+            raise streams.error or Failed(
                 f"{source.name} is damaged or incomplete: its content differs from what was encrypted",
                 "choose another backup",
             ) from error
 
 
 @dataclass
-class _Ends:
+class _Streams:
     """The input and output of pyrage. Keeps their exception, because pyrage passes on only its text."""
 
     source: BinaryIO

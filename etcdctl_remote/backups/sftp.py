@@ -45,7 +45,7 @@ _SUM = re.compile(r"^([0-9a-f]{64})\b", re.M)
 
 @dataclass
 class SftpFolder:
-    """A folder on a server; see `Store`. A missing folder is created, but not its parent."""
+    """A folder on a server; see `BackupStore`. A missing folder is created, but not its parent."""
 
     url: str
     place: StoreAddress
@@ -65,96 +65,98 @@ class SftpFolder:
     def sizes(self) -> dict[str, int]:
         """List the files; where there is no folder yet, there are none."""
         with self._reporting("its files cannot be listed"):
-            there = self._retrying(self._files)
-            return listed({name: found.size for name, found in there.items()})
+            files = self._run_with_retries(self._files)
+            return listed({name: file.size for name, file in files.items()})
 
     def put(self, name: str, source: Path, sent: Sent) -> None:
-        """Store a file; see `Store.put`. After a lost connection it resumes near where it stopped."""
+        """Store a file; see `BackupStore.put`. After a lost connection it resumes near where it stopped."""
         with self._reporting(f"{name} cannot be stored"), source.open("rb") as file:
             upload = SftpUpload(file, sent)
-            self._retrying(lambda server: self._put(server, name, upload), lambda: upload.furthest)
+            self._run_with_retries(lambda server: self._put(server, name, upload), lambda: upload.furthest)
 
     def get(self, name: str, into: Path, sent: Sent, check: Check | None = None) -> None:
-        """Fetch a file; see `Store.get`. After a lost connection it resumes where it stopped."""
+        """Fetch a file; see `BackupStore.get`. After a lost connection it resumes where it stopped."""
         with writing(into) as file, self._reporting(f"{name} cannot be fetched"):
             take = piece_writer(file, into, sent, check)
             path = posixpath.join(self.folder, name)
-            self._retrying(lambda server: server.read(path, file.tell(), take), file.tell)
+            self._run_with_retries(lambda server: server.read(path, file.tell(), take), file.tell)
 
     def remove(self, name: str) -> None:
-        """Delete a file; see `Store.remove`."""
+        """Delete a file; see `BackupStore.remove`."""
         with self._reporting(f"{name} cannot be deleted"):
-            self._retrying(lambda server: server.remove(posixpath.join(self.folder, name)))
+            self._run_with_retries(lambda server: server.remove(posixpath.join(self.folder, name)))
 
     def _files(self, server: Sftp) -> dict[str, RemoteFile]:
         return {} if server.size(self.folder) is None else server.files(self.folder)
 
     def _put(self, server: Sftp, name: str, upload: SftpUpload) -> None:
         """Write under a temporary name, check the hash, then rename. An SFTP rename never replaces a file."""
-        path, half = (posixpath.join(self.folder, each) for each in (name, f".{name}{PART}"))
+        path = posixpath.join(self.folder, name)
+        partial_path = posixpath.join(self.folder, f".{name}{PART}")
         if server.size(path) is not None:
-            if self._sum(server, path) != upload.sum():
+            if self._hash_file(server, path) != upload.sum():
                 raise taken(self.url, name)
             return
         if not upload.begun:
             self._make(server)
-        server.write(half, upload.begin(server.size(half) or 0), upload.read)
-        if self._sum(server, half) != upload.sum():
-            server.remove(half)
+        position = upload.begin(server.size(partial_path) or 0)
+        server.write(partial_path, position, upload.read)
+        if self._hash_file(server, partial_path) != upload.sum():
+            server.remove(partial_path)
             raise Failed(
                 f"{self.url}: the stored copy of {name} differs from the uploaded file", "run the task again"
             )
-        server.rename(half, path)
+        server.rename(partial_path, path)
 
     def _make(self, server: Sftp) -> None:
         """Create the folder, and remove partial files that killed runs left in it."""
         if server.size(self.folder) is None:
             server.make(self.folder)
             self.made = True
-        for name, found in server.files(self.folder).items():
-            if is_abandoned(name, found.changed):
+        for name, file in server.files(self.folder).items():
+            if is_abandoned(name, file.changed):
                 with suppress(OSError):
                     server.remove(posixpath.join(self.folder, name))
 
-    def _sum(self, server: Sftp, path: str) -> str:
+    def _hash_file(self, server: Sftp, path: str) -> str:
         """Have the server hash a file. If it runs no commands, read the file back."""
         assert self._link is not None  # noqa: S101 (there is a session)
         try:
             channel = self._link.session(f"sha256sum -- {shlex.quote(path)}")
             channel.settimeout(HASHING)
             channel.shutdown_write()
-            with channel.makefile("rb") as said:
-                found = _SUM.search(said.read(ANSWER).decode("utf-8", "replace"))
+            with channel.makefile("rb") as output:
+                match = _SUM.search(output.read(ANSWER).decode("utf-8", "replace"))
         except (Unreachable, OSError):
             if not self._link.alive:
                 raise
-            found = None
-        if found:
-            return found[1]
-        total = hashlib.sha256()
-        server.read(path, 0, total.update)
-        return total.hexdigest()
+            match = None
+        if match:
+            return match[1]
+        checksum = hashlib.sha256()
+        server.read(path, 0, checksum.update)
+        return checksum.hexdigest()
 
-    def _retrying(self, do: Callable[[Sftp], T], moved: Callable[[], int] = lambda: 0) -> T:
+    def _run_with_retries(self, action: Callable[[Sftp], T], progress: Callable[[], int] = lambda: 0) -> T:
         """Do something over SFTP. If the connection is lost, retry over a new one."""
         waits = iter(self.pauses)
-        before = moved()
+        before = progress()
         while True:
             try:
-                with self._connected().sftp() as server:
-                    return do(server)
+                with self._connect().sftp() as server:
+                    return action(server)
             except (HostKeyRefused, LoginFailed):
                 raise
             except Unreachable:
-                if moved() > before:
+                if progress() > before:
                     waits = iter(self.pauses)
-                    before = moved()
+                    before = progress()
                 wait = next(waits, None)
                 if self._link is None or wait is None:
                     raise
             threading.Event().wait(wait)
 
-    def _connected(self) -> Link:
+    def _connect(self) -> Link:
         """Return the connection, or open one. It stays open until the program exits."""
         with self._lock:
             if self._link is None or not self._link.alive:
@@ -185,9 +187,9 @@ class SftpUpload:
     furthest: int = 0
     total: hashlib._Hash = field(default_factory=hashlib.sha256)
 
-    def begin(self, there: int) -> int:
+    def begin(self, partial_size: int) -> int:
         """Start, or resume a little before the end of the partial file: its last pieces may have come in any order."""
-        position = max(0, there - AGAIN) if self.begun else 0
+        position = max(0, partial_size - AGAIN) if self.begun else 0
         self.begun = True
         return self.file.seek(position)
 
@@ -202,7 +204,7 @@ class SftpUpload:
         return piece
 
     def sum(self) -> str:
-        """Return the SHA-256 of all of it, in hex; reads what was not read yet."""
+        """Return the SHA-256 of the whole file, in hex; reads what was not read yet."""
         self.file.seek(self.furthest)
         while self.read(PIECE):
             pass

@@ -32,8 +32,8 @@ def spool(place: Path) -> Iterator[Path]:
             f"{place}: cannot create a temporary folder for the snapshot: {error.strerror}; nothing was changed",
             "make sure that you can write there, or set XDG_CACHE_HOME to another directory",
         ) from error
-    with (folder / "begun").open("w") as held:
-        fcntl.flock(held, fcntl.LOCK_EX)
+    with (folder / "begun").open("w") as lock_file:
+        fcntl.flock(lock_file, fcntl.LOCK_EX)
         (folder / "begun").rename(folder / _HELD)
         try:
             yield folder
@@ -44,8 +44,8 @@ def spool(place: Path) -> Iterator[Path]:
 def _sweep(place: Path) -> None:
     for folder in place.glob(f"{PREFIX}*"):
         try:
-            with (folder / _HELD).open("r+") as held:
-                fcntl.flock(held, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            with (folder / _HELD).open("r+") as lock_file:
+                fcntl.flock(lock_file, fcntl.LOCK_EX | fcntl.LOCK_NB)
                 shutil.rmtree(folder, ignore_errors=True)
         except OSError:  # another run uses this folder, or is just starting
             continue

@@ -26,7 +26,7 @@ def at_most(most: int, name: str, sent: Sent) -> Sent:
     """Return a callback that stops a fetch after `most` bytes: an endless file would fill the disk."""
     received = 0
 
-    def counted(count: int) -> None:
+    def count_piece(count: int) -> None:
         nonlocal received
         received += count
         if received > most:
@@ -38,7 +38,7 @@ def at_most(most: int, name: str, sent: Sent) -> Sent:
             )
         sent(count)
 
-    return counted
+    return count_piece
 
 
 class BackupStore(Protocol):
@@ -46,7 +46,7 @@ class BackupStore(Protocol):
 
     @property
     def url(self) -> str:
-        """Where it is, as it is shown: without secrets."""
+        """The store's address as it is shown, without secrets."""
         ...
 
     @property

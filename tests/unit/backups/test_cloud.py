@@ -42,7 +42,7 @@ def test_missing_credentials_are_a_usage_error_before_any_request(
     """Exit 2 and what to export, before any library could ask a metadata server."""
     monkeypatch.setenv("AZURE_STORAGE_ACCOUNT_NAME", "account")
     asked: list[object] = []
-    monkeypatch.setattr(Bucket, "_store", lambda *words: asked.append(words))
+    monkeypatch.setattr(Bucket, "_new_client", lambda *words: asked.append(words))
     with pytest.raises(UsageError, match=f"{url[:7]}.*no credentials") as caught:
         Bucket(url, parse(url))
     assert asked == []
