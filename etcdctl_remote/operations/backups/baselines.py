@@ -34,7 +34,7 @@ if TYPE_CHECKING:
     from ...observed.state import ClusterState
 
 FOLDER_SECONDS = 10.0
-"""For reading the local folders. One may be on a share that hangs; the journal is then used alone."""
+"""The time limit for reading the local folders. One may be on a share that hangs; the journal is then used alone."""
 
 
 @dataclass(frozen=True)
@@ -44,12 +44,12 @@ class Fall:
     reached: int
     present: int
     backup: str
-    """The last backup from before; empty if none is known."""
+    """The last backup from before the fall; empty if none is known."""
 
     def advice(self, cluster: str) -> Coded:
-        seen = f"has fallen from {self.reached} to {self.present}"
+        change = f"has fallen from {self.reached} to {self.present}"
         if self.present >= self.reached:
-            seen = f"has fallen from {self.reached}, and has since risen to {self.present}"
+            change = f"has fallen from {self.reached}, and has since risen to {self.present}"
         repair = "No backup from before is known here, so keep any old data directory"
         if self.backup:
             repair = (
@@ -58,7 +58,7 @@ class Fall:
             )
         return Coded(
             "revision-fell",
-            f"the revision of {cluster} {seen}: etcd has started without its data, or with older data. {repair}. "
+            f"the revision of {cluster} {change}: etcd has started without its data, or with older data. {repair}. "
             "If the present data is right, as after a restore by hand, run `backup --accept`",
         )
 
@@ -69,7 +69,7 @@ def find_fall(baselines: Sequence[Baseline], cluster_id: int, revision: int) -> 
     Once a backup has recorded a fall, only an accepted backup ends it: new writes bring no lost key back.
     """
     reached = 0
-    recorded = False
+    fall_is_recorded = False
     backup = ""
     for baseline in baselines:
         if baseline.accepted:
@@ -78,20 +78,20 @@ def find_fall(baselines: Sequence[Baseline], cluster_id: int, revision: int) -> 
             continue
         if baseline.accepted or baseline.fell_from:
             reached = baseline.fell_from or baseline.revision
-            recorded = bool(baseline.fell_from)
-        elif not recorded and baseline.revision >= reached:
+            fall_is_recorded = bool(baseline.fell_from)
+        elif not fall_is_recorded and baseline.revision >= reached:
             reached = baseline.revision
             backup = baseline.name or backup
-    return Fall(reached, revision, backup) if recorded or revision < reached else None
+    return Fall(reached, revision, backup) if fall_is_recorded or revision < reached else None
 
 
 def observed_fall(baselines: Sequence[Baseline], state: ClusterState) -> Fall | None:
-    """Judge by the furthest member that serves. Any other may only be behind."""
+    """Look for a fall in the revision of the furthest serving member. Any other member may just be behind."""
     return reported_fall(baselines, (host.endpoint for host in state.serving.values() if host.endpoint))
 
 
 def reported_fall(baselines: Sequence[Baseline], answers: Iterable[Endpoint]) -> Fall | None:
-    """Judge by the highest revision in the answers of members that serve."""
+    """Look for a fall in the highest revision that the serving members report."""
     furthest = max(answers, key=lambda answer: answer.revision, default=None)
     return find_fall(baselines, furthest.cluster_id, furthest.revision) if furthest else None
 

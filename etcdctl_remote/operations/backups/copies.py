@@ -40,7 +40,7 @@ class Copy:
     """The most bytes to fetch: never more than its manifest says."""
     manifest: Manifest | None = None
     problem: Problem | None = None
-    """Why it is not fetched: its manifest cannot be read."""
+    """Why this copy is not fetched: its manifest cannot be read."""
     doubt: str = ""
     """Why its origin is not proven; empty if it is."""
 
@@ -62,23 +62,28 @@ class Copies:
     """What may be newer than the `latest`, and why it was not taken."""
 
 
-def named(stores: Sequence[BackupStore], name: str, by: Provenance) -> Copies:
+def named(stores: Sequence[BackupStore], name: str, provenance: Provenance) -> Copies:
     """Find a backup by its name, drilled or not. If any copy is proven, return only proven copies."""
-    found: list[Copy] = []
+    copies: list[Copy] = []
     silent: dict[str, Problem] = {}
     for store in stores:
         try:
-            there = store.sizes()
+            sizes = store.sizes()
         except Problem as problem:
             silent[store.url] = problem
         else:
-            found += [_copy(store, there, name, by)] if name in there else []
-    if found:
-        ours = [each for each in found if not each.doubt]
-        passed = [each for each in found if ours and each.doubt]
-        skipped = tuple(f"{each.store.url}: its copy of {name} was skipped: {each.doubt}" for each in passed)
-        return Copies(sorted(ours or found, key=lambda each: each.proven, reverse=True), silent, skipped)
-    for store in (each for each in stores if each.url not in silent):
+            if name in sizes:
+                copies.append(_inspect_copy(store, sizes, name, provenance))
+    if copies:
+        proven = [copy for copy in copies if not copy.doubt]
+        unproven = [copy for copy in copies if proven and copy.doubt]
+        skipped = tuple(
+            f"{copy.store.url}: its copy of {name} was skipped: {copy.doubt}" for copy in unproven
+        )
+        return Copies(sorted(proven or copies, key=lambda copy: copy.proven, reverse=True), silent, skipped)
+    for store in stores:
+        if store.url in silent:
+            continue
         if hidden := hidden_backup(store, name):
             raise UsageError(
                 f"{store.url}: {name} {MARKED}; {CHANGED}",
@@ -91,12 +96,12 @@ def named(stores: Sequence[BackupStore], name: str, by: Provenance) -> Copies:
     raise UsageError(
         f"{where}: {name} was not found; {CHANGED}",
         "`backup.list` shows the available backups. A backup from `backup.schedule` is on its node: copy it to this "
-        f'computer first, as {page("docs/backups.md")}, "Schedule backups", shows{_old_versions(stores)}',
+        f'computer first, as {page("docs/backups.md")}, "Schedule backups", shows{_deleted_backups_hint(stores)}',
     )
 
 
-def _old_versions(stores: Sequence[BackupStore]) -> str:
-    """Mention them for any bucket: not every store, and not all credentials, let us list them."""
+def _deleted_backups_hint(stores: Sequence[BackupStore]) -> str:
+    """Mention deleted backups if any store is a bucket: not all stores and credentials let us list them."""
     fix = f'. A bucket may keep deleted backups: see {page("docs/backups.md")}, "Versioned buckets"'
     return fix if any(isinstance(store, Bucket) for store in stores) else ""
 
@@ -128,9 +133,9 @@ class Catalog:
     @property
     def highest(self) -> str:
         """The backup that is newest by revision, if that is not the newest by date; otherwise empty."""
-        others = newest_first(self.known.values(), self._doubted, self.made, by_revision=True)
-        found = next(each.name for each in others if each.name in self.drilled)
-        return found if found != self.newest else ""
+        by_revision = newest_first(self.known.values(), self._doubted, self.made, by_revision=True)
+        name = next(backup.name for backup in by_revision if backup.name in self.drilled)
+        return name if name != self.newest else ""
 
     @property
     def last(self) -> str:
@@ -140,7 +145,7 @@ class Catalog:
     @cached_property
     def order(self) -> tuple[str, ...]:
         """The names of the known backups, newest first. An unproven backup does not reorder proven ones."""
-        return tuple(each.name for each in newest_first(self.known.values(), self._doubted, self.made))
+        return tuple(backup.name for backup in newest_first(self.known.values(), self._doubted, self.made))
 
     @property
     def _doubted(self) -> Collection[str]:
@@ -149,131 +154,146 @@ class Catalog:
     def newer(self, name: str) -> dict[str, str]:
         """Return the untested backups that may be newer than `name`, and why they do not count."""
         older = self.order[self.order.index(name) :]
-        return {
-            other: why
-            for other, why in self.untried.items()
-            if (other not in older if other in self.known else other > name)
-        }
+
+        def may_be_newer(other: str) -> bool:
+            if other in self.known:
+                return other not in older
+            return other > name  # without a manifest, only the date in the name is known
+
+        return {other: why for other, why in self.untried.items() if may_be_newer(other)}
 
 
-def _seen(stores: Sequence[BackupStore], cluster: str, now: datetime, by: Provenance) -> Catalog:
-    seen = Catalog(by.made)
+def _read_catalog(
+    stores: Sequence[BackupStore], cluster: str, now: datetime, provenance: Provenance
+) -> Catalog:
+    catalog = Catalog(provenance.made)
     for store in stores:
         try:
-            found = look(store, cluster, by)
+            listing = look(store, cluster, provenance)
         except Problem as problem:
-            seen.silent[store.url] = problem
+            catalog.silent[store.url] = problem
             continue
-        seen.untried |= found.unknown
-        for each in found.manifests:
-            if why := each.ahead(now):
-                seen.ahead[each.name] = why
-            if each.name not in found.doubts:
-                seen.ours.add(each.name)
-                seen.known[each.name] = each
-            seen.known.setdefault(each.name, each)
-            if each.counts:
-                seen.drilled[each.name] = each
+        catalog.untried |= listing.unknown
+        for backup in listing.manifests:
+            if why := backup.ahead(now):
+                catalog.ahead[backup.name] = why
+            if backup.name not in listing.doubts:
+                catalog.ours.add(backup.name)
+                catalog.known[backup.name] = backup
+            catalog.known.setdefault(backup.name, backup)
+            if backup.counts:
+                catalog.drilled[backup.name] = backup
             else:
-                seen.untried[each.name] = _untried(each)
-    for store in (each for each in stores if each.url not in seen.silent):
+                catalog.untried[backup.name] = _why_not_counted(backup)
+    for store in stores:
+        if store.url in catalog.silent:
+            continue
         for hidden in hidden_backups(store, cluster)[:1]:
-            if hidden.name not in seen.known:
-                seen.untried[hidden.name] = f"its copy in {store.url} {MARKED}; {hidden.advice}"
-    return seen
+            if hidden.name not in catalog.known:
+                catalog.untried[hidden.name] = f"its copy in {store.url} {MARKED}; {hidden.advice}"
+    return catalog
 
 
-def latest(stores: Sequence[BackupStore], cluster: str, now: datetime, by: Provenance) -> Copies:
+def latest(stores: Sequence[BackupStore], cluster: str, now: datetime, provenance: Provenance) -> Copies:
     """Find the newest backup that passed its drill; Refused where the operator has to choose.
 
     Earlier releases did not sign, so an unproven backup is taken with a warning. It is not taken if it is newer than a
     proven one, or if all proven ones are gone: a stranger may have stored it. A backup dated in the future is taken only
     if the journal shows that it was made last.
     """
-    seen = _seen(stores, cluster, now, by)
-    if not seen.drilled:
-        raise _none_drilled(seen, cluster, stores)
-    newest = seen.newest
-    if newest not in seen.ours and (seen.last or (not seen.ours and (by.has_key or by.noted))):
-        raise _unclear(seen)
-    if seen.highest:
-        raise _either(seen)
-    if newest in seen.ahead and not seen.drilled.keys() <= set(by.made):
-        raise _undated(seen)
-    copies = named([store for store in stores if store.url not in seen.silent], newest, by)
-    if newest in seen.ours and copies.found[0].doubt:  # a store may answer differently the second time
+    catalog = _read_catalog(stores, cluster, now, provenance)
+    if not catalog.drilled:
+        raise _none_drilled(catalog, cluster, stores)
+    newest = catalog.newest
+    proven_are_gone = not catalog.ours and (provenance.has_key or provenance.noted)
+    if newest not in catalog.ours and (catalog.last or proven_are_gone):
+        raise _unproven_newest(catalog)
+    if catalog.highest:
+        raise _ambiguous_order(catalog)
+    all_in_journal = catalog.drilled.keys() <= set(provenance.made)
+    if newest in catalog.ahead and not all_in_journal:
+        raise _dated_in_future(catalog)
+    copies = named([store for store in stores if store.url not in catalog.silent], newest, provenance)
+    if newest in catalog.ours and copies.found[0].doubt:  # a store may answer differently the second time
         raise Refused(
             f"{newest} changed while it was being read; {CHANGED}",
             "run `backup.list`, and check what else writes to that backup location",
         )
-    passed = (*_fuller(seen, newest, now), *_passed_over(seen, newest), *copies.passed)
-    return replace(copies, silent={**seen.silent, **copies.silent}, passed=passed)
+    passed = (*_note_backup_before_loss(catalog, newest, now), *_passed_over(catalog, newest), *copies.passed)
+    return replace(copies, silent={**catalog.silent, **copies.silent}, passed=passed)
 
 
-def _fuller(seen: Catalog, newest: str, now: datetime) -> Iterator[str]:
+def _note_backup_before_loss(catalog: Catalog, newest: str, now: datetime) -> Iterator[str]:
     """Name the last backup from before a recent loss, if the one that is taken still lacks most of its keys."""
-    names = seen.order[seen.order.index(newest) :]
-    trusted = [seen.known[name] for name in names if name in seen.ours or not seen.ours]
+    names = catalog.order[catalog.order.index(newest) :]
+    trusted = [catalog.known[name] for name in names if name in catalog.ours or not catalog.ours]
     for loss in recent_losses(trusted, now):
-        if fewer := describe_fewer_keys(loss.before, seen.known[newest]):
+        if fewer := describe_fewer_keys(loss.before, catalog.known[newest]):
             yield f"{fewer}. To restore that one instead, use `--from {loss.before.name}`"
             return
 
 
-def _passed_over(seen: Catalog, newest: str) -> Iterator[str]:
+def _passed_over(catalog: Catalog, newest: str) -> Iterator[str]:
     """Name what may be newer than the backup that is taken, and why it was not."""
-    for url, why in seen.silent.items():
+    for url, why in catalog.silent.items():
         yield f"{url} did not respond, and may have a newer backup: {why.message}"
-    yield from some(f"{name} is newer, but was skipped: {why}" for name, why in seen.newer(newest).items())
-    if newest in seen.ahead:
-        yield f"{newest}: {seen.ahead[newest]}"
+    yield from some(f"{name} is newer, but was skipped: {why}" for name, why in catalog.newer(newest).items())
+    if newest in catalog.ahead:
+        yield f"{newest}: {catalog.ahead[newest]}"
 
 
-def _none_drilled(seen: Catalog, cluster: str, stores: Sequence[BackupStore]) -> Refused:
-    untried = dict(sorted(seen.untried.items())[-SHOWN:])
-    fixes = list(dict.fromkeys(problem.hint for problem in seen.silent.values() if problem.hint))
+def _none_drilled(catalog: Catalog, cluster: str, stores: Sequence[BackupStore]) -> Refused:
+    untried = dict(sorted(catalog.untried.items())[-SHOWN:])
+    fixes = list(dict.fromkeys(problem.hint for problem in catalog.silent.values() if problem.hint))
     if untried or not fixes:
         fixes.append("`backup.list` shows the available backups; `--from NAME` also accepts an untested one")
-    kind = "confirmed backup" if any(each.objection for each in seen.known.values()) else "backup"
+    kind = "confirmed backup" if any(backup.objection for backup in catalog.known.values()) else "backup"
+    hint = "; ".join(fixes)
+    if not (untried or catalog.silent):
+        hint += _deleted_backups_hint(stores)
+    store_errors = {url: bare(url, problem) for url, problem in catalog.silent.items()}
     return Refused(
         f"found no {kind} of {cluster} that has passed a test restore; {CHANGED}",
-        "; ".join(fixes) + ("" if untried or seen.silent else _old_versions(stores)),
-        {**{url: bare(url, problem) for url, problem in seen.silent.items()}, **untried},
+        hint,
+        {**store_errors, **untried},
     )
 
 
-def _unclear(seen: Catalog) -> Refused:
+def _unproven_newest(catalog: Catalog) -> Refused:
     """Say which backups there are to choose from, when the origin of the newest is not proven."""
-    if seen.last:
-        why = f"it is newer than {seen.last}, the last drilled backup of verified origin"
-        fix = f"run `restore --from {seen.last}`; or, if you trust the newer backup, `restore --from {seen.newest}`"
+    if catalog.last:
+        why = f"it is newer than {catalog.last}, the last drilled backup of verified origin"
+        fix = f"run `restore --from {catalog.last}`; or, if you trust the newer backup, `restore --from {catalog.newest}`"
     else:
         why = "no backup location has any backup that was signed on this computer"
-        fix = f"find out why the signed backups are missing; if you trust this backup, run `restore --from {seen.newest}`"
-    untried = sorted(seen.newer(seen.last or seen.newest).items())[-SHOWN:]
-    return Refused(f"the origin of {seen.newest} is not verified, and {why}; {CHANGED}", fix, dict(untried))
+        fix = f"find out why the signed backups are missing; if you trust this backup, run `restore --from {catalog.newest}`"
+    untried = sorted(catalog.newer(catalog.last or catalog.newest).items())[-SHOWN:]
+    return Refused(
+        f"the origin of {catalog.newest} is not verified, and {why}; {CHANGED}", fix, dict(untried)
+    )
 
 
-def _either(seen: Catalog) -> Refused:
+def _ambiguous_order(catalog: Catalog) -> Refused:
     """Say which two backups may be the newest, and what decides it."""
-    dated = seen.known[seen.newest]
-    higher = seen.known[seen.highest]
+    dated = catalog.known[catalog.newest]
+    higher = catalog.known[catalog.highest]
     return Refused(
         f"{dated.name} has the later date, but {higher.name} has the higher revision: either the cluster was restored by "
         f"hand between the two backups, or a clock was wrong; {CHANGED}",
         f"if the cluster was restored by hand, run `restore --from {dated.name}`; if not, run "
         f"`restore --from {higher.name}`",
-        {each.name: f"revision {each.content.revision}" for each in (dated, higher) if each.content},
+        {backup.name: f"revision {backup.content.revision}" for backup in (dated, higher) if backup.content},
     )
 
 
-def _undated(seen: Catalog) -> Refused:
+def _dated_in_future(catalog: Catalog) -> Refused:
     """Say that the newest backup is dated in the future, and name the newest one that is not."""
-    past = next((name for name in seen.order if name in seen.drilled and name not in seen.ahead), "")
+    past = next((name for name in catalog.order if name in catalog.drilled and name not in catalog.ahead), "")
+    hint = f"check the clock with `date`; to use this backup, run `restore --from {catalog.newest}`"
+    if past:
+        hint += f"; to use the newest backup dated in the past, run `restore --from {past}`"
     return Refused(
-        f"{seen.newest} may not be the newest backup: {seen.ahead[seen.newest]}; {CHANGED}",
-        f"check the clock with `date`; to use this backup, run `restore --from {seen.newest}`"
-        + (f"; to use the newest backup dated in the past, run `restore --from {past}`" if past else ""),
+        f"{catalog.newest} may not be the newest backup: {catalog.ahead[catalog.newest]}; {CHANGED}", hint
     )
 
 
@@ -281,24 +301,28 @@ def some(lines: Iterable[str]) -> list[str]:
     """Keep only the lines about the newest backups, and count the rest."""
     ordered = sorted(lines)
     more = len(ordered) - SHOWN
-    return ([f"{more} more: `backup.list` shows them all"] if more > 0 else []) + ordered[-SHOWN:]
+    if more <= 0:
+        return ordered
+    return [f"{more} more: `backup.list` shows them all", *ordered[-SHOWN:]]
 
 
-def _copy(store: BackupStore, there: Mapping[str, int], name: str, by: Provenance) -> Copy:
+def _inspect_copy(store: BackupStore, sizes: Mapping[str, int], name: str, provenance: Provenance) -> Copy:
     try:
-        found = _manifest(store, there, name, by)
+        manifest = _read_manifest(store, sizes, name, provenance)
     except Problem as problem:
-        return Copy(store, name, there[name], problem=problem, doubt="its manifest cannot be read")
-    doubt = by.doubt(found) if found else "it has no manifest"
-    size = min(there[name], found.stored_size) if found else there[name]
-    return Copy(store, name, size, found, doubt=doubt)
+        return Copy(store, name, sizes[name], problem=problem, doubt="its manifest cannot be read")
+    doubt = provenance.doubt(manifest) if manifest else "it has no manifest"
+    size = min(sizes[name], manifest.stored_size) if manifest else sizes[name]
+    return Copy(store, name, size, manifest, doubt=doubt)
 
 
-def _manifest(store: BackupStore, there: Collection[str], name: str, by: Provenance) -> Manifest | None:
+def _read_manifest(
+    store: BackupStore, files: Collection[str], name: str, provenance: Provenance
+) -> Manifest | None:
     """Read a backup's manifest; None if it has none."""
-    names = manifest_files(there, name)
+    names = manifest_files(files, name)
     try:
-        found = known(store, name, names, by)
+        manifest = known(store, name, names, provenance)
     except NoManifest as problem:
         url = store.url
         fix = copying(url, name) if is_address(url) else shlex.join(("cp", f"{url}/{name}", "."))
@@ -311,19 +335,19 @@ def _manifest(store: BackupStore, there: Collection[str], name: str, by: Provena
         ) from problem
     except Failed as problem:
         raise unchanged(Refused(f"{problem.message}", problem.hint)) from problem
-    if found and found.name != name:
+    if manifest and manifest.name != name:
         raise unchanged(
             Refused(
-                f"{names[-1]} is the manifest of {found.name}",
-                f"if both files were renamed, rename them back to {found.name} and {found.name}.json",
+                f"{names[-1]} is the manifest of {manifest.name}",
+                f"if both files were renamed, rename them back to {manifest.name} and {manifest.name}.json",
             )
         )
-    return found
+    return manifest
 
 
-def _untried(found: Manifest) -> str:
-    if found.objection and found.drilled:
-        return f"{found.objection}; to use it anyway, run `restore --from {found.name}`"
-    return (
-        f"its test restore failed: {found.drills[-1].said}" if found.drills else "it has had no test restore"
-    )
+def _why_not_counted(manifest: Manifest) -> str:
+    if manifest.objection and manifest.drilled:
+        return f"{manifest.objection}; to use it anyway, run `restore --from {manifest.name}`"
+    if manifest.drills:
+        return f"its test restore failed: {manifest.drills[-1].said}"
+    return "it has had no test restore"

@@ -54,7 +54,7 @@ class SalvagedMember:
     cluster_id: int
     member_id: int
     version: Version
-    """Of the etcd that has replayed its log."""
+    """The version of etcd that has replayed the member's log."""
     result: Salvaged
 
 
@@ -67,17 +67,17 @@ def salvage_best_member(
     with explain_errors(f"{folder}: the copy cannot be made"):
         names = [name for name in with_remains(state) if request.node in ("", name)]
         members = {name: _examine(session, state, folder / name, backup) for name in names}
-        node = _best(members, request, backup)
+        node = _choose_node(members, request, backup)
         findings = members[node]
-        version = _version(session, state, node, findings.minor)
-        etcd = _temporary_etcd(DrillSite(session, state, version), node, dry_run=request.dry_run)
+        version = _replay_version(session, state, node, findings.minor)
+        etcd = _choose_temporary_etcd(DrillSite(session, state, version), node, dry_run=request.dry_run)
         result = salvage(
             findings, findings.method(partial=request.partial), etcd, folder, partial(_stage, session)
         )
-    complete = sum(member.method().outcome is Outcome.EVERYTHING for member in members.values())
+    complete_members = sum(member.method().outcome is Outcome.EVERYTHING for member in members.values())
     nodes = len(session.cluster.nodes)
-    size = max(nodes, state.size(nodes), len(findings.method().base.applied.members))
-    result = replace(result, had_all_writes=complete >= quorum(size))
+    cluster_size = max(nodes, state.size(nodes), len(findings.method().base.applied.members))
+    result = replace(result, had_all_writes=complete_members >= quorum(cluster_size))
     if backup and backup.content and backup.content.revision > result.proof.content.revision:
         session.ui.warn(
             f"the backup {backup.name} has a higher revision, {backup.content.revision}: see `backup.list`"
@@ -92,7 +92,7 @@ def _stage(session: Session, title: str, size: int, where: str = LAPTOP) -> Abst
 
 
 def _examine(session: Session, state: ClusterState, folder: Path, backup: Manifest | None) -> Examination:
-    """Say what is sound on the node after which the folder is named."""
+    """Download a node's files into `folder`, which has the node's name, and report what is sound."""
     node = folder.name
     folder.mkdir()
     files = _download(session, state, node, folder)
@@ -102,9 +102,8 @@ def _examine(session: Session, state: ClusterState, folder: Path, backup: Manife
         try:
             with _stage(session, f"fetch and check {backup.name}", 2 * backup.size) as sent:
                 stores = opened(session.cluster, session.ui.password)
-                add_backup(
-                    findings, Fetcher(session.cluster, stores, folder, sent).take(backup.name).path, sent
-                )
+                fetched = Fetcher(session.cluster, stores, folder, sent).take(backup.name)
+                add_backup(findings, fetched.path, sent)
         except Problem as problem:
             session.ui.warn(f"{backup.name} could bring back more data, but cannot be used: {problem.what}")
     for sentence in describe(findings):
@@ -140,14 +139,16 @@ def _download(session: Session, state: ClusterState, node: str, folder: Path) ->
     return files
 
 
-def _best(members: Mapping[str, Examination], request: SalvageRequest, backup: Manifest | None) -> str:
-    """Choose the newest true state. Without any, the largest files have most pages to offer."""
+def _choose_node(members: Mapping[str, Examination], request: SalvageRequest, backup: Manifest | None) -> str:
+    """Choose the node with the newest state that the cluster really had, or else the one with the largest files."""
     if len({findings.log.cluster_id for findings in members.values()} - {0}) > 1:
         choices = " or ".join(f"`{request.command} --node {node}`" for node in members)
-        seen = {
+        cluster_ids = {
             node: f"has a log of cluster {findings.log.cluster_id:x}" for node, findings in members.items()
         }
-        raise unchanged(Refused("the hosts have data of different clusters", f"choose one: {choices}", seen))
+        raise unchanged(
+            Refused("the hosts have data of different clusters", f"choose one: {choices}", cluster_ids)
+        )
     has_true_state = any(findings.method().outcome is not Outcome.NOTHING for findings in members.values())
     if not (has_true_state or (members and request.partial)):
         advice = f"`{request.command} --partial` saves what can be read, but {PARTIAL}"
@@ -157,21 +158,21 @@ def _best(members: Mapping[str, Examination], request: SalvageRequest, backup: M
     return max(members, key=lambda node: (members[node].rank, members[node].files.size))
 
 
-def _version(session: Session, state: ClusterState, node: str, minor: int) -> Version:
+def _replay_version(session: Session, state: ClusterState, node: str, minor: int) -> Version:
     """Prefer the inventory's version, unless another minor version has written the data."""
     known = (session.cluster.version, version_on(session.cluster, state.hosts[node]))
     candidates = (*known, *map(versions.newest, versions.lines()))
-    return next((version for version in candidates if version.minor == minor), known[0])
+    return next((version for version in candidates if version.minor == minor), session.cluster.version)
 
 
-def _temporary_etcd(site: DrillSite, node: str, *, dry_run: bool) -> TemporaryEtcd:
+def _choose_temporary_etcd(site: DrillSite, node: str, *, dry_run: bool) -> TemporaryEtcd:
     """Run etcd on this computer if possible, and otherwise on the member's host."""
     session = site.session
-    host_can = str(site.version) in site.now.hosts[node].releases and not dry_run
-    download = None if host_can else session.ui.tell
+    host_can_replay = str(site.version) in site.now.hosts[node].releases and not dry_run
+    download = None if host_can_replay else session.ui.tell
     if programs := local(session.cluster.release, site.version, cache_dir(), download):
         return TemporaryEtcd.here(programs)
-    if not host_can:
+    if not host_can_replay:
         advice = "run the task on a computer with Linux"
         if dry_run and has_programs(session.cluster):
             advice = f"run the task without --dry-run: it replays the log on {node}, and asks before it replaces data"

@@ -45,7 +45,7 @@ class DrillSite:
         return bool(self._places)
 
     def restore(self, snapshot: Path, sent: Sent, compact: int = 0) -> Restored:
-        """Restore it in the first place that has the binaries and enough free space."""
+        """Restore a snapshot in the first place that has the binaries and enough free space."""
         problems: list[NoRoom] = []
         for name, restore in self._places.items():
             if problems:
@@ -71,79 +71,83 @@ class DrillSite:
         tell = self.session.ui.tell
         # No deploy has fetched the release of an attached cluster, and its hosts have none of ours.
         programs = local(cluster.release, self.version, cache_dir(), None if has_programs(cluster) else tell)
-        here = {LAPTOP: partial(self._here, programs)} if programs else {}
-        return {**here, **{name: partial(self._on_node, name) for name in self._nodes()}}
+        here = {LAPTOP: partial(self._restore_here, programs)} if programs else {}
+        return {**here, **{name: partial(self._restore_on_node, name) for name in self._nodes()}}
 
-    def _here(self, programs: Path, snapshot: Path, sent: Sent, compact: int) -> Restored:
+    def _restore_here(self, programs: Path, snapshot: Path, sent: Sent, compact: int) -> Restored:
         return drill.drill_locally(programs, snapshot, spool_dir(), compact)
 
-    def _on_node(self, name: str, snapshot: Path, sent: Sent, compact: int) -> Restored:
+    def _restore_on_node(self, name: str, snapshot: Path, sent: Sent, compact: int) -> Restored:
         host = self.session.fleet.hosts[name]
         programs = Layout.release(self.version)
         return drill.drill_on_node(host, programs, snapshot, compact, sent=sent)
 
     def _nodes(self) -> list[str]:
         """List the nodes that have this version, the leader last."""
-        able = [
+        with_version = [
             name
             for name, host in self.now.hosts.items()
             if host.installed and str(self.version) in host.releases
         ]
-        return sorted(able, key=lambda name: (name == self.now.leader, name))
+        return sorted(with_version, key=lambda name: (name == self.now.leader, name))
 
 
-def compared(at: DrillSite, source: HostState, snapshot: Path, sent: Sent) -> tuple[Restored, Drill]:
+def compared(site: DrillSite, source: HostState, snapshot: Path, sent: Sent) -> tuple[Restored, Drill]:
     """Restore a new snapshot and compare it with its member: the revision, the key count, HashKV at that revision.
 
     If the cluster compacts its history meanwhile, its hash changes. Then the snapshot is restored again and compacted
     the same way. The first result is returned, because that is what any later restore will find.
     """
-    restored = at.restore(snapshot, sent)
-    mine = restored.content
-    theirs, why = asked(at, source, mine)
-    if theirs and theirs.compacted > mine.compacted:
-        mine = at.restore(snapshot, sent, theirs.compacted).content
-        theirs, why = asked(at, source, mine)
-    if theirs and theirs.compacted > mine.compacted:
-        theirs = replace(theirs, hash=mine.hash, compacted=mine.compacted)
+    restored = site.restore(snapshot, sent)
+    in_snapshot = restored.content
+    in_member, why = asked(site, source, in_snapshot)
+    if in_member and in_member.compacted > in_snapshot.compacted:
+        in_snapshot = site.restore(snapshot, sent, in_member.compacted).content
+        in_member, why = asked(site, source, in_snapshot)
+    if in_member and in_member.compacted > in_snapshot.compacted:
+        in_member = replace(in_member, hash=in_snapshot.hash, compacted=in_snapshot.compacted)
         why = f"HashKV was not compared: {source.node} compacts its history faster than the test restore runs"
-    same = theirs is None or theirs == mine
-    if theirs and not same:
-        why = f"{source.node} has {describe(theirs)}, but the restored snapshot has {describe(mine)}"
+    matches = in_member is None or in_member == in_snapshot
+    if in_member and not matches:
+        why = (
+            f"{source.node} has {describe(in_member)}, but the restored snapshot has {describe(in_snapshot)}"
+        )
     before = source.endpoint.revision if source.endpoint else 0
-    if mine.revision < before:
-        same = False
-        why = f"{source.node} was at revision {before} before the backup, but the restored snapshot is at {mine.revision}"
-    return restored, Drill(
-        datetime.now(UTC).replace(microsecond=0), restored.where, same, restored.seconds, why
-    )
+    if in_snapshot.revision < before:
+        matches = False
+        why = (
+            f"{source.node} was at revision {before} before the backup, but the restored snapshot is at "
+            f"{in_snapshot.revision}"
+        )
+    finished = datetime.now(UTC).replace(microsecond=0)
+    return restored, Drill(finished, restored.where, ok=matches, seconds=restored.seconds, said=why)
 
 
-def asked(at: DrillSite, source: HostState, mine: Content) -> tuple[Content | None, str]:
+def asked(site: DrillSite, source: HostState, in_snapshot: Content) -> tuple[Content | None, str]:
     """Ask the member what it holds at the snapshot's revision. If it does not answer, return None and the reason.
 
     The member may be failing, and this may be its last snapshot. So a missing answer does not fail the drill.
     """
     if source.installed is None or source.endpoint is None or not source.health.serves_reads:
         return None, ""  # without a quorum; the manifest's agreement says so
-    host = at.session.fleet.hosts[source.node]
+    host = site.session.fleet.hosts[source.node]
     # For the revision of a compaction, etcd repeats an older hash. `source.from_majority` has compared the values anyway.
-    is_after_compaction = mine.revision > mine.compacted
-    obstacle = prepare_hash(host, at.now) if is_after_compaction else ""
+    is_after_compaction = in_snapshot.revision > in_snapshot.compacted
+    obstacle = prepare_hash(host, site.now) if is_after_compaction else ""
     hashed = is_after_compaction and not obstacle
     try:
-        found = drill.content_at(host, source.installed.client, mine.revision, hashed=hashed)
+        in_member = drill.content_at(host, source.installed.client, in_snapshot.revision, hashed=hashed)
     except drill.Compacted:
         return (
             None,
-            f"the backup was not compared with {source.node}: it has already compacted revision {mine.revision}",
+            f"the backup was not compared with {source.node}: it has already compacted revision {in_snapshot.revision}",
         )
     except (Failed, Unreachable) as problem:
         return None, f"the backup was not compared with {source.node}: {problem.message}"
     if hashed:
-        return found, ""
-    note = obstacle and f"HashKV was not compared with {source.node}: {obstacle}"
-    return replace(found, hash=mine.hash, compacted=mine.compacted), note
+        return in_member, ""
+    note = f"HashKV was not compared with {source.node}: {obstacle}" if obstacle else ""
+    return replace(in_member, hash=in_snapshot.hash, compacted=in_snapshot.compacted), note
 
 
 def describe(content: Content) -> str:

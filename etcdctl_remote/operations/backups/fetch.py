@@ -45,22 +45,22 @@ class FetchedBackup:
 
     path: Path
     name: str
-    """The name under which it was found."""
+    """The name under which the backup was found."""
     manifest: Manifest | None = None
     pki: Path | None = None
-    """The encrypted certificates stored next to it, if they were asked for."""
+    """The encrypted certificates stored next to the backup, if they were asked for."""
     elsewhere: Certificates | None = None
     """Where the cluster's newest certificates are, if they were asked for and this backup has none."""
     members: Mapping[str, str] = field(default_factory=dict)
-    """The members that it lists, with their peer URLs. Only read if there is no manifest."""
+    """The members that the backup lists, with their peer URLs. Only read if there is no manifest."""
     passed: tuple[str, ...] = ()
     """What was skipped, and why: other copies, and backups that may be newer. Also why this one does not count."""
     doubt: str = ""
     """Why the origin of the backup and its certificates is not proven; empty if it is."""
     raw: bool = False
-    """Whether it is a member's database file instead of a snapshot."""
+    """Whether the backup is a member's database file instead of a snapshot."""
     foreign: bool = False
-    """Whether the operator accepts that it may be another cluster's."""
+    """Whether the operator accepts that the backup may be another cluster's."""
     minor: int = 0
     """The minor version of etcd that its members had agreed on; 0 if unknown."""
 
@@ -86,7 +86,7 @@ class FetchedBackup:
     @property
     def unproven(self) -> str:
         """The warning that its origin is not proven; empty if it is."""
-        return self.doubt and f"the origin of {self.name} is not verified ({self.doubt})"
+        return f"the origin of {self.name} is not verified ({self.doubt})" if self.doubt else ""
 
 
 def located(cluster: ClusterSpec, text: str, ask: Ask | None = None) -> tuple[Sequence[BackupStore], str]:
@@ -96,10 +96,12 @@ def located(cluster: ClusterSpec, text: str, ask: Ask | None = None) -> tuple[Se
         return (store,), name
     path = Path(text).expanduser()
     if "/" in text and path.is_dir():
-        raw = next((each for each in (path / "member/snap/db", path / "snap/db") if each.is_file()), None)
+        database = next(
+            (file for file in (path / "member/snap/db", path / "snap/db") if file.is_file()), None
+        )
         fix = (
-            f"to restore the database in it, use `--from {shlex.quote(str(raw))}`"
-            if raw
+            f"to restore the database in it, use `--from {shlex.quote(str(database))}`"
+            if database
             else "name a file in it"
         )
         raise UsageError(
@@ -126,53 +128,54 @@ class Fetcher:
 
         Refused if no copy is intact.
         """
-        by = read_provenance(self.cluster)
-        copies = (
-            latest(self.stores, self.cluster.name, datetime.now(UTC), by)
-            if name == LATEST
-            else named(self.stores, name, by)
-        )
-        bad: dict[str, Problem] = {}
+        provenance = read_provenance(self.cluster)
+        if name == LATEST:
+            copies = latest(self.stores, self.cluster.name, datetime.now(UTC), provenance)
+        else:
+            copies = named(self.stores, name, provenance)
+        failures: dict[str, Problem] = {}
         for copy in copies.found:
             self._refuse_other_cluster(copy.manifest)
             if not copy.problem:
                 refuse_full(self.folder, copy.size * (2 if copy.name.endswith(SEALED) else 1))
             try:
-                found = self._fetch_copy(copy, with_pki=with_pki)
+                backup = self._fetch_copy(copy, with_pki=with_pki)
             except Problem as problem:
-                bad[copy.store.url] = problem
-                self._forget(copy)
+                failures[copy.store.url] = problem
+                self._remove_fetched(copy)
             else:
-                elsewhere = (
-                    certificates(self._all(), self.cluster.name) if with_pki and not found.pki else None
-                )
-                passed = (*copies.passed, *_not_taken(copy.name, bad), *_objection(copy.manifest))
-                return replace(found, elsewhere=elsewhere, passed=passed, foreign=self.foreign)
-        raise _none_sound(copies.found[0].name, {**bad, **copies.silent})
+                elsewhere = None
+                if with_pki and not backup.pki:
+                    elsewhere = certificates(self._all_stores(), self.cluster.name)
+                passed = (*copies.passed, *_not_taken(copy.name, failures), *_objection(copy.manifest))
+                return replace(backup, elsewhere=elsewhere, passed=passed, foreign=self.foreign)
+        raise _none_sound(copies.found[0].name, {**failures, **copies.silent})
 
     def _fetch_copy(self, copy: Copy, *, with_pki: bool) -> FetchedBackup:
         """Fetch and check one copy; a Problem if it is bad. The certificates come first, because they are small."""
         if copy.problem:
             raise copy.problem
-        found = copy.manifest
-        own = with_pki and found is not None and found.cluster == self.cluster.name
-        pki = self._certificates(copy.store, found) if own and found and found.pki else None
+        manifest = copy.manifest
+        pki = None
+        if with_pki and manifest and manifest.cluster == self.cluster.name and manifest.pki:
+            pki = self._fetch_certificates(copy.store, manifest)
         path = self.folder / copy.name.removesuffix(SEALED)
         raw = False
-        if found:
+        if manifest:
             arrived = snapshot.TrailerCheck()
             self._download(copy, path, arrived.take)
-            _refuse_mismatch(path, snapshot.require_complete(path, arrived), found)
+            _refuse_mismatch(path, snapshot.require_complete(path, arrived), manifest)
         else:
             self._download(copy, path)
             unpack(path, self.sent)
-            if raw := is_database(path):
+            raw = is_database(path)
+            if raw:
                 complete(path)
             snapshot.read(path)
         backup = FetchedBackup(
-            path, copy.name, found, pki, doubt=copy.doubt, raw=raw, minor=stored_cluster(path).minor
+            path, copy.name, manifest, pki, doubt=copy.doubt, raw=raw, minor=stored_cluster(path).minor
         )
-        return backup if found else replace(backup, members=_listed(path))
+        return backup if manifest else replace(backup, members=_read_members(path))
 
     def _download(self, copy: Copy, into: Path, check: Check | None = None) -> None:
         """Fetch a copy, and decrypt it if needed. `check` gets the unencrypted bytes."""
@@ -188,67 +191,71 @@ class Fetcher:
         unseal(sealed, into, self.cluster.backup.identity, self.sent, check)
         sealed.unlink()
 
-    def _certificates(self, store: BackupStore, found: Manifest) -> Path:
+    def _fetch_certificates(self, store: BackupStore, manifest: Manifest) -> Path:
         """Fetch the certificates. They stay encrypted, but must be decryptable and match any signed checksum."""
-        name = found.pki
-        path = self.folder / found.pki
+        name = manifest.pki
+        path = self.folder / manifest.pki
         store.get(name, path, at_most(LARGEST, name, self.sent))
-        if found.pki_sha256:
-            _refuse_changed(name, hashlib.sha256(path.read_bytes()).hexdigest(), found.pki_sha256)
+        if manifest.pki_sha256:
+            _refuse_changed(name, hashlib.sha256(path.read_bytes()).hexdigest(), manifest.pki_sha256)
         if self.cluster.backup.identity:
             decrypt(path.read_bytes(), name, self.cluster.backup.identity)
         return path
 
-    def _all(self) -> Iterator[BackupStore]:
+    def _all_stores(self) -> Iterator[BackupStore]:
         """Return the searched stores and the inventory's, except those that lack credentials or a library."""
         yield from self.stores
-        asked = {store.url for store in self.stores}
-        for text in (each for each in self.cluster.backup.to if each not in asked):
+        searched = {store.url for store in self.stores}
+        for text in self.cluster.backup.to:
+            if text in searched:
+                continue
             with suppress(UsageError):
                 yield store_of(text, self.cluster.source)
 
-    def _forget(self, copy: Copy) -> None:
+    def _remove_fetched(self, copy: Copy) -> None:
         """Remove the fetched files of a copy: the next copy has the same names."""
         for name in (copy.name, copy.name.removesuffix(SEALED), pki_of(copy.name)):
             (self.folder / name).unlink(missing_ok=True)
 
-    def _refuse_other_cluster(self, found: Manifest | None) -> None:
-        if found and found.cluster != self.cluster.name and not self.foreign:
+    def _refuse_other_cluster(self, manifest: Manifest | None) -> None:
+        if manifest and manifest.cluster != self.cluster.name and not self.foreign:
             raise Refused(
-                f"{found.name} is a backup of {found.cluster}, but this is the inventory of {self.cluster.name}; {CHANGED}",
-                f"use the inventory of {found.cluster}. Add `--foreign` if you mean to restore it into {self.cluster.name}",
+                f"{manifest.name} is a backup of {manifest.cluster}, but this is the inventory of "
+                f"{self.cluster.name}; {CHANGED}",
+                f"use the inventory of {manifest.cluster}. Add `--foreign` if you mean to restore it into "
+                f"{self.cluster.name}",
             )
 
 
-def _listed(path: Path) -> Mapping[str, str]:
+def _read_members(path: Path) -> Mapping[str, str]:
     """Read the members that a snapshot lists. The file is untrusted, so keep only plausible ones."""
-    found = {
+    members = {
         name: list(filter(URL.fullmatch, urls.split(","))) for name, urls in snapshot.members(path).items()
     }
-    return {line(name, 64): ",".join(urls) for name, urls in islice(found.items(), MEMBERS) if urls}
+    return {line(name, 64): ",".join(urls) for name, urls in islice(members.items(), MEMBERS) if urls}
 
 
-def _not_taken(name: str, bad: Mapping[str, Problem]) -> Iterator[str]:
-    for url, problem in bad.items():
-        yield f"{url}: its copy of {name} was skipped: {_why(url, problem)}"
+def _not_taken(name: str, failures: Mapping[str, Problem]) -> Iterator[str]:
+    for url, problem in failures.items():
+        yield f"{url}: its copy of {name} was skipped: {_reason_without_store(url, problem)}"
 
 
-def _objection(found: Manifest | None) -> Iterator[str]:
-    if found and found.objection:
-        yield f"{found.name}: {found.objection}"
+def _objection(manifest: Manifest | None) -> Iterator[str]:
+    if manifest and manifest.objection:
+        yield f"{manifest.name}: {manifest.objection}"
 
 
-def _none_sound(name: str, bad: Mapping[str, Problem]) -> Problem:
+def _none_sound(name: str, failures: Mapping[str, Problem]) -> Problem:
     """Combine the errors of all stores into one refusal. A single error, or a wrong identity, is returned as it is."""
-    problems = list(bad.values())
+    problems = list(failures.values())
     if len(problems) == 1 or all(isinstance(problem, UsageError) for problem in problems):
         return problems[0]
     hints = dict.fromkeys(problem.hint for problem in problems if problem.hint)
-    seen = {url: _why(url, problem) for url, problem in bad.items()}
-    return Refused(f"no backup location has a usable copy of {name}; {CHANGED}", "; ".join(hints), seen)
+    reasons = {url: _reason_without_store(url, problem) for url, problem in failures.items()}
+    return Refused(f"no backup location has a usable copy of {name}; {CHANGED}", "; ".join(hints), reasons)
 
 
-def _why(url: str, problem: Problem) -> str:
+def _reason_without_store(url: str, problem: Problem) -> str:
     """Say what is wrong with a copy, without its store's name. The restore may continue with another copy."""
     return bare(url, Problem(problem.what))
 
@@ -261,13 +268,13 @@ def _refuse_changed(name: str, sha256: str, stored_sha256: str) -> None:
         )
 
 
-def _refuse_mismatch(path: Path, sums: snapshot.Sums, found: Manifest) -> None:
+def _refuse_mismatch(path: Path, sums: snapshot.Sums, manifest: Manifest) -> None:
     """Refuse a snapshot that does not match its manifest."""
-    if (sums.size, sums.sha256) != (found.size, found.sha256):
+    if (sums.size, sums.sha256) != (manifest.size, manifest.sha256):
         raise unchanged(
             Damaged(
                 f"{path.name} does not match its manifest: its checksum is {sums.sha256} ({sums.size} bytes), "
-                f"not {found.sha256} ({found.size} bytes)",
+                f"not {manifest.sha256} ({manifest.size} bytes)",
                 "choose another backup from `backup.list`",
             )
         )

@@ -52,20 +52,20 @@ class StoreListing:
     @property
     def newest(self) -> Manifest | None:
         """The newest backup whose age is known."""
-        return max(self._counting(), key=_taken, default=None)
+        return max(self._counting(), key=_timestamp, default=None)
 
     @property
     def drilled(self) -> Manifest | None:
-        """The newest of those that passed its drill; None if it cannot be restored."""
+        """The newest backup of known age that passed its drill; None if it cannot be restored."""
         if self.too_new:
             return None
-        return max((each for each in self._counting() if each.counts), key=_taken, default=None)
+        return max((each for each in self._counting() if each.counts), key=_timestamp, default=None)
 
     def _counting(self) -> Iterator[Manifest]:
         """Yield the backups that count for the age check."""
-        for each in self.verdicts:
-            if not each.ahead and each.manifest.name not in self.unproven:
-                yield each.manifest
+        for decision in self.verdicts:
+            if not decision.ahead and decision.manifest.name not in self.unproven:
+                yield decision.manifest
 
     def fewer_keys(self, now: datetime) -> dict[str, str]:
         """Describe the recent backups that have less than half the keys of the one before, by name."""
@@ -113,28 +113,36 @@ class Listings:
 
 def listed(cluster: ClusterSpec, stores: Iterable[BackupStore], now: datetime) -> Listings:
     """Read all stores in parallel. One that does not respond does not hide the others."""
-    there = {store.url: store for store in stores}
-    by = read_provenance(cluster)
+    stores_by_url = {store.url: store for store in stores}
+    provenance = read_provenance(cluster)
 
     def read(store: BackupStore) -> StoreListing:
-        found = look(store, cluster.name, by)
-        unproven = by.unproven(found.doubts)
-        verdicts = judge(found.manifests, cluster.backup.keep, now, unproven, by.made, cluster.version)
+        listing = look(store, cluster.name, provenance)
+        unproven = provenance.unproven(listing.doubts)
+        verdicts = judge(
+            listing.manifests,
+            cluster.backup.keep,
+            now,
+            unproven=unproven,
+            made=provenance.made,
+            version=cluster.version,
+        )
         place = StoreListing(
-            store.url, found, verdicts, unproven=unproven, hidden=hidden_backups(store, cluster.name)
+            store.url, listing, verdicts, unproven=unproven, hidden=hidden_backups(store, cluster.name)
         )
         if place.drilled and place.drilled.too_new_for(cluster.version):
             place = replace(place, too_new=place.drilled)
-        return replace(place, versioned=bool(place.going) and keeps_deleted(store, place.going[-1].name))
+        versioned = bool(place.going) and keeps_deleted(store, place.going[-1].name)
+        return replace(place, versioned=versioned)
 
     places = []
-    for url, found in Fleet({}).spread(there, read).items():
-        if isinstance(found, StoreListing):
-            places.append(found)
-        elif isinstance(found, Problem):
-            places.append(StoreListing(url, problem=found))
+    for url, answer in Fleet({}).spread(stores_by_url, read).items():
+        if isinstance(answer, StoreListing):
+            places.append(answer)
+        elif isinstance(answer, Problem):
+            places.append(StoreListing(url, problem=answer))
         else:
-            raise found
+            raise answer
     return Listings(cluster.name, now, cluster.backup.max_age, tuple(places))
 
 
@@ -145,17 +153,17 @@ def write_metrics(path: Path, report: Listings) -> None:
 
 def _samples(report: Listings) -> Iterator[Sample]:
     for place in report.places:
-        where = {"store": place.url}
-        yield "backup_store_up", where, float(place.problem is None)
+        labels = {"store": place.url}
+        yield "backup_store_up", labels, float(place.problem is None)
         if place.problem is None:
-            found = [each.manifest for each in place.verdicts]
-            yield "backup_count", where, len(found)
-            yield "backup_bytes", where, sum(each.stored_size for each in found)
-            yield "backup_newest_timestamp_seconds", where, _taken(place.newest)
-            yield "backup_newest_drilled_timestamp_seconds", where, _taken(place.drilled)
+            backups = [each.manifest for each in place.verdicts]
+            yield "backup_count", labels, len(backups)
+            yield "backup_bytes", labels, sum(each.stored_size for each in backups)
+            yield "backup_newest_timestamp_seconds", labels, _timestamp(place.newest)
+            yield "backup_newest_drilled_timestamp_seconds", labels, _timestamp(place.drilled)
     yield "backup_max_age_seconds", {}, report.max_age.total_seconds()
     yield "backup_last_look_timestamp_seconds", {}, report.taken.timestamp()
 
 
-def _taken(backup: Manifest | None) -> float:
+def _timestamp(backup: Manifest | None) -> float:
     return backup.taken_at.timestamp() if backup else 0.0

@@ -35,7 +35,7 @@ def prune(
     problems = list(report.silent.values())
     for store in stores:
         try:
-            for backup in _emptied(store, places[store.url], tell):
+            for backup in _delete_expired(store, places[store.url], tell):
                 deleted.append((store.url, backup))
         except Problem as problem:
             problems.append(problem)
@@ -48,14 +48,21 @@ def staying(report: Listings) -> Iterator[str]:
         yield from some(f"{place.url}: keeping {name}: {why}" for name, why in place.listing.unknown.items())
 
 
-def _emptied(store: BackupStore, place: StoreListing, tell: Listener) -> Iterator[Manifest]:
-    """Delete a backup's keys, then the backup, then its manifest. If this is killed, the next run finds the rest."""
+def _delete_expired(store: BackupStore, place: StoreListing, tell: Listener) -> Iterator[Manifest]:
+    """Delete the backups that the policy does not keep, and yield each one when it is gone.
+
+    The manifests go last, so that the next run still recognises a backup that a killed run has left.
+    """
     for backup in place.going:
         step = f"delete {backup.name}"
         began = time.monotonic()
         tell(StepStarted(store.url, step))
         try:
-            for name in filter(None, (backup.pki, backup.name, *place.listing.manifest_files[backup.name])):
+            manifests = place.listing.manifest_files[backup.name]
+            if backup.pki:
+                store.remove(backup.pki)
+            store.remove(backup.name)
+            for name in manifests:
                 store.remove(name)
         except Problem as problem:
             tell(StepFailed(store.url, step, problem.message))

@@ -34,7 +34,7 @@ class Saved:
 
     manifest: Manifest
     stored: tuple[str, ...]
-    """Where it was stored."""
+    """The addresses of the stores that took the backup."""
     problems: tuple[Coded, ...] = ()
     """What is wrong with the backup or with a store: it is not tested, or not stored everywhere."""
     made: tuple[str, ...] = ()
@@ -73,7 +73,7 @@ class SnapshotFile:
             wait([self._encryption])
 
     def prepare_for_stores(self, manifest: Manifest) -> Manifest:
-        """Encrypt it if that is still to do. The result names the file to store, which is beside the snapshot."""
+        """Encrypt the snapshot if that is still needed. The result names the file to store, beside the snapshot."""
         if not self.session.cluster.backup.encrypt:
             return manifest
         sha256 = self._encryption.result() if self._encryption else self._encrypt(lambda size: None)
@@ -90,14 +90,14 @@ class SnapshotFile:
 
 
 def publish(
-    doing: StageReporter,
+    reporter: StageReporter,
     stores: Sequence[backups.BackupStore],
     manifest: Manifest,
     snapshot: SnapshotFile,
     pki: bytes = b"",
 ) -> Saved:
     """Store the snapshot, and beside it the encrypted certificate store `pki`."""
-    session = doing.session
+    session = reporter.session
     cluster = session.cluster
     problems = []
     manifest = snapshot.prepare_for_stores(manifest)
@@ -115,11 +115,12 @@ def publish(
     if pki:
         manifest = replace(manifest, pki=pki_of(path.name), pki_sha256=hashlib.sha256(pki).hexdigest())
     manifest = sign_and_record(session, manifest)
-    stored, refused = _store(doing, stores, _files(manifest, path, pki), manifest.stored_sha256)
+    files = _write_files(manifest, path, pki)
+    stored, refused = _store(reporter, stores, files, manifest.stored_sha256)
     problems += coded("backup-not-stored", refused)
     home = cluster.source.parent.absolute()
-    made = [store.url for store in stores if store.made and not Path(store.url).is_relative_to(home)]
-    return Saved(manifest, stored, tuple(problems), tuple(made))
+    new_folders = [store.url for store in stores if store.made and not Path(store.url).is_relative_to(home)]
+    return Saved(manifest, stored, tuple(problems), tuple(new_folders))
 
 
 def _removed_recipients(session: Session) -> list[str]:
@@ -149,14 +150,15 @@ def _describe_removed(removed: Sequence[str], remaining: Sequence[str], *, with_
     )
 
 
-def _files(found: Manifest, path: Path, pki: bytes) -> list[Path]:
+def _write_files(manifest: Manifest, path: Path, pki: bytes) -> list[Path]:
     """Write the files that go with a snapshot. The manifest comes last: without it, a file does not count as a backup."""
-    certificates = [write(path.with_name(found.pki), pki)] if pki else []
-    return [path, *certificates, write(path.with_name(f"{path.name}{SUFFIX}"), found.encode())]
+    certificates = [write(path.with_name(manifest.pki), pki)] if pki else []
+    manifest_file = write(path.with_name(f"{path.name}{SUFFIX}"), manifest.encode())
+    return [path, *certificates, manifest_file]
 
 
 def _store(
-    doing: StageReporter, stores: Sequence[backups.BackupStore], files: Sequence[Path], sha256: str
+    reporter: StageReporter, stores: Sequence[backups.BackupStore], files: Sequence[Path], sha256: str
 ) -> tuple[tuple[str, ...], tuple[str, ...]]:
     """Put the files into every store; return the stores that took them, and what went wrong with the others.
 
@@ -164,10 +166,10 @@ def _store(
     cache, so after a bad disk the next store would get a damaged copy.
     """
     snapshot, *small_files = files
-    whole = sum(file.stat().st_size for file in files)
+    total_size = sum(file.stat().st_size for file in files)
     stored = []
     problems = []
-    with doing.stage("store the backup", size=whole * len(stores)) as sent:
+    with reporter.stage("store the backup", size=total_size * len(stores)) as sent:
         for store in stores:
             try:
                 if store is stores[-1] and isinstance(store, Folder):

@@ -81,27 +81,28 @@ def backup(
     earlier = newest_backups(cluster, stores)
     baselines = read_baselines(cluster, earlier)
     state = settled(session)
-    doing = StageReporter(session, 2 + state.has_quorum + request.drill)
-    found = _take(doing, state, request, folder)
-    path = folder / found.name
+    optional_stages = (state.has_quorum, request.drill)  # the comparison, and the test restore
+    reporter = StageReporter(session, 2 + sum(optional_stages))
+    manifest = _take_snapshot(reporter, state, request, folder)
+    path = folder / manifest.name
     problems: tuple[Coded, ...] = ()
     snapshot = SnapshotFile(session, path)
     if request.drill:
         with snapshot.encrypting():
-            found, problems = _drill(doing, state, found, path)
-    if not (found.content or found.failed):
-        found = replace(found, counted=_count_keys(session, path))
+            manifest, problems = _drill(reporter, state, manifest, path)
+    if not (manifest.content or manifest.failed):
+        manifest = replace(manifest, counted=_count_keys(session, path))
     if not request.accept and (fall := observed_fall(baselines, state)):
-        found = replace(found, fell_from=fall.reached)
+        manifest = replace(manifest, fell_from=fall.reached)
         problems = (fall.advice(cluster.name), *problems)
-    saved = publish(doing, stores, found, snapshot, request.pki)
+    saved = publish(reporter, stores, manifest, snapshot, request.pki)
     if saved.stored and (baseline := baseline_of(cluster, saved.manifest)):
         session.announce(baseline)
     if not has_store(cluster):
         _mention_kubernetes(session, state)
     return replace(
         saved,
-        problems=(*_disagreement(found), *problems, *saved.problems),
+        problems=(*_disagreement(manifest), *problems, *saved.problems),
         warnings=tuple(_fewer_keys(saved.manifest, earlier)),
     )
 
@@ -109,13 +110,13 @@ def backup(
 def back_up_stopped_member(session: Session, state: ClusterState, node: str, taken_at: datetime) -> None:
     """Store all that one member has as an unconfirmed backup. Its host must have our copy of etcd."""
     cluster = session.cluster
-    doing = StageReporter(session, 2)
+    reporter = StageReporter(session, 2)
     with work_folder() as folder:
         path = folder / name_of(cluster.name, taken_at)
-        with doing.stage("save the data of another side", node):
+        with reporter.stage("save the data of another side", node):
             taken = from_remains(session, state, path, SalvageRequest("backup", node), with_log=True)
         manifest = replace(_manifest(session, taken, taken_at), counted=_count_keys(session, path))
-        saved = publish(doing, opened(cluster, session.ui.password), manifest, SnapshotFile(session, path))
+        saved = publish(reporter, opened(cluster, session.ui.password), manifest, SnapshotFile(session, path))
     if not saved.stored:
         raise Failed("; ".join(saved.problems))
     for problem in saved.problems:
@@ -133,14 +134,14 @@ def _count_keys(session: Session, snapshot: Path) -> KeyCount | None:
     return KeyCount(revisions.current, keys)
 
 
-def _fewer_keys(found: Manifest, earlier: Sequence[Manifest]) -> Iterator[Coded]:
+def _fewer_keys(manifest: Manifest, earlier: Sequence[Manifest]) -> Iterator[Coded]:
     """Warn if most keys have gone since the backup before."""
-    if earlier and (fewer := describe_fewer_keys(earlier[-1], found)):
+    if earlier and (fewer := describe_fewer_keys(earlier[-1], manifest)):
         yield Coded("fewer-keys", f"{fewer}. `backup.prune` keeps that one for {LOSS_DAYS} days")
 
 
 def _mention_kubernetes(session: Session, state: ClusterState) -> None:
-    """Say what else its recovery needs. Those keys are the owner's, so we do not take them."""
+    """Say which other keys a recovery of Kubernetes needs. They are the owner's, so we do not take them."""
     kubernetes = any(isinstance(config.runner, StaticPod) for config in state.installed.values())
     if not kubernetes and (node := min(state.serving, default="")):
         with suppress(Problem):
@@ -169,42 +170,46 @@ def clock_offset_note(state: ClusterState, here: datetime) -> timedelta:
     Zero if the difference is so small that the observation itself may have caused it.
     """
     clocks = [host.clock for host in state.hosts.values() if host.clock]
-    apart = timedelta(seconds=here.timestamp() - median(clocks)) if clocks else timedelta(0)
-    return apart if abs(apart) > APART else timedelta(0)
+    offset = timedelta(seconds=here.timestamp() - median(clocks)) if clocks else timedelta(0)
+    return offset if abs(offset) > APART else timedelta(0)
 
 
-def _misdated(apart: timedelta) -> str:
+def _clock_warning(offset: timedelta) -> str:
     """Say that the clocks differ, and which date the backup gets: never one that may be in the future."""
-    by = age(timedelta(minutes=round(abs(apart) / timedelta(minutes=1))))
-    how, whose = ("ahead of", "the hosts") if apart > timedelta(0) else ("behind", "this computer")
+    amount = age(timedelta(minutes=round(abs(offset) / timedelta(minutes=1))))
+    is_ahead = offset > timedelta(0)
+    direction = "ahead of" if is_ahead else "behind"
+    dating_clock = "the hosts" if is_ahead else "this computer"
     return (
-        f"warning: the clock of this computer is {by} {how} the clocks of the hosts. Run `date` on both to see which is "
-        f"wrong. The backup is dated by the time on {whose}"
+        f"warning: the clock of this computer is {amount} {direction} the clocks of the hosts. Run `date` on both to "
+        f"see which is wrong. The backup is dated by the time on {dating_clock}"
     )
 
 
 def _drill(
-    doing: StageReporter, state: ClusterState, found: Manifest, path: Path
+    reporter: StageReporter, state: ClusterState, manifest: Manifest, path: Path
 ) -> tuple[Manifest, tuple[Coded, ...]]:
-    """Test-restore it and say what is wrong. It is stored whatever the result: it may be the last snapshot ever."""
-    at = DrillSite(doing.session, state, Version.leading(found.version))
+    """Test-restore a snapshot, and say what is wrong. Even a bad one is stored: it may be the last ever."""
+    site = DrillSite(reporter.session, state, Version.leading(manifest.version))
     try:
-        with doing.stage("test restore and compare", at.place, found.size) as sent:
-            file_check = started(_require_unchanged, path, found.sha256)
-            restored, result = compared(at, state.hosts[found.node], path, sent)
+        with reporter.stage("test restore and compare", site.place, manifest.size) as sent:
+            file_check = started(_require_unchanged, path, manifest.sha256)
+            restored, result = compared(site, state.hosts[manifest.node], path, sent)
             file_check.result()
     except Unrestorable as problem:
         failed = Drill(
-            datetime.now(UTC).replace(microsecond=0), at.place, ok=False, seconds=0.0, said=problem.message
+            datetime.now(UTC).replace(microsecond=0), site.place, ok=False, seconds=0.0, said=problem.message
         )
-        said = f"the snapshot is stored, but is not a usable backup: {problem.message}"
-        return found.after(failed), (Coded("backup-damaged", said),)
+        message = f"the snapshot is stored, but is not a usable backup: {problem.message}"
+        return manifest.after(failed), (Coded("backup-damaged", message),)
     except Problem as problem:
-        said = f"the snapshot is stored, but has had no test restore: {problem}"
-        return found, (Coded("backup-untested", said),)
-    found = replace(found, content=restored.content).after(result)
-    said = f"the snapshot is stored, but does not match the data of {found.node}: {result.said}"
-    return found, () if result.ok else (Coded("backup-differs", said),)
+        message = f"the snapshot is stored, but has had no test restore: {problem}"
+        return manifest, (Coded("backup-untested", message),)
+    manifest = replace(manifest, content=restored.content).after(result)
+    if result.ok:
+        return manifest, ()
+    message = f"the snapshot is stored, but does not match the data of {manifest.node}: {result.said}"
+    return manifest, (Coded("backup-differs", message),)
 
 
 def _require_unchanged(snapshot: Path, sha256: str) -> None:
@@ -254,22 +259,24 @@ def sealed_pki(cluster: ClusterSpec) -> bytes:
             f"they are expected in {store.root}",
         )
     with exclusive(store.root / ".lock"):
-        found = StoreArchive(cluster.name, tree(store.root))
-    return encrypt(pack(found), cluster.backup.encrypt)
+        archive = StoreArchive(cluster.name, tree(store.root))
+    return encrypt(pack(archive), cluster.backup.encrypt)
 
 
-def _take(doing: StageReporter, state: ClusterState, request: BackupRequest, folder: Path) -> Manifest:
-    session = doing.session
-    apart = clock_offset_note(state, datetime.now(UTC))
-    if apart:
-        session.ui.tell(_misdated(apart))
-    taken_at = datetime.now(UTC) - max(apart, timedelta(0))
+def _take_snapshot(
+    reporter: StageReporter, state: ClusterState, request: BackupRequest, folder: Path
+) -> Manifest:
+    session = reporter.session
+    offset = clock_offset_note(state, datetime.now(UTC))
+    if offset:
+        session.ui.tell(_clock_warning(offset))
+    taken_at = datetime.now(UTC) - max(offset, timedelta(0))
     path = folder / name_of(session.cluster.name, taken_at)
     began = time.monotonic()
     if state.has_quorum or state.denied:
-        taken = from_majority(doing, state, path, request.node)
+        taken = from_majority(reporter, state, path, request.node)
     else:
-        with doing.stage("save a member's data without a quorum"):
+        with reporter.stage("save a member's data without a quorum"):
             remains = SalvageRequest("backup", request.node, request.partial)
             taken = from_remains(
                 session,
@@ -282,6 +289,7 @@ def _take(doing: StageReporter, state: ClusterState, request: BackupRequest, fol
 
 
 def _manifest(session: Session, taken: Taken, taken_at: datetime) -> Manifest:
+    last_change = session.records.last
     return Manifest(
         name=name_of(session.cluster.name, taken_at),
         cluster=session.cluster.name,
@@ -295,20 +303,22 @@ def _manifest(session: Session, taken: Taken, taken_at: datetime) -> Manifest:
         stored_size=taken.sums.size,
         stored_sha256=taken.sums.sha256,
         agreement=taken.agreement,
-        last_change=last.encode() if (last := session.records.last) else "",
+        last_change=last_change.encode() if last_change else "",
     )
 
 
-def _disagreement(found: Manifest) -> Iterator[Coded]:
+def _disagreement(manifest: Manifest) -> Iterator[Coded]:
     """Say why the backup does not count, or which member differs from it."""
     repair = "Run `compare`: it shows the keys that differ, and the command that repairs them"
-    objection = found.agreement.objection if found.agreement else ""
+    objection = manifest.agreement.objection if manifest.agreement else ""
     by_name = f"the snapshot does not count as a backup, and is restored only by its name; {objection}"
-    match found.agreement:
+    match manifest.agreement:
         case Agreement(Confirmation.UNCONFIRMED):
             yield Coded("backup-unconfirmed", f"{by_name}. `status` shows what brings the quorum back")
         case Agreement(Confirmation.DISPUTED):
             yield Coded("data-differs", f"{by_name}. {repair}")
         case Agreement(others=odd) if odd:
-            said = f"the data of {', '.join(odd)} differs from that of the majority, which this backup holds"
-            yield Coded("data-differs", f"{said}. {repair}")
+            message = (
+                f"the data of {', '.join(odd)} differs from that of the majority, which this backup holds"
+            )
+            yield Coded("data-differs", f"{message}. {repair}")

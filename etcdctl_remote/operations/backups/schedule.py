@@ -42,17 +42,17 @@ _REMOVE_AGAIN = (
 
 @dataclass(frozen=True)
 class ScheduleRequest:
-    """What was asked for; None leaves it as the nodes have it."""
+    """The settings that the flags ask for. None leaves a setting as the nodes have it."""
 
     every: timedelta | None = None
     keep: int | None = None
     days: int | None = None
     max_size: int | None = None
 
-    def over(self, had: Schedule) -> Schedule:
+    def over(self, installed: Schedule) -> Schedule:
         """Change what was asked for, and nothing else."""
         asked = {field.name: getattr(self, field.name) for field in fields(self)}
-        return replace(had, **{name: value for name, value in asked.items() if value is not None})
+        return replace(installed, **{name: value for name, value in asked.items() if value is not None})
 
 
 def asked(every: str, keep: int, days: int, max_size: str) -> ScheduleRequest:
@@ -61,13 +61,17 @@ def asked(every: str, keep: int, days: int, max_size: str) -> ScheduleRequest:
     if span is not None:
         schedule.calendar(span)
     return ScheduleRequest(
-        span, keep or None, days or None, schedule.size_of(max_size, "--max-size") if max_size else None
+        every=span,
+        keep=keep or None,
+        days=days or None,
+        max_size=schedule.size_of(max_size, "--max-size") if max_size else None,
     )
 
 
-def refuse_mixed(wanted: ScheduleRequest, *, show: bool, remove: bool) -> None:
+def refuse_mixed(request: ScheduleRequest, *, show: bool, remove: bool) -> None:
     """Refuse flags that contradict each other."""
-    if show + remove + (wanted != ScheduleRequest()) > 1:
+    changes_schedule = request != ScheduleRequest()
+    if sum((show, remove, changes_schedule)) > 1:
         raise UsageError(
             "--show, --remove and changes to the schedule cannot be combined", "use only one of them"
         )
@@ -77,39 +81,39 @@ def refuse_mixed(wanted: ScheduleRequest, *, show: bool, remove: bool) -> None:
 class ScheduleState:
     """The nodes, and what their schedule has done."""
 
-    now: ClusterState
+    state: ClusterState
     kept: Mapping[str, OnNode]
     at: datetime
     token: str | None = None
     """The token of the cluster whose certificates are on this computer."""
 
 
-def backup_schedule(session: Session, consent: Consent, wanted: ScheduleRequest) -> Plan:
+def backup_schedule(session: Session, consent: Consent, request: ScheduleRequest) -> Plan:
     """Install or change the schedule. It is done once the schedule has taken a backup."""
-    seen = observe(session)
-    todo = plan(session.cluster, seen, wanted)
-    if not todo or not carry_out(session, consent, todo, seen.now):
-        return todo
-    refuse_unfinished(plan(session.cluster, observe(session), wanted))
-    return todo
+    observed = observe(session)
+    planned = plan(session.cluster, observed, request)
+    if not planned or not carry_out(session, consent, planned, observed.state):
+        return planned
+    refuse_unfinished(plan(session.cluster, observe(session), request))
+    return planned
 
 
-def refuse_unfinished(left: Plan) -> None:
+def refuse_unfinished(remaining: Plan) -> None:
     """Fail if the plan from a new observation still has steps."""
-    if left:
+    if remaining:
         raise Failed(
             "the backup schedule is not fully working",
             "see `backup.schedule --show`, then run the task again",
-            left.by_host,
+            remaining.by_host,
         )
 
 
 def remove(session: Session, consent: Consent) -> Plan:
     """Remove the schedule from all nodes. The backups stay."""
-    seen = observe(session)
-    if todo := plan_removal(session.cluster, seen):
-        carry_out(session, consent, todo, seen.now)
-    return todo
+    observed = observe(session)
+    if planned := plan_removal(session.cluster, observed):
+        carry_out(session, consent, planned, observed.state)
+    return planned
 
 
 def paths(cluster: ClusterSpec) -> tuple[str, ...]:
@@ -121,10 +125,12 @@ def paths(cluster: ClusterSpec) -> tuple[str, ...]:
 def observe(session: Session) -> ScheduleState:
     """Observe the members, the schedule's files and the backups."""
     cluster = session.cluster
-    held = session.certs.held()
+    certificates = session.certs.held()
     state = settled(session, {node.name: paths(cluster) for node in cluster.nodes})
-    refuse_other_store(cluster, held, state)
-    return ScheduleState(state, nodes(session), datetime.now(UTC), held.token if held else None)
+    refuse_other_store(cluster, certificates, state)
+    return ScheduleState(
+        state, nodes(session), datetime.now(UTC), certificates.token if certificates else None
+    )
 
 
 def nodes(session: Session) -> dict[str, OnNode]:
@@ -132,47 +138,52 @@ def nodes(session: Session) -> dict[str, OnNode]:
     return session.fleet.each(lambda host: look(session.cluster, host), doing="list backups")
 
 
-def plan(cluster: ClusterSpec, seen: ScheduleState, wanted: ScheduleRequest) -> Plan:
+def plan(cluster: ClusterSpec, observed: ScheduleState, request: ScheduleRequest) -> Plan:
     """Install what is missing or differs, and take a backup if none is recent enough or a node's last run failed."""
-    able = {name: host for name, host in seen.now.hosts.items() if _has_member(cluster, host, seen)}
-    if not able:
+    member_hosts = {
+        name: host for name, host in observed.state.hosts.items() if _has_member(cluster, host, observed)
+    }
+    if not member_hosts:
         raise Refused(
             f"no reachable node of {cluster.name} has a member; nothing was changed", "run `deploy` first"
         )
-    _refuse_undeployed(cluster, able)
-    desired = wanted.over(_had(seen, able))
+    _refuse_undeployed(cluster, member_hosts)
+    desired = request.over(_installed_schedule(observed, member_hosts))
     install = tuple(
-        step for name, host in able.items() for step in _installing(cluster, desired, host, seen.kept[name])
+        step
+        for name, host in member_hosts.items()
+        for step in _install_steps(cluster, desired, host, observed.kept[name])
     )
     # An unreachable node may have the newest backup, and it may be its turn. A removed node's backups do not count.
-    staying = {name: seen.kept[name] for name in able}
-    late = is_late(staying, desired, seen.at) and not seen.now.unreachable.keys() & set(desired.nodes)
-    serving = [name for name, host in able.items() if host.health.serves_reads]
-    due = late or any(seen.kept[name].failed for name in serving)
-    take = tuple(TakeBackup(name) for name in serving if due)
+    staying = {name: observed.kept[name] for name in member_hosts}
+    all_reachable = observed.state.unreachable.keys().isdisjoint(desired.nodes)
+    late = is_late(staying, desired, observed.at) and all_reachable
+    serving = [name for name, host in member_hosts.items() if host.health.serves_reads]
+    due = late or any(observed.kept[name].failed for name in serving)
+    take = tuple(TakeBackup(name) for name in serving) if due else ()
     stages = (
         Stage("Install the schedule", install),
         Stage("Take a backup on the node whose turn it is", take),
     )
-    left_out = tuple(name for node in cluster.nodes if (name := node.name) not in able)
+    left_out = tuple(node.name for node in cluster.nodes if node.name not in member_hosts)
     return Plan(
         f"schedule backups of {cluster.name}: {describe(desired)}",
         tuple(stage for stage in stages if stage.steps),
-        tuple(_left_out(left_out, seen.now)),
+        tuple(_left_out_notes(left_out, observed.state)),
         left_out=left_out,
-        incomplete=any(name in seen.now.hosts for name in left_out),
+        incomplete=any(name in observed.state.hosts for name in left_out),
     )
 
 
-def _has_member(cluster: ClusterSpec, host: HostState, seen: ScheduleState) -> bool:
-    return host.installed is not None and may_change(cluster, host, seen.token)
+def _has_member(cluster: ClusterSpec, host: HostState, observed: ScheduleState) -> bool:
+    return host.installed is not None and may_change(cluster, host, observed.token)
 
 
-def _refuse_undeployed(cluster: ClusterSpec, able: Mapping[str, HostState]) -> None:
-    """A schedule for a new `user` or `paths.bin` would fail until `deploy` has applied them."""
+def _refuse_undeployed(cluster: ClusterSpec, member_hosts: Mapping[str, HostState]) -> None:
+    """Refuse until `deploy` has applied a new `user` or `paths.bin`: the schedule would fail."""
     wrapper = f"{cluster.paths.etcdctl}.sh"
     behind = {}
-    for name, host in able.items():
+    for name, host in member_hosts.items():
         settings = host.paths.get(cluster.paths.etcdctl_env)
         if wrapper not in host.paths or settings is None or settings.group != cluster.user:
             behind[name] = f"the user {cluster.user} cannot use {wrapper} yet"
@@ -180,35 +191,37 @@ def _refuse_undeployed(cluster: ClusterSpec, able: Mapping[str, HostState]) -> N
         raise Refused("not every host is deployed as the inventory says", "run `deploy` first", behind)
 
 
-def _had(seen: ScheduleState, able: Mapping[str, HostState]) -> Schedule:
+def _installed_schedule(observed: ScheduleState, member_hosts: Mapping[str, HostState]) -> Schedule:
     """Return the schedule that most nodes have, or the default, with the nodes that can take turns.
 
     A node that was unreachable for a while may have an old schedule. A node that is unreachable now keeps its turns if it
     had a schedule and is still a member; without a schedule it would miss them.
     """
-    had = usual(seen.kept)
-    lost = seen.now.unreachable.keys() & set(had.nodes if had else ())
-    if seen.now.voters:
-        lost &= {member.name for member in seen.now.voters}
-    names = tuple(sorted({*able, *lost}))
-    return replace(had, nodes=names) if had else Schedule(names)
+    installed = usual(observed.kept)
+    unreachable = observed.state.unreachable.keys() & set(installed.nodes if installed else ())
+    if observed.state.voters:
+        unreachable &= {member.name for member in observed.state.voters}
+    names = tuple(sorted({*member_hosts, *unreachable}))
+    return replace(installed, nodes=names) if installed else Schedule(names)
 
 
-def usual(kept: Mapping[str, OnNode]) -> Schedule | None:
+def usual(reports: Mapping[str, OnNode]) -> Schedule | None:
     """Return the schedule that most nodes have; None where none has any."""
-    found = Counter(each.schedule for each in kept.values() if each.schedule).most_common(1)
-    return found[0][0] if found else None
+    counts = Counter(node.schedule for node in reports.values() if node.schedule)
+    return max(counts, key=lambda candidate: counts[candidate], default=None)
 
 
-def _installing(cluster: ClusterSpec, desired: Schedule, host: HostState, has: OnNode) -> Iterator[Step]:
-    """The units go last: they must never name a file that is not there yet."""
+def _install_steps(
+    cluster: ClusterSpec, desired: Schedule, host: HostState, report: OnNode
+) -> Iterator[Step]:
+    """Yield the steps that update one host. The units go last: they must never name a file that is not there yet."""
     script, *units = schedule.files(cluster, desired, host.node)
     yield from writing(host.node, host, [script], [schedule.directory(cluster)])
-    if differing(units, host) or not has.waits:
+    if differing(units, host) or not report.waits:
         yield timer_step(host.node, tuple(units), host)
 
 
-def _left_out(names: tuple[str, ...], state: ClusterState) -> Iterator[str]:
+def _left_out_notes(names: tuple[str, ...], state: ClusterState) -> Iterator[str]:
     for name in names:
         why = state.unreachable.get(
             name, "it has no member of this cluster; run the task again once it has one"
@@ -216,15 +229,15 @@ def _left_out(names: tuple[str, ...], state: ClusterState) -> Iterator[str]:
         yield f"{name} is skipped: {why}"
 
 
-def is_late(kept: Mapping[str, OnNode], desired: Schedule, at: datetime) -> bool:
+def is_late(reports: Mapping[str, OnNode], desired: Schedule, at: datetime) -> bool:
     """Whether no node has a backup that is recent enough."""
-    latest = newest(kept)
+    latest = newest(reports)
     return latest is None or at - latest > LATE * desired.every
 
 
-def newest(kept: Mapping[str, OnNode]) -> datetime | None:
+def newest(reports: Mapping[str, OnNode]) -> datetime | None:
     """Say when the newest backup on any node was taken."""
-    return max((each.taken_at for node in kept.values() for each in node.backups), default=None)
+    return max((backup.taken_at for node in reports.values() for backup in node.backups), default=None)
 
 
 def describe(desired: Schedule) -> str:
@@ -233,18 +246,21 @@ def describe(desired: Schedule) -> str:
     return f"one every {duration(desired.every)}; each node keeps {kept}"
 
 
-def plan_removal(cluster: ClusterSpec, seen: ScheduleState) -> Plan:
+def plan_removal(cluster: ClusterSpec, observed: ScheduleState) -> Plan:
     """Stop the timers, and remove whatever is left of the schedule."""
-    steps = tuple(
-        step for host in seen.now.hosts.values() if host.installed is None or may_change(cluster, host, seen.token)
-        for step in unschedule_steps(cluster, host)
-    )  # fmt: skip
-    lost = tuple(name for node in cluster.nodes if (name := node.name) in seen.now.unreachable)
+    steps: list[Step] = []
+    for host in observed.state.hosts.values():
+        if host.installed is None or may_change(cluster, host, observed.token):
+            steps += unschedule_steps(cluster, host)
+    unreachable = tuple(node.name for node in cluster.nodes if node.name in observed.state.unreachable)
+    notes = list(_left_out_notes(unreachable, observed.state))
+    if unreachable:
+        notes.append(_REMOVE_AGAIN)
     return Plan(
         f"remove the backup schedule of {cluster.name}",
-        (Stage("Remove the schedule", steps),) if steps else (),
-        (*_left_out(lost, seen.now), *([_REMOVE_AGAIN] if lost else [])),
-        left_out=lost,
+        (Stage("Remove the schedule", tuple(steps)),) if steps else (),
+        tuple(notes),
+        left_out=unreachable,
     )
 
 
@@ -261,7 +277,7 @@ class ScheduleReport:
 
     @property
     def schedule(self) -> Schedule | None:
-        """The one that is installed; None where there is none."""
+        """The installed schedule; None where there is none."""
         return usual(self.kept)
 
     @property
@@ -279,9 +295,9 @@ def show(session: Session, program: Path) -> ScheduleReport:
     """Read each node's backups, its last result, and when its timer fires next."""
     cluster = session.cluster
     answers = session.fleet.spread(session.fleet.hosts, lambda host: look(cluster, host))
-    kept, failed = answered(answers, "list backups")
-    lost = {name: bare(name, problem) for name, problem in {**session.unreachable, **failed}.items()}
-    return ScheduleReport(cluster.name, kept, lost, datetime.now(UTC), cron(cluster, program))
+    reports, failed = answered(answers, "list backups")
+    unreachable = {name: bare(name, problem) for name, problem in {**session.unreachable, **failed}.items()}
+    return ScheduleReport(cluster.name, reports, unreachable, datetime.now(UTC), cron(cluster, program))
 
 
 def cron(cluster: ClusterSpec, program: Path) -> str:
@@ -292,15 +308,16 @@ def cron(cluster: ClusterSpec, program: Path) -> str:
     cluster, because one computer may back up several. `%` is escaped, because cron reads it as the end of the line.
     """
     inventory = cluster.source.absolute()
-    hours = next(
-        (each for each in (24, 12, 8, 6, 4, 3, 2) if each * timedelta(hours=2) <= cluster.backup.max_age), 1
-    )
-    when = {24: "3", 1: "*"}.get(hours, f"*/{hours}")
+    short_enough = [
+        hours for hours in (2, 3, 4, 6, 8, 12, 24) if 2 * timedelta(hours=hours) <= cluster.backup.max_age
+    ]
+    hours = max(short_enough, default=1)
+    hour_field = {24: "3", 1: "*"}.get(hours, f"*/{hours}")
     with_pki = cluster.backup.encrypt and Store.beside(cluster).root.exists()
-    save, prune = (
-        shlex.join([str(program), *task, "-i", str(inventory)])
-        for task in (["backup", *(["--with-pki"] if with_pki else [])], ["backup.prune", "-y"])
-    )
+    flags = ["--with-pki"] if with_pki else []
+    save = shlex.join([str(program), "backup", *flags, "-i", str(inventory)])
+    prune = shlex.join([str(program), "backup.prune", "-y", "-i", str(inventory)])
     log = shlex.quote(str(inventory.with_name("backup.log")))
     minute = crc32(cluster.name.encode()) % 60
-    return f"{minute} {when} * * * " + f"{{ {save} && {prune}; }} >>{log} 2>&1".replace("%", r"\%")
+    command = f"{{ {save} && {prune}; }} >>{log} 2>&1".replace("%", r"\%")
+    return f"{minute} {hour_field} * * * {command}"

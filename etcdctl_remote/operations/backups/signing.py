@@ -13,7 +13,7 @@ from ...plan.events import BackedUp
 from ..session.session import Session
 
 
-def sign_and_record(session: Session, found: Manifest) -> Manifest:
+def sign_and_record(session: Session, manifest: Manifest) -> Manifest:
     """Sign the manifest, and record its checksum in the journal before the backup is stored.
 
     A backup that cannot be signed is still stored, with a warning. Then only this computer's journal proves its origin.
@@ -21,13 +21,13 @@ def sign_and_record(session: Session, found: Manifest) -> Manifest:
     try:
         store = session.certs.store()
         key = store.root / FILE
-        new = not key.exists()
-        found = signed(found, store.signer(needs_certificates=has_store(session.cluster)))
-        if new and not has_store(session.cluster):
+        key_is_new = not key.exists()
+        manifest = signed(manifest, store.signer(needs_certificates=has_store(session.cluster)))
+        if key_is_new and not has_store(session.cluster):
             session.ui.tell(
                 f"created {key}, which signs backups. Keep a copy, and give it to colleagues who take backups"
             )
-        elif new:
+        elif key_is_new:
             session.ui.tell(
                 f"created {key}, which signs backups from now on. Run `certs.backup`, and give the file to colleagues "
                 f"that have a copy of {store.root}"
@@ -35,8 +35,8 @@ def sign_and_record(session: Session, found: Manifest) -> Manifest:
     except Problem as problem:
         fix = f": {problem.hint}" if problem.hint else ""
         session.ui.tell(
-            f"{found.name} is not signed, so other computers cannot verify its origin: {problem.message}{fix}"
+            f"{manifest.name} is not signed, so other computers cannot verify its origin: {problem.message}{fix}"
         )
-        found = replace(found, pki_sha256="", signature="")
-    session.announce(BackedUp(found.name, found.stored_sha256, found.sum))
-    return found
+        manifest = replace(manifest, pki_sha256="", signature="")
+    session.announce(BackedUp(manifest.name, manifest.stored_sha256, manifest.sum))
+    return manifest

@@ -34,73 +34,80 @@ class Taken:
     agreement: Agreement | None = None
 
 
-def from_majority(doing: StageReporter, state: ClusterState, path: Path, node: str = "") -> Taken:
+def from_majority(reporter: StageReporter, state: ClusterState, path: Path, node: str = "") -> Taken:
     """Save a snapshot, then compare the members. If its member is not in their majority, save from one that is.
 
     The snapshot comes first, because the cluster may be failing.
     """
-    taken = from_member(doing, state, choose_member(state, node), path)
-    with doing.stage("compare the members"):
-        found = compare_for_backup(doing.session, state, taken.node, path)
-    if found.majority and taken.node not in found.majority:
+    taken = from_member(reporter, state, choose_member(state, node), path)
+    with reporter.stage("compare the members"):
+        comparison = compare_for_backup(reporter.session, state, taken.node, path)
+    if comparison.majority and taken.node not in comparison.majority:
         path.unlink()
-        doing.total += 1
-        taken = from_member(doing, state, min(found.majority, key=lambda name: name == state.leader), path)
-    return replace(taken, agreement=agreement(found, taken.node))
+        reporter.total += 1
+        followers = (name for name in comparison.majority if name != state.leader)
+        source = next(followers, comparison.majority[0])
+        taken = from_member(reporter, state, source, path)
+    return replace(taken, agreement=agreement(comparison, taken.node))
 
 
-def agreement(found: Comparison, node: str) -> Agreement:
+def agreement(comparison: Comparison, node: str) -> Agreement:
     """Say how far a comparison confirms the data of one member."""
-    same = next((tuple(sorted(group)) for group in found.groups if node in group), (node,))
-    others = tuple(name for name in found.compared if found.differs and name not in same)
-    if node in found.majority and len(same) > 1:
-        return Agreement(Confirmation.CONFIRMED, same, others)
-    if found.differs:
-        return Agreement(Confirmation.DISPUTED, same, others, found.summary)
-    return Agreement(Confirmation.NOT_COMPARED, same, why=found.why_skipped or f"{node} is the only member")
+    agreeing = next((tuple(sorted(group)) for group in comparison.groups if node in group), (node,))
+    others = tuple(name for name in comparison.compared if comparison.differs and name not in agreeing)
+    if node in comparison.majority and len(agreeing) > 1:
+        return Agreement(Confirmation.CONFIRMED, agreeing, others)
+    if comparison.differs:
+        return Agreement(Confirmation.DISPUTED, agreeing, others, comparison.summary)
+    return Agreement(
+        Confirmation.NOT_COMPARED, agreeing, why=comparison.why_skipped or f"{node} is the only member"
+    )
 
 
 def choose_member(state: ClusterState, node: str = "") -> str:
     """Choose the member to save from: the most up-to-date healthy voter, a follower if possible."""
     sound = {
-        m.name for m in quorum_view(state).members if m.voter and m.live and m.lag <= LAG and not m.corrupt
+        member.name
+        for member in quorum_view(state).members
+        if member.voter and member.live and member.lag <= LAG and not member.corrupt
     }
-    able = {
-        name: -state.apart(name)
+    lag_by_candidate = {
+        name: state.apart(name)
         for name, host in state.serving.items()
         if host.installed and host.endpoint and (name in sound or name == node)
     }
-    if node in able:
+    if node in lag_by_candidate:
         return node
     denied = [name for name in state.denied if node in ("", name)]
-    if denied and (node or not able):
+    if denied and (node or not lag_by_candidate):
         config = state.hosts[denied[0]].installed
         etcdctl = config.etcdctl if config else Layout().etcdctl
-        raise _denied(denied, {name: auth.denial(name, state.hosts[name]) for name in denied}, etcdctl)
-    if node or not able:
+        raise _auth_refusal(denied, {name: auth.denial(name, state.hosts[name]) for name in denied}, etcdctl)
+    if node or not lag_by_candidate:
+        who_cannot = f"{node} is unhealthy and cannot" if node else "no member can"
         raise Refused(
-            f"{f'{node} is unhealthy and cannot' if node else 'no member can'} provide a snapshot; nothing was saved",
+            f"{who_cannot} provide a snapshot; nothing was saved",
             "`status` shows why, and what to do",
         )
-    return max(able, key=lambda name: (name != state.leader, able[name], name))
+    return max(lag_by_candidate, key=lambda name: (name != state.leader, -lag_by_candidate[name], name))
 
 
-def _denied(nodes: Sequence[str], seen: Mapping[str, str], etcdctl: str) -> Refused:
+def _auth_refusal(nodes: Sequence[str], denials: Mapping[str, str], etcdctl: str) -> Refused:
     """Say whose certificate needs which role. A host that we do not manage has no `etcdctl`."""
     return Refused(
         "etcd auth is enabled, and only users with the role root may take a snapshot; nothing was saved",
         auth.advise_users(nodes, etcdctl) if etcdctl else auth.GIVE_PASSWORD,
-        seen if etcdctl else {},
+        denials if etcdctl else {},
     )
 
 
-def from_member(doing: StageReporter, state: ClusterState, node: str, path: Path) -> Taken:
+def from_member(reporter: StageReporter, state: ClusterState, node: str, path: Path) -> Taken:
     """Save the snapshot of a member that serves."""
-    session = doing.session
+    session = reporter.session
     config = state.installed[node]
     status = state.endpoints[node]
     refuse_full(path.parent, status.db_size)
-    with doing.stage("save a snapshot", node, status.db_size) as sent:
+    with reporter.stage("save a snapshot", node, status.db_size) as sent:
         try:
             sums = snapshot.fetch(session.fleet.hosts[node], config.client, path, sent, status.db_size)
         except snapshot.Incomplete as error:
@@ -108,7 +115,7 @@ def from_member(doing: StageReporter, state: ClusterState, node: str, path: Path
                 raise
             # The next backup may use another node.
             nodes = dict.fromkeys((node, *(each.name for each in session.cluster.nodes)))
-            seen = {node: f"{auth.user(node)} does not have that role ({denial[1]})"}
-            raise _denied(tuple(nodes), seen, config.etcdctl) from error
+            denials = {node: f"{auth.user(node)} does not have that role ({denial[1]})"}
+            raise _auth_refusal(tuple(nodes), denials, config.etcdctl) from error
     version = Version.leading(status.version) if status.version else session.cluster.version
     return Taken(node, status.cluster_id, status.member_id, version, sums)

@@ -38,7 +38,7 @@ class Survivor:
     last: str
     """The name of its log's last file."""
     written: datetime
-    """When that file was last written to."""
+    """When the log's last file was last written to."""
     size: int
     """Bytes of its database."""
 
@@ -54,8 +54,9 @@ class Survivor:
 
     def __str__(self) -> str:
         """Say where the log ends."""
+        term, _ = self.rank
         return (
-            f"term {self.rank[0]}, entry {self.tail.index} (known to be committed: {self.tail.state.commit}), "
+            f"term {term}, entry {self.tail.index} (known to be committed: {self.tail.state.commit}), "
             f"last written {self.written:%Y-%m-%d %H:%M:%S} UTC"
         )
 
@@ -65,7 +66,7 @@ def read_logs(session: Session, state: ClusterState) -> Mapping[str, Survivor]:
     holding = [name for name, host in state.hosts.items() if host.data is Data.MEMBER and host.installed]
     answers = session.fleet.spread(
         {name: session.fleet.hosts[name] for name in holding},
-        lambda host: _read(host, state.hosts[host.name]),
+        lambda host: _read_log(host, state.hosts[host.name]),
     )
     for name, answer in answers.items():
         if isinstance(answer, Exception):
@@ -79,13 +80,13 @@ def without_odd(
     """Keep the logs of a majority whose keys agree: they have every acknowledged write. Refused if keys are disputed."""
     # A copy of a member's directory on another host gets no second vote.
     by_member = {log.tail.member: log.node for log in sorted(logs.values(), key=lambda log: log.rank)}
-    found = compare_files(session, state, list(by_member.values()))
-    if found.majority:
-        if found.odd:
-            session.ui.tell(f"{found.summary}, and is not used")
-        return {name: logs[name] for name in found.majority}
-    if found.differs:
-        raise refusal(found)
+    comparison = compare_files(session, state, list(by_member.values()))
+    if comparison.majority:
+        if comparison.odd:
+            session.ui.tell(f"{comparison.summary}, and is not used")
+        return {name: logs[name] for name in comparison.majority}
+    if comparison.differs:
+        raise refusal(comparison)
     return logs
 
 
@@ -124,16 +125,22 @@ def snapshot_step(cluster: ClusterSpec, state: ClusterState, best: Survivor, int
     host = state.hosts[best.node]
     if host.installed is None:
         raise Refused(f"the etcd settings of {best.node} are unknown; nothing was changed", "see `status`")
-    places = host.installed.data, host.installed.wal
     programs = Layout.release(version_on(cluster, host), cluster.releases)
-    return SnapshotFromData(best.node, *places, programs, best.last, best.tail, into)
+    return SnapshotFromData(
+        best.node,
+        data=host.installed.data,
+        wal=host.installed.wal,
+        programs=programs,
+        last=best.last,
+        tail=best.tail,
+        into=into,
+    )
 
 
-def refuse_unread(state: ClusterState, found: Mapping[str, Survivor]) -> None:
+def refuse_unread(state: ClusterState, logs: Mapping[str, Survivor]) -> None:
     """Refuse to choose while a member's log could not be read: it may be the newest."""
-    if unread := [
-        name for name, host in state.hosts.items() if host.data is Data.MEMBER and name not in found
-    ]:
+    unread = [name for name, host in state.hosts.items() if host.data is Data.MEMBER and name not in logs]
+    if unread:
         config = state.hosts[unread[0]].installed
         data = config.data if config else "DATA"
         raise Refused(
@@ -144,28 +151,28 @@ def refuse_unread(state: ClusterState, found: Mapping[str, Survivor]) -> None:
         )
 
 
-def same_cluster(found: Mapping[str, Survivor], one: Survivor) -> dict[str, Survivor]:
-    """Return the logs of the same cluster as `one`: only those can be compared."""
-    return {name: each for name, each in found.items() if each.tail.cluster == one.tail.cluster}
+def same_cluster(logs: Mapping[str, Survivor], survivor: Survivor) -> dict[str, Survivor]:
+    """Return the logs of the same cluster as `survivor`: only those can be compared."""
+    return {name: log for name, log in logs.items() if log.tail.cluster == survivor.tail.cluster}
 
 
-def refuse_mixed(cluster: ClusterSpec, found: Mapping[str, Survivor]) -> None:
+def refuse_mixed(cluster: ClusterSpec, logs: Mapping[str, Survivor]) -> None:
     """Refuse to choose among several clusters: a rebuilt cluster starts at a low term, but has the newer writes.
 
     A host that was down during the rebuild comes back with a log of the old cluster, and that log may rank higher.
     """
-    clusters = {one.tail.cluster: same_cluster(found, one) for one in found.values()}
+    clusters = {log.tail.cluster: same_cluster(logs, log) for log in logs.values()}
     if len(clusters) < 2:
         return
-    most = sorted(clusters.values(), key=len, reverse=True)
-    best = [furthest(each).node for each in most]
+    largest_first = sorted(clusters.values(), key=len, reverse=True)
+    best = [furthest(cluster_logs).node for cluster_logs in largest_first]
     fixes = [f"`recover --node {node} --confirm {cluster.name}` uses the data of {node}" for node in best]
     raise Refused(
         f"the hosts have data of {len(clusters)} different clusters named {cluster.name}, and it is not clear which was "
         "in use last; nothing was changed",
         f"choose a node of the cluster that was in use last: {', '.join(fixes)}. The data of the other nodes is moved "
         f"aside, and `restore --undo --confirm {cluster.name}` brings it back",
-        {name: f"has a member of cluster {one.tail.cluster:x}: {one}" for name, one in found.items()},
+        {name: f"has a member of cluster {log.tail.cluster:x}: {log}" for name, log in logs.items()},
     )
 
 
@@ -173,19 +180,20 @@ class _EndOfLog(Exception):
     """The rest of a file is empty."""
 
 
-def _read(host: Host, state: HostState) -> Survivor:
+def _read_log(host: Host, state: HostState) -> Survivor:
     """Read the last file of a log. If it has no entry yet, also read the file before it."""
-    places = (state.installed.data, state.installed.wal) if state.installed else ("", "")
-    last = _file(host, places, 0)
+    data_dir = state.installed.data if state.installed else ""
+    wal_dir = state.installed.wal if state.installed else ""
+    last = _read_log_file(host, data_dir, wal_dir, back=0)
     if last is None:
-        raise Failed(f"{host.name}: there is no log in {places[1] or places[0]}", "check that directory")
-    before = None if last.tail.entries else _file(host, places, 1)
+        raise Failed(f"{host.name}: there is no log in {wal_dir or data_dir}", "check that directory")
+    before = None if last.tail.entries else _read_log_file(host, data_dir, wal_dir, back=1)
     return replace(last, tail=last.tail.after(before.tail)) if before else last
 
 
-def _file(host: Host, places: tuple[str, str], back: int) -> Survivor | None:
+def _read_log_file(host: Host, data_dir: str, wal_dir: str, back: int) -> Survivor | None:
     """Read the log file that is `back` files before the last; None if there is no such file."""
-    log = Layout(data=places[0], wal=places[1]).log
+    log = Layout(data=data_dir, wal=wal_dir).log
     head = bytearray()
     reading = Reading()
     errors = ErrorTail()
@@ -205,7 +213,7 @@ def _file(host: Host, places: tuple[str, str], back: int) -> Survivor | None:
 
     command = Command(
         scripts.load("restore/send_log"),
-        (*places, str(back)),
+        (data_dir, wal_dir, str(back)),
         about=f"read the end of the log in {log}",
         writes=False,
     )
@@ -217,8 +225,8 @@ def _file(host: Host, places: tuple[str, str], back: int) -> Survivor | None:
     if not head:
         return None
     try:
-        times, name = head.decode("ascii").splitlines()
-        written, size = map(digits, times.split())
+        time_and_size, name = head.decode("ascii").splitlines()
+        written, size = map(digits, time_and_size.split())
         when = datetime.fromtimestamp(written, UTC)
     except (ValueError, OverflowError, OSError) as error:
         raise Failed(

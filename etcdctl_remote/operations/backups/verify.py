@@ -53,7 +53,7 @@ class Verification:
     @property
     def ok(self) -> bool:
         """Whether all that was asked for could be restored."""
-        return not self.silent and not any(each.problem for each in self.backups)
+        return not self.silent and not any(backup.problem for backup in self.backups)
 
 
 def verify(
@@ -62,23 +62,27 @@ def verify(
     """Check and test-restore the newest backup of each store, or the named one, or all of them."""
     state = settled(session, within=SHORT_SETTLE) if session.fleet.hosts else ClusterState({})
     run = _Run(session, state, read_provenance(session.cluster), folder)
-    found: list[tuple[BackupStore, Manifest]] = []
+    chosen: list[tuple[BackupStore, Manifest]] = []
     silent: list[Problem] = []
     for store in stores:
         try:
-            found += [(store, each) for each in run.choose(store, name, everything=everything)]
+            chosen += [(store, backup) for backup in run.choose(store, name, everything=everything)]
         except Problem as problem:
             silent.append(problem)
-    if not found and silent:
+    if not chosen and silent:
         raise silent[0]
-    if not found:
+    if not chosen:
+        missing = name or f"a backup of {session.cluster.name}"
         raise UsageError(
-            f"no backup location has {name or f'a backup of {session.cluster.name}'}",
+            f"no backup location has {missing}",
             "`backup.list` shows the available backups",
         )
-    doing = StageReporter(session, len(found))
-    verified = tuple(run.record(known, store, run.drill(known, store, doing)) for store, known in found)
-    return Verification(verified, tuple(problem.message for problem in silent))
+    reporter = StageReporter(session, len(chosen))
+    verified = []
+    for store, manifest in chosen:
+        result = run.drill(manifest, store, reporter)
+        verified.append(run.record(manifest, store, result))
+    return Verification(tuple(verified), tuple(problem.message for problem in silent))
 
 
 @dataclass(frozen=True)
@@ -86,82 +90,86 @@ class _Run:
     """What the verification of each backup works with."""
 
     session: Session
-    now: ClusterState
-    by: Provenance
+    state: ClusterState
+    provenance: Provenance
     folder: Path
 
     def choose(self, store: BackupStore, name: str, *, everything: bool) -> Sequence[Manifest]:
         """List the backups to verify, newest first. By default the newest proven one is preferred to an unproven one."""
-        listing = look(store, self.session.cluster.name, self.by)
-        there = listing.manifests
+        listing = look(store, self.session.cluster.name, self.provenance)
+        backups = listing.manifests
         if name in listing.unknown:
             raise Refused(
                 f"{store.url}: {name} is not a valid backup: {listing.unknown[name]}",
                 "choose another backup from `backup.list`",
             )
         if name:
-            return [each for each in there if each.name == name]
-        for line in some(
-            f"{store.url}: {other} was skipped: {why}" for other, why in listing.unknown.items()
-        ):
+            return [backup for backup in backups if backup.name == name]
+        skipped = (f"{store.url}: {other} was skipped: {why}" for other, why in listing.unknown.items())
+        for line in some(skipped):
             self.session.ui.tell(line)
         if everything:
-            return there
+            return backups
         dated = newest_first(
-            (each for each in there if not each.ahead(datetime.now(UTC))),
-            self.by.unproven(listing.doubts),
-            self.by.made,
+            (backup for backup in backups if not backup.ahead(datetime.now(UTC))),
+            self.provenance.unproven(listing.doubts),
+            self.provenance.made,
         )
-        return [each for each in dated if each.name not in listing.doubts][:1] or dated[:1] or there[:1]
+        proven = [backup for backup in dated if backup.name not in listing.doubts]
+        candidates = proven or dated or backups
+        return candidates[:1]
 
-    def drill(self, known: Manifest, store: BackupStore, doing: StageReporter) -> Verified:
+    def drill(self, manifest: Manifest, store: BackupStore, reporter: StageReporter) -> Verified:
         """Test-restore one backup. Damage is recorded in its manifest; any other failure is only reported."""
         at = datetime.now(UTC).replace(microsecond=0)
         try:
-            site = self._site(Version.leading(known.version))
-            with doing.stage(
-                f"test restore of {known.name} from {store.url}", site.place, known.stored_size
+            site = self._site(Version.leading(manifest.version))
+            with reporter.stage(
+                f"test restore of {manifest.name} from {store.url}", site.place, manifest.stored_size
             ) as sent:
-                restored = self._fetch_and_restore(site, known, store, sent)
+                restored = self._fetch_and_restore(site, manifest, store, sent)
         except (Damaged, Unrestorable) as error:
             drill = Drill(at, LAPTOP, ok=False, seconds=0.0, said=error.message)
-            return Verified(known.after(drill), store.url, Coded("backup-damaged", error.message))
+            return Verified(manifest.after(drill), store.url, Coded("backup-damaged", error.message))
         except Problem as error:
-            return Verified(known, store.url, Coded("backup-untested", error.message))
+            return Verified(manifest, store.url, Coded("backup-untested", error.message))
         drill = Drill(at, restored.where, ok=True, seconds=restored.seconds)
-        return Verified(replace(known, content=restored.content).after(drill), store.url)
+        return Verified(replace(manifest, content=restored.content).after(drill), store.url)
 
-    def record(self, before: Manifest, store: BackupStore, found: Verified) -> Verified:
+    def record(self, before: Manifest, store: BackupStore, result: Verified) -> Verified:
         """Store the new manifest; it is signed only if the backup's origin was proven before."""
-        doubt = self.by.doubt(before)
-        known = found.manifest
-        found = replace(found, doubt=doubt)
-        if known == before:
-            return found
+        doubt = self.provenance.doubt(before)
+        manifest = result.manifest
+        result = replace(result, doubt=doubt)
+        if manifest == before:
+            return result
         try:
-            if doubt and known.signature:
+            if doubt and manifest.signature:
                 raise Refused(doubt)
-            known = known if doubt else sign_and_record(self.session, known)
-            note(store, known)
+            if not doubt:
+                manifest = sign_and_record(self.session, manifest)
+            note(store, manifest)
         except Problem as error:
             self.session.ui.tell(
-                f"{store.url}: the manifest of {known.name} was not updated: {error.message}"
+                f"{store.url}: the manifest of {manifest.name} was not updated: {error.message}"
             )
-        return replace(found, manifest=known)
+        return replace(result, manifest=manifest)
 
     def _site(self, saved_by: Version) -> DrillSite:
-        """Restore with the version that saved it, or with the cluster's if that version is gone."""
-        site = DrillSite(self.session, self.now, saved_by)
+        """Choose the version that saved a backup, or the cluster's if that version is gone."""
+        site = DrillSite(self.session, self.state, saved_by)
         return site if site.possible else replace(site, version=max(saved_by, self.session.cluster.version))
 
     def _fetch_and_restore(
-        self, site: DrillSite, known: Manifest, store: BackupStore, sent: Sent
+        self, site: DrillSite, manifest: Manifest, store: BackupStore, sent: Sent
     ) -> Restored:
-        with TemporaryDirectory(dir=self.folder) as own:
-            source = Fetcher(self.session.cluster, (store,), Path(own), sent).take(known.name)
-            if source.manifest != known:  # otherwise the result would be signed into a different manifest
+        with TemporaryDirectory(dir=self.folder) as folder:
+            source = Fetcher(self.session.cluster, (store,), Path(folder), sent).take(manifest.name)
+            if source.manifest != manifest:  # otherwise the result would be signed into a different manifest
                 raise Refused("its manifest changed during the check; run the task again")
-            found = site.restore(source.path, lambda size: None)
-        if known.content and known.content != found.content:
-            raise Damaged(f"it holds {describe(found.content)}, but should hold {describe(known.content)}")
-        return found
+            restored = site.restore(source.path, lambda size: None)
+        if manifest.content and manifest.content != restored.content:
+            raise Damaged(
+                f"it holds {describe(restored.content)}, but should hold {describe(manifest.content)}"
+            )
+        return restored

@@ -29,42 +29,47 @@ def with_schedule(operation: Operation) -> Operation:
     def run(session: Session, consent: Consent) -> Plan:
         before: dict[str, OnNode] = {}
 
-        def forecast(own: Plan) -> Plan:
+        def forecast(task_plan: Plan) -> Plan:
             if not any(host.scheduled for host in session.contact.listening.values()):
                 return Plan("")
             try:
                 before.update(schedule.nodes(session))
-                return Plan("", notes=(AFTERWARDS,)) if own else _update(session, before)
+                return Plan("", notes=(AFTERWARDS,)) if task_plan else _plan_update(session, before)
             except Problem as problem:
                 return _not_updated(problem)
 
         sequel = Sequel(consent, forecast)
-        own = operation(session, sequel.consent)
-        todo = sequel.after(own)
-        if consent.dry_run or not (before and todo):
-            return todo
-        ready = announced(sequel.confirmed(session, own), WriteFiles, InstallTimer, TakeBackup)
+        task_plan = operation(session, sequel.consent)
+        whole_plan = sequel.after(task_plan)
+        if consent.dry_run or not (before and whole_plan):
+            return whole_plan
+        confirmed_session = announced(
+            sequel.confirmed(session, task_plan), WriteFiles, InstallTimer, TakeBackup
+        )
         try:
-            if update := _update(session, before):
-                ready.execute(update)
-                schedule.refuse_unfinished(_update(session, before))
+            if update := _plan_update(session, before):
+                confirmed_session.execute(update)
+                schedule.refuse_unfinished(_plan_update(session, before))
         except Problem as problem:
-            return todo.then(_not_updated(problem))
-        return todo
+            return whole_plan.then(_not_updated(problem))
+        return whole_plan
 
     return run
 
 
-def _update(session: Session, before: Mapping[str, OnNode]) -> Plan:
-    """Plan the schedule from `before`, whose hosts the task may have removed. A late backup alone is no drift."""
-    had = schedule.usual(before)
-    if had is None:
+def _plan_update(session: Session, before: Mapping[str, OnNode]) -> Plan:
+    """Plan the schedule that the nodes had `before` the task, which may have removed those nodes.
+
+    The plan is empty if nothing but a backup is due.
+    """
+    installed = schedule.usual(before)
+    if installed is None:
         return Plan("")
-    same = schedule.ScheduleRequest(had.every, had.keep, had.days, had.max_size)
-    todo = schedule.plan(session.cluster, schedule.observe(session), same)
-    if all(isinstance(step, TakeBackup) for step in todo.steps):
+    request = schedule.ScheduleRequest(installed.every, installed.keep, installed.days, installed.max_size)
+    plan = schedule.plan(session.cluster, schedule.observe(session), request)
+    if all(isinstance(step, TakeBackup) for step in plan.steps):
         return Plan("")
-    return Plan(f"update the backup schedule of {session.cluster.name}", todo.stages)
+    return Plan(f"update the backup schedule of {session.cluster.name}", plan.stages)
 
 
 def _not_updated(problem: Problem) -> Plan:

@@ -1,7 +1,8 @@
 """Save what the best member has, when there is no quorum. The member may run or not, and stays as it is.
 
 Its last writes are only in its log. So, as in `recover`, a temporary etcd applies the log to a copy of the data. Where that
-fails, for example on a full disk, the database file alone is saved. So it is on a host that we do not manage.
+fails, for example on a full disk, the database file alone is saved. On a host that we do not manage, only the
+database file is ever saved.
 """
 
 from __future__ import annotations
@@ -38,12 +39,12 @@ class AllDamaged(Refused):
 def from_remains(
     session: Session, state: ClusterState, path: Path, request: SalvageRequest, *, with_log: bool
 ) -> Taken:
-    """Salvage if all members are known to be damaged, or turn out to be."""
+    """Save the best member's data. Salvage it if all members are known to be damaged, or turn out to be."""
     if not needs_salvage(state, request.node):
         with suppress(AllDamaged):
             return from_best_member(session, state, path, request.node, with_log=with_log)
     try:
-        return _salvaged(session, state, path, request)
+        return _salvage(session, state, path, request)
     except NothingTrue:
         raise
     except Problem as problem:
@@ -51,16 +52,21 @@ def from_remains(
         return from_best_member(session, state, path, request.node, with_log=False)
 
 
-def _salvaged(session: Session, state: ClusterState, path: Path, request: SalvageRequest) -> Taken:
+def _salvage(session: Session, state: ClusterState, path: Path, request: SalvageRequest) -> Taken:
     with work_folder() as folder:
         member = salvage_best_member(session, state, folder, request)
         member.result.path.replace(path)
     why = (
         f"{member.result.amount} were salvaged from the damaged files of {member.node}. {member.result.loss}"
     )
-    agreed = Agreement(Confirmation.UNCONFIRMED, (member.node,), why=why)
+    unconfirmed = Agreement(Confirmation.UNCONFIRMED, (member.node,), why=why)
     return Taken(
-        member.node, member.cluster_id, member.member_id, member.version, snapshot.read(path), agreed
+        member.node,
+        cluster_id=member.cluster_id,
+        member_id=member.member_id,
+        version=member.version,
+        sums=snapshot.read(path),
+        agreement=unconfirmed,
     )
 
 
@@ -77,15 +83,18 @@ def from_best_member(
     logs = read_logs(session, state)
     failed = dict(state.unreachable)
     _refuse_several_clusters(logs)
-    found = compare_files(session, state, state.hosts)
+    comparison = compare_files(session, state, state.hosts)
 
     def rank(name: str) -> tuple[bool, tuple[int, int]]:
-        return name not in found.odd, logs[name].rank if name in logs else (0, 0)
+        log_rank = logs[name].rank if name in logs else (0, 0)
+        return name not in comparison.odd, log_rank
 
     damaged = set()
     for name in sorted(state.hosts, key=rank, reverse=True):
         try:
-            return _save(session, state, name, logs.get(name), path, found, with_log=with_log)
+            return _save(
+                session, state, name, log=logs.get(name), path=path, comparison=comparison, with_log=with_log
+            )
         except (Failed, Unreachable) as problem:
             failed[name] = bare(name, problem)
             if isinstance(problem, Unreadable):
@@ -95,8 +104,9 @@ def from_best_member(
             failed[name] = f"its database is damaged: {error}"
         session.ui.tell(f"the data of {name} could not be saved: {failed[name]}")
     refusal = AllDamaged if damaged and damaged == state.hosts.keys() else Refused
+    who_cannot = f"{node} cannot" if node else "no member can"
     raise refusal(
-        f"{f'{node} cannot' if node else 'no member can'} provide a snapshot; nothing was saved",
+        f"{who_cannot} provide a snapshot; nothing was saved",
         "`status` shows why, and what to do",
         failed,
     )
@@ -108,27 +118,33 @@ def _save(
     node: str,
     log: Survivor | None,
     path: Path,
-    found: Comparison,
+    comparison: Comparison,
     *,
     with_log: bool,
 ) -> Taken:
     cluster = session.cluster
     host = state.hosts[node]
-    if log and with_log and _save_with_log(session, state, log, path):
+    if log and with_log and _try_save_with_log(session, state, log, path):
         extent = f"what {node} had received by {log.written:%Y-%m-%d %H:%M:%S} UTC"
     else:
         snapshot.fetch_file(session.fleet.hosts[node], state.installed[node].data, path, lambda size: None)
         extent = f"the database file of {node}, up to revision {History.read(node, path).last}"
     why = f"there was no quorum, so it has only {extent}, and may lack acknowledged writes"
-    if found.differs:
-        why += f"; also, {found.summary}: see `compare`"
-    agreed = replace(agreement(found, node), verdict=Confirmation.UNCONFIRMED, why=why)
-    ids = (log.tail.cluster, log.tail.member) if log else (0, 0)
+    if comparison.differs:
+        why += f"; also, {comparison.summary}: see `compare`"
+    unconfirmed = replace(agreement(comparison, node), verdict=Confirmation.UNCONFIRMED, why=why)
     version = version_of(cluster.paths.etcd, host) or cluster.version
-    return Taken(node, *ids, version, snapshot.read(path), agreed)
+    return Taken(
+        node,
+        cluster_id=log.tail.cluster if log else 0,
+        member_id=log.tail.member if log else 0,
+        version=version,
+        sums=snapshot.read(path),
+        agreement=unconfirmed,
+    )
 
 
-def _save_with_log(session: Session, state: ClusterState, log: Survivor, path: Path) -> bool:
+def _try_save_with_log(session: Session, state: ClusterState, log: Survivor, path: Path) -> bool:
     # `backup` takes no lock, so its copy must not be where a restore works.
     step = replace(snapshot_step(session.cluster, state, log, path), copy="member/backup.new")
     try:
@@ -142,7 +158,7 @@ def _save_with_log(session: Session, state: ClusterState, log: Survivor, path: P
 
 
 def _refuse_several_clusters(logs: Mapping[str, Survivor]) -> None:
-    """A host that was down during a restore has the old cluster's log, and that may be the longest."""
+    """Refuse logs of several clusters: a host that missed a restore has the old log, which may rank highest."""
     if len({log.tail.cluster for log in logs.values()}) > 1:
         raise Refused(
             "there is no quorum, and the hosts have data of different clusters; nothing was saved",
