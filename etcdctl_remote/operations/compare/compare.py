@@ -18,21 +18,22 @@ from .hashes import by_hashes
 
 def compare(session: Session, state: ClusterState) -> Comparison:
     """Compare every member that has data, running or not, and find the first keys that differ."""
-    found = compare_hashes(session, state)
+    comparison = compare_hashes(session, state)
     stopped = _stopped(state)
-    if found.differs or stopped or not found.serving.isdisjoint(found.skipped):
+    serving_without_hash = comparison.serving.intersection(comparison.skipped)
+    if comparison.differs or stopped or serving_without_hash:
         with work_folder() as folder:
-            return Databases(session, state, folder, {}).complete(found, stopped)
-    return found
+            return Databases(session, state, folder, saved={}).complete(comparison, stopped)
+    return comparison
 
 
 def compare_serving(session: Session, state: ClusterState) -> Comparison:
     """Compare only the members that serve, and download no database if their hashes are enough."""
-    found = compare_hashes(session, state)
-    if found.serving.isdisjoint(found.skipped):
-        return found
+    comparison = compare_hashes(session, state)
+    if comparison.serving.isdisjoint(comparison.skipped):
+        return comparison
     with work_folder() as folder:
-        return Databases(session, state, folder, {}).complete(found, ())
+        return Databases(session, state, folder, saved={}).complete(comparison, stopped=())
 
 
 def compare_for_backup(session: Session, state: ClusterState, node: str, snapshot: Path) -> Comparison:
@@ -43,7 +44,7 @@ def compare_for_backup(session: Session, state: ClusterState, node: str, snapsho
     if unknown and not (comparison.majority and unknown <= optional):
         with work_folder() as folder:
             databases = Databases(session, state, folder, saved={node: snapshot}, optional=optional)
-            comparison = databases.complete(comparison, ())
+            comparison = databases.complete(comparison, stopped=())
     if comparison.majority:
         for name in sorted(optional.intersection(comparison.skipped)):
             session.ui.tell(
@@ -55,12 +56,12 @@ def compare_for_backup(session: Session, state: ClusterState, node: str, snapsho
 
 def compare_files(session: Session, state: ClusterState, names: Collection[str]) -> Comparison:
     """Compare the database files in the data directories of these nodes, whatever etcd runs there."""
-    found = Comparison(session.cluster.name, state.size(len(session.cluster.nodes)))
+    comparison = Comparison(session.cluster.name, state.size(len(session.cluster.nodes)))
     if len(names) < 2:
-        return found
+        return comparison
     files = ClusterState({name: HostState(name, installed=state.installed[name]) for name in names})
     with work_folder() as folder:
-        return Databases(session, files, folder, {}).complete(found, sorted(names))
+        return Databases(session, files, folder, saved={}).complete(comparison, sorted(names))
 
 
 def compare_hashes(session: Session, state: ClusterState) -> Comparison:
@@ -68,10 +69,13 @@ def compare_hashes(session: Session, state: ClusterState) -> Comparison:
     cluster = session.cluster
     serving = frozenset(name for name in _voters(state) if name in state.serving and name in state.endpoints)
     nodes = nodes_by_id(cluster, state)
-    members = [nodes[each.id].name if each.id in nodes else gate_name(state, each) for each in state.members]
-    others = (name for name in members or (node.name for node in cluster.nodes) if name not in serving)
+    members = [
+        nodes[member.id].name if member.id in nodes else gate_name(state, member) for member in state.members
+    ]
+    expected = members or [node.name for node in cluster.nodes]
+    others = (name for name in expected if name not in serving)
     skipped = {name: state.unreachable.get(name) or _why_not_asked(state.hosts.get(name)) for name in others}
-    found = Comparison(
+    comparison = Comparison(
         cluster.name,
         state.size(len(cluster.nodes)),
         state.leader,
@@ -80,14 +84,15 @@ def compare_hashes(session: Session, state: ClusterState) -> Comparison:
         wording=wording_of(cluster, state),
     )
     if len(serving) > 1:
-        return by_hashes(session, state, found)
-    return replace(found, groups=tuple((name,) for name in serving))
+        return by_hashes(session, state, comparison)
+    return replace(comparison, groups=tuple((name,) for name in serving))
 
 
 def _voters(state: ClusterState) -> list[str]:
     """Name the hosts that have a voter's data. A removed member has no vote, and a copy of a member no second one."""
     if not state.voters:
         return sorted(state.installed)
+    # Of two hosts with the same member, the one that serves comes last, and so wins.
     hosts = sorted((state.hosts[name] for name in state.installed), key=lambda host: host.health.serves_reads)
     by_id = {host.member_id or host.holds: host.node for host in hosts}
     return sorted(by_id[voter.id] for voter in state.voters if voter.id in by_id)

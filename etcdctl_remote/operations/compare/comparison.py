@@ -25,16 +25,16 @@ class Comparison:
     voters: int
     leader: str | None = None
     groups: tuple[Group, ...] = ()
-    """The largest first."""
+    """The groups of members that agree, the largest first."""
     revision: int = 0
-    """All members in `groups` were compared at least up to here."""
+    """All members in `groups` were compared at least up to this revision."""
     seen: Mapping[str, str] = field(default_factory=dict)
-    """What each of them was judged by."""
+    """What each compared member was judged by, such as its hash."""
     skipped: Mapping[str, str] = field(default_factory=dict)
-    """Why the other members were not compared."""
+    """The members that were not compared, and why."""
     serving: frozenset[str] = frozenset()
     keys: Mapping[str, tuple[Difference, ...]] = field(default_factory=dict)
-    """Where each further group first differs from the first, by its first node. Empty unless databases were read."""
+    """How each other group differs from the largest, by its first node. Empty unless databases were read."""
     wording: Wording = OURS
     spared: frozenset[str] = frozenset()
     """The serving members that were not asked for a hash, so that their writes do not wait."""
@@ -82,47 +82,51 @@ class Comparison:
         return "the members' data could not be compared"
 
 
-def advise(found: Comparison) -> str:
+def advise(comparison: Comparison) -> str:
     """Say how all members get the same data again."""
-    if not found.majority:
-        return _advise_decision(found)
-    sound = [name for name in found.majority if name in found.serving]
-    if len(sound) < quorum(found.voters):
-        source = (sound or found.majority)[0]
-        tie = (
-            "the running members are one against one. " if len(sound) == 1 and len(found.serving) == 2 else ""
-        )
+    if not comparison.majority:
+        return _advise_decision(comparison)
+    sound = [name for name in comparison.majority if name in comparison.serving]
+    if len(sound) < quorum(comparison.voters):
+        source = sound[0] if sound else comparison.majority[0]
+        is_tie = len(sound) == 1 and len(comparison.serving) == 2
+        tie = "the running members are one against one. " if is_tie else ""
+        stop_all = comparison.wording.say(Remedy.STOP_ALL, confirm=comparison.cluster)
         return (
-            f"{tie}{', '.join(found.odd)} cannot be replaced, because the others have no quorum, and etcd may "
+            f"{tie}{', '.join(comparison.odd)} cannot be replaced, because the others have no quorum, and etcd may "
             "not start beside a member that differs. To give every member "
-            f"the data of {source}, with an outage, {found.wording.say(Remedy.STOP_ALL, confirm=found.cluster)}, "
-            f"then {_recover(found, source)}"
+            f"the data of {source}, with an outage, {stop_all}, then {_recover_command(comparison, source)}"
         )
-    return advise_replacement(found, found.odd)
+    return advise_replacement(comparison, comparison.odd)
 
 
-def advise_replacement(found: Comparison, names: Group) -> str:
+def advise_replacement(comparison: Comparison, names: Group) -> str:
     """Say how these odd members get the data of a majority that serves."""
-    commands = [found.wording.say(Remedy.REPLACE, name, found.cluster) for name in names]
-    if len(found.odd) > 1 and found.leader in found.odd:  # a new member copies the leader's data
-        commands.insert(0, f"`move-leader --to {min(found.serving.intersection(found.majority))}`")
+    commands = [comparison.wording.say(Remedy.REPLACE, name, comparison.cluster) for name in names]
+    if len(comparison.odd) > 1 and comparison.leader in comparison.odd:
+        # A new member copies the leader's data.
+        commands.insert(0, f"`move-leader --to {min(comparison.serving.intersection(comparison.majority))}`")
     return f"run {', then '.join(commands)} to copy the data from the other members"
 
 
-def _advise_decision(found: Comparison) -> str:
-    sides = [group[0] for group in found.groups]
-    plain = (each for keys in found.keys.values() for each in keys if _PLAIN_KEY.fullmatch(each.key))
-    key = next((each.key.decode() for each in plain), "KEY")
-    reads = [found.wording.say(Remedy.READ_KEYS, name, keys=key) for name in sides if name in found.serving]
+def _advise_decision(comparison: Comparison) -> str:
+    sides = [group[0] for group in comparison.groups]
+    keys = (difference.key for differences in comparison.keys.values() for difference in differences)
+    key = next(filter(_PLAIN_KEY.fullmatch, keys), b"KEY").decode()
+    reads = [
+        comparison.wording.say(Remedy.READ_KEYS, name, keys=key)
+        for name in sides
+        if name in comparison.serving
+    ]
     checks = ["look for disk errors with `sudo dmesg` on their hosts"]
     if reads:
         checks.insert(0, f"check {' and '.join(reads)} against what your application expects")
     return (
         f"decide which data is right: {', and '.join(checks)}. Then give that data to every member, with an outage: "
-        f"{found.wording.say(Remedy.STOP_ALL, confirm=found.cluster)}, "
-        f"then either {' or '.join(_recover(found, name) for name in sides)}"
+        f"{comparison.wording.say(Remedy.STOP_ALL, confirm=comparison.cluster)}, "
+        f"then either {' or '.join(_recover_command(comparison, name) for name in sides)}"
     )
 
 
-def _recover(found: Comparison, node: str) -> str:
-    return f"`recover --node {node} --confirm {found.cluster}`"
+def _recover_command(comparison: Comparison, node: str) -> str:
+    return f"`recover --node {node} --confirm {comparison.cluster}`"

@@ -29,10 +29,10 @@ class Databases:
     """Downloads the members' databases into a private folder, and sorts the members into groups."""
 
     session: Session
-    now: ClusterState
+    state: ClusterState
     folder: Path
     saved: Mapping[str, Path]
-    """Snapshots that were taken after `now`, by node. They need no second download."""
+    """Snapshots that were taken after `state` was observed, by node. They need no second download."""
     optional: frozenset[str] = frozenset()
     """The nodes that are left out once a majority agrees."""
     _groups: dict[History, list[str]] = field(default_factory=dict)
@@ -59,7 +59,7 @@ class Databases:
         """Sort nodes so that few databases are downloaded, and that of the leader only if needed."""
         return sorted(
             names,
-            key=lambda name: (name not in self.saved, name in self.optional, name == self.now.leader, name),
+            key=lambda name: (name not in self.saved, name in self.optional, name == self.state.leader, name),
         )
 
     def _still_needed(self, hashed: Comparison) -> Iterator[str]:
@@ -86,10 +86,10 @@ class Databases:
 
     def _download(self, name: str) -> Path:
         host = self.session.fleet.hosts[name]
-        config = self.now.installed[name]
+        config = self.state.installed[name]
         path = self.folder / name
         self.session.ui.tell(f"downloading the database of {name} to compare it")
-        if name in self.now.serving and (status := self.now.endpoints.get(name)):
+        if name in self.state.serving and (status := self.state.endpoints.get(name)):
             refuse_full(self.folder, status.db_size)
             with suppress(snapshot.Incomplete):  # under the alarm CORRUPT, only the file can be had
                 snapshot.fetch(host, config.client, path, lambda size: None, status.db_size)
@@ -113,30 +113,36 @@ class Databases:
         if history.node not in self.saved:
             history.path.unlink()
 
-    def _differences(self, one: History, other: History) -> Iterator[Difference]:
-        """A snapshot follows a linearizable read, so it must have every revision that the other member had before."""
-        pair = (one.node, other.node)
-        statuses = self.now.endpoints
-        current = all(name in self.now.serving and name in statuses for name in pair)
-        return differences(one, other, max(statuses[name].revision for name in pair) if current else 0)
+    def _differences(self, first: History, second: History) -> Iterator[Difference]:
+        """List what differs between two databases.
+
+        A snapshot follows a linearizable read, so it must have every revision that the other member had before.
+        """
+        pair = (first.node, second.node)
+        statuses = self.state.endpoints
+        both_serve = all(name in self.state.serving and name in statuses for name in pair)
+        reached = max(statuses[name].revision for name in pair) if both_serve else 0
+        return differences(first, second, reached)
 
     def _result(self, hashed: Comparison) -> Comparison:
-        order = sorted(self._groups, key=lambda each: len(self._groups[each]), reverse=True)
-        groups = [tuple(self._groups[each]) for each in order]
+        largest_first = sorted(self._groups, key=lambda history: len(self._groups[history]), reverse=True)
+        groups = [tuple(self._groups[history]) for history in largest_first]
         groups += [(name,) for name in self._damaged if name not in hashed.compared]
         compared = {name for group in groups for name in group}
-        read = {name: each.last for name, each in self._histories.items() if name in compared}
-        seen = {
-            name: f"{'snapshot' if name in hashed.serving else 'not serving; its file ends'} at revision {last}"
-            for name, last in read.items()
-        }
+        last_revisions = {name: history.last for name, history in self._histories.items() if name in compared}
+        evidence = {}
+        for name, last in last_revisions.items():
+            source = "snapshot" if name in hashed.serving else "not serving; its file ends"
+            evidence[name] = f"{source} at revision {last}"
+        skipped = {**hashed.skipped, **self._skipped}
+        keys = {}
+        for history in largest_first[1:]:
+            keys[history.node] = tuple(islice(self._differences(largest_first[0], history), SHOWN))
         return replace(
             hashed,
             groups=tuple(groups),
-            revision=min(filter(None, (hashed.revision, *read.values())), default=0),
-            seen={**seen, **hashed.seen, **self._damaged},
-            skipped={
-                name: why for name, why in {**hashed.skipped, **self._skipped}.items() if name not in compared
-            },
-            keys={each.node: tuple(islice(self._differences(order[0], each), SHOWN)) for each in order[1:]},
+            revision=min(filter(None, (hashed.revision, *last_revisions.values())), default=0),
+            seen={**evidence, **hashed.seen, **self._damaged},
+            skipped={name: why for name, why in skipped.items() if name not in compared},
+            keys=keys,
         )

@@ -22,7 +22,7 @@ NEWEST = 0
 ROUNDS = 3
 """How often the members are asked. A compaction between two answers spoils a round."""
 OVERRUN = 5.0
-"""Seconds for one answer that prove the estimate of the stall wrong. Snapshots then decide."""
+"""If one hash takes more seconds, the estimate of the stall was wrong. Snapshots then decide."""
 
 
 @dataclass(frozen=True)
@@ -34,10 +34,10 @@ class Hash:
     value: int
 
 
-def by_hashes(session: Session, state: ClusterState, found: Comparison) -> Comparison:
+def by_hashes(session: Session, state: ClusterState, comparison: Comparison) -> Comparison:
     """Group the serving members by their hashes. One that gives no comparable hash is skipped."""
     # The furthest member chooses the revision. One that has lost writes never reaches it, so it cannot pass.
-    names = sorted(found.serving, key=lambda name: (-state.endpoints[name].revision, name))
+    names = sorted(comparison.serving, key=lambda name: (-state.endpoints[name].revision, name))
     obstacles = {name: why for name in names if (why := prepare_hash(session.fleet.hosts[name], state))}
     names = [name for name in names if name not in obstacles]
     if len(names) == 1:
@@ -52,13 +52,14 @@ def by_hashes(session: Session, state: ClusterState, found: Comparison) -> Compa
     for name in sorted(hashes):
         groups.setdefault(hashes[name], []).append(name)
     return replace(
-        found,
+        comparison,
         groups=tuple(sorted(map(tuple, groups.values()), key=len, reverse=True)),
         revision=max((each.revision for each in groups), default=0),
         seen={
-            name: f"HashKV {one.value:08x} at revision {one.revision}" for name, one in sorted(hashes.items())
+            name: f"HashKV {answer.value:08x} at revision {answer.revision}"
+            for name, answer in sorted(hashes.items())
         },
-        skipped={**found.skipped, **obstacles, **failed},
+        skipped={**comparison.skipped, **obstacles, **failed},
         spared=frozenset(obstacles),
     )
 
@@ -66,7 +67,7 @@ def by_hashes(session: Session, state: ClusterState, found: Comparison) -> Compa
 def _ask_each(
     session: Session, state: ClusterState, names: list[str]
 ) -> tuple[dict[str, Hash], dict[str, str], dict[str, str]]:
-    """Return the hashes that are comparable with the first, what other members said, and why the rest was spared."""
+    """Return the hashes that are comparable with the first, why other members failed, and why the rest was spared."""
     hashes: dict[str, Hash] = {}
     failed: dict[str, str] = {}
     for name in names:

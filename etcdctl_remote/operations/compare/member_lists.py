@@ -18,7 +18,7 @@ def refuse_list_mismatch(cluster: ClusterSpec, state: ClusterState) -> None:
     3.6 reads the list from a place that older patches of 3.5 did not keep up to date. A removed member may be back
     there, and a promoted one may be a learner again (etcd-io/etcd#19557, #20793).
     """
-    lists = {name: _listed(host.members) for name, host in state.serving.items() if host.members}
+    lists = {name: _describe_members(host.members) for name, host in state.serving.items() if host.members}
     counts = Counter(lists.values())
     if len(counts) < 2:
         return
@@ -38,5 +38,7 @@ def refuse_list_mismatch(cluster: ClusterSpec, state: ClusterState) -> None:
     )
 
 
-def _listed(members: Collection[Member]) -> str:
-    return ", ".join(sorted(f"{each.id:x} (learner)" if each.learner else f"{each.id:x}" for each in members))
+def _describe_members(members: Collection[Member]) -> str:
+    return ", ".join(
+        sorted(f"{member.id:x} (learner)" if member.learner else f"{member.id:x}" for member in members)
+    )

@@ -18,7 +18,7 @@ from ...values import untrusted
 from ...values.quantities import size
 
 LONGEST_STALL = 2.0
-"""Seconds. Writes time out after 5 to 7 s, which leaves room for a host that is slower than expected."""
+"""Seconds that a hash may delay writes. They time out after 5 to 7 s, which leaves room for a slower host."""
 SMALL = 16 << 20
 """Bytes that need no preparation: a disk that takes 0.5 ms for each page reads them within `LONGEST_STALL`."""
 SECONDS_PER_BYTE = 0.5 / (1 << 30)
@@ -36,7 +36,7 @@ class Resources:
     """What a host and its cgroups leave to etcd."""
 
     memory: int
-    """Bytes in which files can stay."""
+    """Bytes of memory that can cache files."""
     cores: float
     """At most 1, because a hash uses one core."""
 
