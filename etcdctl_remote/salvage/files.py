@@ -33,47 +33,52 @@ class MemberFiles:
 
     @property
     def received_databases(self) -> list[Path]:
-        """Those that a leader has sent, and that etcd had not put in place yet."""
-        return self._ending(".snap.db")
+        """The databases that a leader has sent, and that etcd had not put in place yet."""
+        return self._with_suffix(".snap.db")
 
     @property
     def log(self) -> list[Path]:
-        return self._ending(".wal")
+        return self._with_suffix(".wal")
 
     @property
     def uncut_log(self) -> list[Path]:
         """The log as it was before etcd last cut it at a record that it could not read; empty if it never did."""
-        originals = self._ending(".wal.broken")
+        originals = self._with_suffix(".wal.broken")
         if not originals:
             return []
-        return [*(path for path in self.log if path.name < originals[-1].stem), originals[-1]]
+        last_original = originals[-1]
+        earlier = [path for path in self.log if path.name < last_original.stem]
+        return [*earlier, last_original]
 
     @property
     def snapshot_index(self) -> int:
-        """The log had reached this entry, by the names of the `.snap` files. Their content is not needed."""
-        return max((int(path.name[17:33], 16) for path in self._ending(".snap", ".snap.broken")), default=0)
+        """The highest log index in the names of the `.snap` files, which are TERM-INDEX in hex."""
+        snapshots = self._with_suffix(".snap", ".snap.broken")
+        return max((int(path.name[17:33], 16) for path in snapshots), default=0)
 
     @property
     def size(self) -> int:
         return sum(path.stat().st_size for path in self.by_name.values())
 
-    def _ending(self, *suffixes: str) -> list[Path]:
+    def _with_suffix(self, *suffixes: str) -> list[Path]:
         return [path for name, path in sorted(self.by_name.items()) if name.endswith(suffixes)]
 
 
 def in_folder(data: Path, wal: Path | None = None) -> MemberFiles:
-    """Take a data directory, or its `member`. `wal` is the folder of the log, if that has its own."""
-    folders = [*(data / name for name in _FOLDERS), *([wal, wal / "wal"] if wal else [])]
+    """Find the files in a data directory, or in its folder `member`. `wal` is the log's folder, if it is elsewhere."""
+    folders = [data / name for name in _FOLDERS]
+    if wal:
+        folders += [wal, wal / "wal"]
     by_name = {}
     try:
         for folder in filter(Path.is_dir, folders):
             for path in folder.iterdir():
                 if _NAME.fullmatch(path.name) and path.is_file():
-                    os.close(os.open(path, os.O_RDONLY))
+                    os.close(os.open(path, os.O_RDONLY))  # fail now if the file cannot be read
                     by_name[path.name] = path
     except OSError as error:
-        seen = f"{error.filename} cannot be read: {error.strerror}"
-        raise unchanged(Refused(seen, "make a copy that belongs to your user")) from error
+        message = f"{error.filename} cannot be read: {error.strerror}"
+        raise unchanged(Refused(message, "make a copy that belongs to your user")) from error
     return _require_data(MemberFiles(by_name), data)
 
 
@@ -87,7 +92,7 @@ def in_archive(
     directories: dict[PurePosixPath, dict[str, Path]] = {}
     try:
         with tarfile.open(archive) as tar:
-            for number, entry in enumerate(_checked_entries(archive, tar)):
+            for number, entry in enumerate(_check_entries(archive, tar)):
                 name = PurePosixPath(entry.name)
                 if entry.isfile() and _NAME.fullmatch(name.name) and name.parent.name in folders:
                     path = into / str(number) / name.name
@@ -109,7 +114,7 @@ def _data_directory(file: PurePosixPath) -> PurePosixPath:
     return above.parent if above.name == "member" else above
 
 
-def _checked_entries(archive: Path, tar: tarfile.TarFile) -> Iterator[tarfile.TarInfo]:
+def _check_entries(archive: Path, tar: tarfile.TarFile) -> Iterator[tarfile.TarInfo]:
     total = 0
     for number, entry in enumerate(tar):
         name = PurePosixPath(entry.name)
@@ -131,16 +136,16 @@ def _unpack(tar: tarfile.TarFile, entry: tarfile.TarInfo, path: Path, sent: Call
             sent(file.write(piece))
 
 
-def _unpack_yourself(archive: Path, seen: str) -> Refused:
+def _unpack_yourself(archive: Path, message: str) -> Refused:
     return unchanged(
-        Refused(f"{archive} {seen}", "unpack the data directory yourself, and give that to `--from`")
+        Refused(f"{archive} {message}", "unpack the data directory yourself, and give that to `--from`")
     )
 
 
 def _require_data(files: MemberFiles, source: Path) -> MemberFiles:
     if not (files.database or files.log):
-        seen = (
+        message = (
             f"{source} is no data directory of etcd: it has neither member/snap/db nor a file in member/wal"
         )
-        raise unchanged(Refused(seen, _EXPECTED))
+        raise unchanged(Refused(message, _EXPECTED))
     return files

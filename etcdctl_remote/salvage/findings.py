@@ -23,7 +23,7 @@ LISTED_KEYS = 10_000
 
 @dataclass
 class Examination:
-    """It grows while the files are examined."""
+    """What is sound in one member's files. The functions of this module fill it in."""
 
     files: MemberFiles
     log: MemberLog
@@ -62,7 +62,8 @@ class Examination:
         """List the keys of the readable entries that do not come back, up to `LISTED_KEYS`."""
         requests = self.log.requests(after=self.method().last)
         if self.cut_off:
-            requests = chain(self.cut_off.requests(after=self.cut_off.extent.stretches[0][-1]), requests)
+            before_cut = self.cut_off.extent.stretches[0]
+            requests = chain(self.cut_off.requests(after=before_cut[-1]), requests)
         keys: set[bytes] = set()
         for key in chain.from_iterable(map(written_keys, requests)):
             keys.add(key)
@@ -87,7 +88,10 @@ def examine(files: MemberFiles, sent: Sent) -> Examination:
 
 
 def _doubt_first_start(findings: Examination) -> None:
-    """If the log is deleted, etcd begins a new one, as at its first start. An entry adds at most one revision."""
+    """Rule out an empty database as the base, if the damaged one has more revisions than the log has entries.
+
+    If the log is deleted, etcd begins a new one, as at its first start. An entry adds at most one revision.
+    """
     method = findings.method()
     database = findings.files.database
     if method.outcome is not Outcome.EVERYTHING or method.base is not EMPTY or database is None:
@@ -100,7 +104,7 @@ def _doubt_first_start(findings: Examination) -> None:
 
 
 def add_backup(findings: Examination, backup: Path, sent: Sent) -> None:
-    """A backup is one more base, if it is from this log's time."""
+    """Add a backup as one more base, if it belongs to the member's log."""
     _add_bases(findings, backup, f"the backup {backup.name}", sent)
 
 
@@ -134,7 +138,7 @@ def _add_bases(findings: Examination, path: Path, title: str, sent: Sent) -> Non
             findings.lines.append(
                 f"{state_title} is from another cluster than the log, or from before its restore"
             )
-            if is_own:  # then nothing shows which of the two is the right one
+            if is_own:  # then nothing shows whether the database or the log is right
                 findings.extent = replace(findings.extent, began_empty=False)
         else:
             findings.lines.append(f"{state_title} is sound, and ends at entry {applied.index}")
@@ -143,7 +147,7 @@ def _add_bases(findings: Examination, path: Path, title: str, sent: Sent) -> Non
 
 
 def _is_foreign(applied: Applied, log: MemberLog) -> bool:
-    """A restore begins the indexes anew, so data from before it must never be taken for a base."""
+    """Whether a state is from another cluster than the log, or from before a restore, which begins the indexes anew."""
     other_members = bool(log.member_id and applied.members) and log.member_id not in applied.members
     terms = {applied.term, log.term_at(applied.index)} - {0}
     return other_members or len(terms) > 1
@@ -167,7 +171,10 @@ def _last_write_fits(applied: Applied, log: MemberLog) -> bool:
 
 
 def _consider_uncut_log(findings: Examination, sent: Sent) -> None:
-    """etcd takes a lost sector for the end of the log, cuts it there, and keeps the original."""
+    """Use the original of a log that etcd has cut, or else record that entries were cut off.
+
+    etcd takes a lost sector for the end of the log, cuts the log there, and keeps the original.
+    """
     uncut = MemberLog(findings.files.uncut_log, sent)
     original = uncut.extent
     if not original.stretches:

@@ -1,4 +1,4 @@
-"""From what is sound to the method and the loss. Pure."""
+"""Choose how to salvage a member, from what is sound in its files. Pure."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from ..etcd_files.wal_entries import LogExtent
 
 
 class Outcome(StrEnum):
-    """JSON shows the values: never change one."""
+    """How much of the data comes back. JSON shows the values: never change one."""
 
     EVERYTHING = "everything"
     EARLIER_STATE = "earlier-state"

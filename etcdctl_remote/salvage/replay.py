@@ -34,8 +34,11 @@ BASE = "base.db"
 LOG = "new.wal"
 RESULT = "salvaged.db"
 """The files in the folder of a replay. The script has the same names, peer URLs and token."""
-_MEMBERS = tuple(member_id([url], "salvage") for url in ("unix://peer:0", "unix://absent:0"))
+_REPLAYING_MEMBER = member_id(["unix://peer:0"], "salvage")
+_ABSENT_MEMBER = member_id(["unix://absent:0"], "salvage")
+_MEMBERS = (_REPLAYING_MEMBER, _ABSENT_MEMBER)
 _TERM = 1
+_REQUEST = 0
 _MEMBER_CHANGE = 1
 _REMOVE = 1
 
@@ -61,21 +64,23 @@ def write_log(requests: Iterable[bytes], folder: Path) -> None:
 
 
 def _records(requests: Iterable[bytes]) -> Iterator[tuple[int, bytes]]:
-    """A restore ends with a snapshot at the index of its last member."""
+    """Yield the kind and data of each record of the new log."""
+    # A restore writes one entry for each member, and then a snapshot at that index.
     index = len(_MEMBERS)
     voters = b"".join(protobuf.message({1: member}) for member in sorted(_MEMBERS))
     yield wal.CRC, b""
-    yield wal.METADATA, protobuf.message({1: _MEMBERS[0], 2: cluster_id(_MEMBERS)})
+    yield wal.METADATA, protobuf.message({1: _REPLAYING_MEMBER, 2: cluster_id(_MEMBERS)})
     yield wal.SNAPSHOT, protobuf.message({1: index, 2: _TERM, 3: voters})
-    removal = (_MEMBER_CHANGE, protobuf.message({1: 0, 2: _REMOVE, 3: _MEMBERS[0]}))
-    for kind, data in chain(((0, request) for request in requests), [removal]):
+    removal = (_MEMBER_CHANGE, protobuf.message({1: 0, 2: _REMOVE, 3: _REPLAYING_MEMBER}))
+    entries = ((_REQUEST, request) for request in requests)
+    for kind, data in chain(entries, [removal]):
         index += 1
         yield wal.ENTRY, protobuf.message({1: kind, 2: _TERM, 3: index, 4: data})
     yield wal.STATE, protobuf.message({1: _TERM, 2: 0, 3: index})
 
 
 def replay_here(programs: Path, folder: Path) -> None:
-    """Turn the base and the log in a folder into its result. That still lacks the checksum of a snapshot."""
+    """Replay the log in `folder` on this computer. The result still lacks the checksum of a snapshot."""
     words = (str(programs), str(folder / "replay"), "0", str(folder))
     seconds = restore_timeout((folder / BASE).stat().st_size + (folder / LOG).stat().st_size)
     command = Command(scripts.load("salvage/replay"), words, "replay the log", timeout=seconds)
@@ -87,7 +92,7 @@ def replay_here(programs: Path, folder: Path) -> None:
 
 
 def replay_on_host(host: Host, programs: str, folder: Path) -> None:
-    """Do the same on a host, for a computer that cannot run etcd, and add the checksum."""
+    """Replay the log on a host, for a computer that cannot run etcd. The result gets the checksum of a snapshot."""
     upload = folder / "upload.tar"
     with tarfile.open(upload, "w") as tar:
         for name in (BASE, LOG):
@@ -116,10 +121,11 @@ def _finish(result: Path, errors: str) -> None:
     try:
         with result.open("rb") as file:
             database = Database(file)
-            removed = [key for key, _, _ in dict(database.buckets()).get(b"members_removed", ())]
+            buckets = dict(database.buckets())
+            removed = [key for key, _, _ in buckets.get(b"members_removed", ())]
     except Malformed as damage:
         raise _failure(result.name, str(damage)) from damage
-    if b"%x" % _MEMBERS[0] not in removed:
+    if b"%x" % _REPLAYING_MEMBER not in removed:
         raise _failure(result.name, f"it stopped before the last entry: {said(errors)}")
     os.truncate(result, database.state.pages * database.state.page_size)
 

@@ -49,7 +49,10 @@ class TemporaryEtcd:
 
 
 def _prove_here(programs: Path, database: Path) -> Restored:
-    """Meanwhile compute the checksum that makes the database a snapshot. A local drill does not read it."""
+    """Test-restore a database on this computer, and append the checksum that makes it a snapshot.
+
+    The checksum is computed during the drill, because a local drill does not need it.
+    """
     with database.open("r+b") as file:
         checksum = started(hashlib.file_digest, file, "sha256")
         proof = drill_locally(programs, database, database.parent)
@@ -80,7 +83,7 @@ class Salvaged:
 
     @property
     def loss(self) -> str:
-        """One or more sentences, without the last full stop."""
+        """What is lost, in one or more sentences without the last full stop."""
         if self.is_lossless:
             return "No acknowledged write is lost"
         if self.outcome is Outcome.EVERYTHING:
@@ -118,9 +121,8 @@ def _describe_log(findings: Examination, method: SalvageMethod) -> str:
         sentence = f"the log is sound up to entry {method.last}"
     else:
         spans = [f"{stretch[0]} to {stretch[-1]}" for stretch in extent.stretches[:5]]
-        sentence = (
-            f"the log has readable entries from {', '.join(spans)}{', …' if extent.stretches[5:] else ''}"
-        )
+        more = ", …" if len(extent.stretches) > len(spans) else ""
+        sentence = f"the log has readable entries from {', '.join(spans)}{more}"
     if method.outcome is Outcome.NOTHING:
         sentence += ", but does not reach back to an empty cluster"
     elif method.base is EMPTY:
@@ -152,10 +154,14 @@ def salvage(
     findings: Examination, method: SalvageMethod, etcd: TemporaryEtcd, folder: Path, stage: Stage
 ) -> Salvaged:
     """Carry out a method other than `NOTHING`. The snapshot is left in `folder`."""
-    base_size = method.base.place[0].stat().st_size if method.base.place else 0
+    base_size = 0
+    if method.base.place:
+        base_file, _ = method.base.place
+        base_size = base_file.stat().st_size
     refuse_full(folder, 2 * max(findings.files.size, base_size) + ROOM)
     if method.outcome is Outcome.PARTIAL:
-        requests = findings.log.requests(after=_write_partial_base(findings, folder, stage))
+        last_applied = _write_partial_base(findings, folder, stage)
+        requests = findings.log.requests(after=last_applied)
     else:
         replay.write_base(method.base, folder)
         requests = findings.log.requests(after=method.base.applied.index, last=method.last)
@@ -179,7 +185,7 @@ def salvage(
 
 
 def _write_partial_base(findings: Examination, folder: Path, stage: Stage) -> int:
-    """Return the last entry that the damaged database had applied; 0 if unknown."""
+    """Write a base from the readable pages. Return the last entry that the database had applied; 0 if unknown."""
     database = findings.files.database
     if database is None:
         replay.write_base(EMPTY, folder)
