@@ -22,15 +22,15 @@ LEAF = 2
 BUCKET = 1
 """The flag of an entry that is a bucket."""
 PAGE = struct.Struct("<QHHI")
-"""Its own number, flags, count of elements, count of overflow pages."""
+"""A page's header: its own number, flags, count of elements, count of overflow pages."""
 _META = struct.Struct("<III4xQ8xQQQQ")
-"""Magic, version, page size, root page, page of the free list, count of pages, transaction, checksum."""
+"""A meta page: magic, version, page size, root page, page of the free list, count of pages, transaction, checksum."""
 _META_PAGE = 4
 _NO_FREE_LIST = (1 << 64) - 1
 CHILD = struct.Struct("<IIQ")
-"""Offset of the key from this element, size of the key, page."""
+"""An element of a branch: offset of the key from this element, size of the key, page."""
 ELEMENT = struct.Struct("<IIII")
-"""Flags, offset from this element, size of the key, size of the value."""
+"""An element of a leaf: flags, offset from this element, size of the key, size of the value."""
 BUCKET_HEAD = struct.Struct("<Q8x")
 PAGE_SIZES = (4096, 8192, 16384, 32768, 65536)
 
@@ -53,13 +53,14 @@ class DatabaseState(NamedTuple):
     def meta_pages(self) -> bytes:
         """Return the first two pages of a file that has only this state. bbolt finds the free pages itself."""
         fields = (MAGIC, VERSION, self.page_size, self.root, _NO_FREE_LIST, self.pages, self.transaction)
-        meta = _META.pack(*fields, _fnv(_META.pack(*fields, 0)[:-8]))
+        without_checksum = _META.pack(*fields, 0)[:-8]
+        meta = _META.pack(*fields, _fnv(without_checksum))
         pages = (PAGE.pack(number, _META_PAGE, 0, 0) + meta for number in (0, 1))
         return b"".join(page.ljust(self.page_size, b"\0") for page in pages)
 
 
 def read_states(file: BinaryIO) -> list[DatabaseState]:
-    """Return the newest first. A crash may have torn one of the two meta pages."""
+    """Return the states of a file, the newest first. A crash may have torn one of the two meta pages."""
     states = []
     for offset in (0, *PAGE_SIZES):
         data = os.pread(file.fileno(), _META.size, offset + PAGE.size).ljust(_META.size, b"\0")
@@ -80,7 +81,7 @@ class Database:
         self.state = state or read_states(file)[0]
         if self.state.pages * self.state.page_size > os.fstat(self._file).st_size:
             raise Malformed("it ends before its last page")
-        self._seen = bytearray(self.state.pages)
+        self._page_is_read = bytearray(self.state.pages)
         self.used = 2 * self.state.page_size
         """Bytes of the pages read so far. Once all buckets are read, the other pages are free."""
 
@@ -90,7 +91,7 @@ class Database:
             if len(value) < BUCKET_HEAD.size:
                 raise Malformed("a bucket has no header")
             (root,) = BUCKET_HEAD.unpack_from(value)
-            yield name, self.tree(root) if root else entries(value[BUCKET_HEAD.size :], 0, 0)
+            yield name, self.tree(root) if root else entries(value[BUCKET_HEAD.size :], flags=0, room=0)
 
     def tree(self, root: int, flags: int = 0) -> Iterator[Entry]:
         for _, page in self.pages(root):
@@ -106,28 +107,29 @@ class Database:
             yield number, page
             if is_branch(page):
                 waiting += reversed([child for _, _, child in CHILD.iter_unpack(elements(page))])
-                if len(waiting) > len(self._seen):
+                if len(waiting) > len(self._page_is_read):
                     raise Malformed("its branches name more pages than it has")
 
     def _page(self, number: int) -> bytes:
-        if not 2 <= number < len(self._seen):
+        if not 2 <= number < len(self._page_is_read):
             raise Malformed(f"page {number} lies outside the file")
         page_size = self.state.page_size
         page = os.pread(self._file, page_size, number * page_size)
-        own, _, _, overflow = PAGE.unpack_from(page)
+        stored_number, _, _, overflow = PAGE.unpack_from(page)
         end = number + 1 + overflow
         size = (1 + overflow) * page_size
-        if own != number or end > len(self._seen) or size > LARGEST_PAGE:
+        if stored_number != number or end > len(self._page_is_read) or size > LARGEST_PAGE:
             raise Malformed(f"page {number} has a wrong header")
-        if any(self._seen[number:end]):
+        if any(self._page_is_read[number:end]):
             raise Malformed(f"page {number} is used twice")
-        self._seen[number:end] = b"\1" * (1 + overflow)
+        self._page_is_read[number:end] = b"\1" * (1 + overflow)
         self.used += size
         return os.pread(self._file, size, number * page_size) if overflow else page
 
 
 def is_branch(page: bytes) -> bool:
-    return bool(PAGE.unpack_from(page)[1] == BRANCH)
+    _, kind, _, _ = PAGE.unpack_from(page)
+    return bool(kind == BRANCH)
 
 
 def entries(page: bytes, flags: int, room: int) -> Iterator[Entry]:
@@ -136,21 +138,22 @@ def entries(page: bytes, flags: int, room: int) -> Iterator[Entry]:
     if kind != LEAF:
         raise Malformed("a page is neither a branch nor a leaf")
     table = list(ELEMENT.iter_unpack(elements(page)))
-    filled = sum(ELEMENT.size + key + value for _, _, key, value in table) if room else 0
+    filled = sum(ELEMENT.size + key_size + value_size for _, _, key_size, value_size in table) if room else 0
     end = PAGE.size + count * ELEMENT.size
-    for number, (own_flags, offset, key, value) in enumerate(table):
+    for number, (own_flags, offset, key_size, value_size) in enumerate(table):
         start = PAGE.size + number * ELEMENT.size + offset
-        if own_flags != flags or start < end or start + key + value > len(page):
+        if own_flags != flags or start < end or start + key_size + value_size > len(page):
             raise Malformed("an entry lies outside its place")
-        end = start + key + value
-        size = ELEMENT.size + key + value
+        end = start + key_size + value_size
+        size = ELEMENT.size + key_size + value_size
         share = round(size * room / filled) if room else size
-        yield page[start : start + key], page[start + key : end], share
+        yield page[start : start + key_size], page[start + key_size : end], share
 
 
 def elements(page: bytes) -> bytes:
     """Return the table behind a page's header. Its rows have 16 bytes in both kinds of page."""
-    size = PAGE.unpack_from(page.ljust(PAGE.size))[2] * ELEMENT.size
+    _, _, count, _ = PAGE.unpack_from(page.ljust(PAGE.size))
+    size = count * ELEMENT.size
     table = page[PAGE.size : PAGE.size + size]
     if len(table) < size:
         raise Malformed("a page has more entries than fit into it")

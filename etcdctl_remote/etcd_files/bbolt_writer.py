@@ -17,7 +17,7 @@ _CHILDREN = 100
 
 
 def write_database(path: Path, buckets: Mapping[bytes, Iterable[Pair]]) -> DatabaseState:
-    """The entries of each bucket must come in the order of their keys."""
+    """Write a database with these buckets. The entries of each bucket must come in the order of their keys."""
     with path.open("wb") as file:
         file.seek(2 * _PAGE_SIZE)
         heads = [(name, BUCKET_HEAD.pack(_write_tree(file, buckets[name], 0))) for name in sorted(buckets)]
@@ -29,14 +29,15 @@ def write_database(path: Path, buckets: Mapping[bytes, Iterable[Pair]]) -> Datab
 
 
 def _write_tree(file: BinaryIO, pairs: Iterable[Pair], flags: int) -> int:
-    """Return the number of its root page."""
+    """Write a tree, and return the number of its root page."""
     level = [_write_leaf(file, leaf, flags) for leaf in _leaves(pairs)]
     while len(level) > 1:
         # The children are spread evenly, because bbolt expects at least two in each branch.
         count = len(level) // _CHILDREN + 1
         ends = [len(level) * number // count for number in range(count + 1)]
         level = [_write_branch(file, level[start:end]) for start, end in pairwise(ends)]
-    return level[0][1]
+    _, root = level[0]
+    return root
 
 
 def _leaves(pairs: Iterable[Pair]) -> Iterator[list[Pair]]:
@@ -69,7 +70,8 @@ def _write_branch(file: BinaryIO, children: Sequence[_Child]) -> _Child:
     for key, page in children:
         table.append(CHILD.pack(offset, len(key), page))
         offset += len(key) - CHILD.size
-    return children[0][0], _write_page(file, BRANCH, table, (key for key, _ in children))
+    first_key, _ = children[0]
+    return first_key, _write_page(file, BRANCH, table, (key for key, _ in children))
 
 
 def _write_page(file: BinaryIO, kind: int, table: Sequence[bytes], data: Iterable[bytes]) -> int:

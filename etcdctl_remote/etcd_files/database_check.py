@@ -36,7 +36,7 @@ _ZERO_SECTOR = bytes(_SECTOR)
 _END_OF_REVISION = b"_" + bytes(8)
 """In etcd 3.4, the revision of a compaction ends the root page."""
 _FEW_ZEROS = bytes(64)
-"""Python finds these much faster than a whole sector."""
+"""Python finds a short run of zeros much faster than a whole sector."""
 _ZEROS = re.compile(rb"\0*")
 _KEY = 1
 _MODIFIED = 3
@@ -44,7 +44,7 @@ _VALUE = 5
 _PUT_NAME = 17
 _NUMBER = rb"[\x80-\xff]{0,9}[\0-\x7f]"
 _AFTER_KEY = re.compile(rb"\x10%b\x18(%b)\x20%b\x2a(%b)" % (4 * (_NUMBER,)))
-"""The revision of its creation, this revision, its version, and the size of its value."""
+"""The fields of a put behind its key: the revision of creation, this revision, the version, and the value's size."""
 _varint = lru_cache(maxsize=10_000)(protobuf.varint)
 _SMALL_BUCKETS = (b"meta", b"members", b"cluster")
 _MINOR = re.compile(rb"3\.([0-9]{1,3})")
@@ -57,41 +57,41 @@ class Applied:
 
     index: int
     term: int = 0
-    """0 if it is not stored, as in etcd 3.4."""
+    """0 if the term is not stored, as in etcd 3.4."""
     members: frozenset[int] = frozenset()
     minor: int = 0
     """The minor version that the members had agreed on; 0 if unknown."""
     last_put: tuple[bytes, bytes] = field(default=(b"", b""), repr=False)
-    """Its key and value."""
+    """The key and value that were put last."""
     ends_with_put: bool = False
-    """Whether that put is the last revision, and no compaction can have removed a later one."""
+    """Whether `last_put` is the last revision, and no compaction can have removed a later one."""
 
 
 def check_state(path: Path, state: DatabaseState, sent: Callable[[int], None]) -> Applied:
     """Raise Malformed unless the state is sound. `sent` gets the size of each page."""
     history = _History()
-    small: dict[bytes, dict[bytes, bytes]] = {name: {} for name in _SMALL_BUCKETS}
+    small_buckets: dict[bytes, dict[bytes, bytes]] = {name: {} for name in _SMALL_BUCKETS}
     with path.open("rb") as file:
         for name, bucket in _CheckedDatabase(file, state, sent).buckets():
-            ordered = _in_order(bucket)
+            ordered = _require_order(bucket)
             if name == b"key":
                 history.read(ordered)
-            elif name in small:
-                small[name] = {key: value[:20] for key, value, _ in islice(ordered, 1000)}
-            for _ in ordered:
+            elif name in small_buckets:
+                small_buckets[name] = {key: value[:20] for key, value, _ in islice(ordered, 1000)}
+            for _ in ordered:  # reading the rest of a bucket checks it
                 pass
-    meta = {key: int.from_bytes(value[:8]) for key, value in small[b"meta"].items()}
+    meta = {key: int.from_bytes(value[:8]) for key, value in small_buckets[b"meta"].items()}
     if not (history.exists and meta.get(b"consistent_index")):
         raise Malformed("it is empty")
     compacted = meta.get(b"scheduledCompactRev", 0)
     if history.last_missing > compacted:
         raise Malformed(f"revision {history.last_missing} is missing")
-    minor = _MINOR.match(small[b"cluster"].get(b"clusterVersion", b""))
+    minor = _MINOR.match(small_buckets[b"cluster"].get(b"clusterVersion", b""))
     last_put = protobuf.whole(history.last_put)
     return Applied(
         index=meta[b"consistent_index"],
         term=meta.get(b"term", 0),
-        members=frozenset(int(id, 16) for id in small[b"members"] if _MEMBER_ID.fullmatch(id)),
+        members=frozenset(int(id, 16) for id in small_buckets[b"members"] if _MEMBER_ID.fullmatch(id)),
         minor=int(minor[1]) if minor else 0,
         last_put=(protobuf.bytes_at(last_put, _KEY), protobuf.bytes_at(last_put, _VALUE)),
         ends_with_put=protobuf.number_at(last_put, _MODIFIED) == history.revision > compacted,
@@ -146,7 +146,7 @@ class _History:
                     self.last_put = message
 
 
-def _in_order(bucket: Iterable[Entry]) -> Iterator[Entry]:
+def _require_order(bucket: Iterable[Entry]) -> Iterator[Entry]:
     previous = b""
     for entry in bucket:
         if entry[0] <= previous:
@@ -156,7 +156,7 @@ def _in_order(bucket: Iterable[Entry]) -> Iterator[Entry]:
 
 
 class _CheckedDatabase(Database):
-    """Each page must begin with the key that its branch gives it. A page of another state seldom does."""
+    """A reader that checks each page's first key against its branch. A page of another state seldom passes."""
 
     def __init__(self, file: BinaryIO, state: DatabaseState, sent: Callable[[int], None]) -> None:
         super().__init__(file, state)
@@ -200,7 +200,7 @@ def _children(branch: bytes) -> dict[int, bytes]:
 
 
 class _ZeroRuns:
-    """Tells a lost sector from zeros that a client has written: only the former keep to the borders of sectors."""
+    """Tells a lost sector from zeros that a client has written: only a lost one keeps to the borders of sectors."""
 
     def __init__(self) -> None:
         self._longest_written = 0

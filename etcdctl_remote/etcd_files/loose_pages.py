@@ -24,18 +24,20 @@ def collect_pages(damaged: Path, into: Path, sent: Callable[[int], None]) -> int
     """Keep the newest readable value of each key. Return the last log entry in the damaged file; 0 if unknown."""
     with damaged.open("rb") as file:
         others = _other_buckets(file)
+        # For each key: the name of its newest revision, and the offset of the leaf that has it.
         newest: dict[bytes, tuple[bytes, int]] = {}
         for offset, leaf in _leaves(file, sent):
             for name, _, key in _revisions(leaf):
                 newest[key] = max((name, offset), newest.get(key, (b"", 0)))
-        places = dict(sorted(newest.values()))
+        leaf_offsets = dict(sorted(newest.values()))
         buckets: dict[bytes, Iterable[Pair]] = {name: others.get(name, []) for name in (b"lease", b"cluster")}
         if all(name in others for name in _AUTH):  # without its users, auth would lock everyone out
             buckets |= {name: others[name] for name in _AUTH}
-        buckets[b"key"] = _values(file, places)
-        buckets[b"meta"] = _compacted_at(max(places)) if places else []
+        buckets[b"key"] = _values(file, leaf_offsets)
+        buckets[b"meta"] = _compacted_at(max(leaf_offsets)) if leaf_offsets else []
         write_database(into, buckets)
-    return int.from_bytes(dict(others.get(b"meta", [])).get(b"consistent_index", b"")[:8])
+    meta = dict(others.get(b"meta", []))
+    return int.from_bytes(meta.get(b"consistent_index", b"")[:8])
 
 
 def highest_revision(damaged: Path) -> int:
@@ -46,7 +48,7 @@ def highest_revision(damaged: Path) -> int:
 
 
 def _other_buckets(file: BinaryIO) -> _Buckets:
-    """Take each from the newest state in which it can be read whole."""
+    """Read the buckets of auth, leases and metadata, each from the newest state in which it is whole."""
     buckets: _Buckets = {}
     with suppress(Malformed):
         for state in reversed(read_states(file)):
@@ -75,7 +77,7 @@ def _leaves(file: BinaryIO, sent: Callable[[int], None]) -> Iterator[tuple[int, 
 
 
 def _leaf_at(file: BinaryIO, offset: int) -> bytes:
-    """A page's own number tells the size of pages, so no meta page is needed."""
+    """Read the leaf at an offset; empty if there is none. Its number tells the page size, so no meta page is needed."""
     number, kind, _, overflow = PAGE.unpack(os.pread(file.fileno(), PAGE.size, offset).ljust(PAGE.size))
     page_size = next((size for size in PAGE_SIZES if number * size == offset), 0)
     length = min((1 + overflow) * page_size, os.fstat(file.fileno()).st_size - offset)
@@ -90,13 +92,13 @@ def _revisions(leaf: bytes) -> Iterator[tuple[bytes, bytes, bytes]]:
                 yield name, message, key_of(name, message)
 
 
-def _values(file: BinaryIO, places: dict[bytes, int]) -> Iterator[Pair]:
-    for offset, names in groupby(places, places.__getitem__):
+def _values(file: BinaryIO, leaf_offsets: dict[bytes, int]) -> Iterator[Pair]:
+    for offset, names in groupby(leaf_offsets, leaf_offsets.__getitem__):
         messages = {name: message for name, message, _ in _revisions(_leaf_at(file, offset))}
         yield from ((name, messages[name]) for name in names if not is_deletion(name))
 
 
 def _compacted_at(name: bytes) -> list[Pair]:
-    """No client may ask for the history, which is not kept."""
+    """Return the entries of `meta` that mark the history as compacted, because it is not kept."""
     revision = name[:9] + bytes(8)
     return [(b"finishedCompactRev", revision), (b"scheduledCompactRev", revision)]

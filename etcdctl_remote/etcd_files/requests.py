@@ -19,13 +19,13 @@ _DEEPEST = 8
 
 
 def changes_data(request: bytes) -> bool:
-    """Whether it is about keys, leases, alarms or auth. The others name members, versions, or keys of the v2 API."""
+    """Whether a request is about keys, leases, alarms or auth, and not about members, versions or the v2 API."""
     numbers = {number for number, _ in protobuf.fields(request)}
     return bool(numbers) and _V2 not in numbers and max(numbers) < _FIRST_ABOUT_MEMBERS
 
 
 def written_keys(request: bytes) -> Iterator[bytes]:
-    """List the keys that it may put or delete. A range is named by its first key."""
+    """List the keys that a request may put or delete. A range is named by its first key."""
     for number, message in _messages(request):
         if number in _WRITES:
             yield _key(message)

@@ -21,7 +21,7 @@ _KEY = 1
 _VALUE = 5
 _LEASE = 6
 _LEASE_BYTES = 11
-"""The greatest length of that field: its tag, and a number."""
+"""The greatest length of the lease's field: its tag, and a number."""
 _ANOTHER = "choose another backup from `backup.list`"
 _COMPACTED = (b"meta", b"scheduledCompactRev")
 """The bucket and the entry with the revision of the last compaction."""
@@ -41,7 +41,7 @@ class Revision(NamedTuple):
 
     @property
     def leased(self) -> bool:
-        """Whether it has a lease. That is the last field, so most messages need no parsing."""
+        """Whether the key has a lease. The lease is the last field, so most messages need no parsing."""
         if _LEASE << 3 not in self.encoded[-_LEASE_BYTES:]:
             return False
         return bool(dict(protobuf.fields(self.encoded)).get(_LEASE))
@@ -81,24 +81,24 @@ def _count_existing(key_hashes: Iterable[int]) -> int:
 
 
 class Revisions:
-    """All revisions in a snapshot, oldest first. Iterating raises Damaged if the file is."""
+    """All revisions in a snapshot, oldest first. Iterating raises Damaged for a damaged file."""
 
     def __init__(self, path: Path) -> None:
         self._path = path
         self.free = 0
         """Bytes of free pages, once all revisions are read."""
         self.last = 0
-        """The number of the last revision, likewise."""
+        """The number of the last revision, once all are read."""
         self.current = 1
-        """The revision that etcd reports, likewise. It is higher if a compaction has removed the last deletions."""
+        """The revision that etcd reports, once all are read. It exceeds `last` if the last deletions are compacted."""
 
     def __iter__(self) -> Iterator[Revision]:
         try:
             with self._path.open("rb") as file:
                 yield from self._read(Database(file))
         except Malformed as error:
-            said = f"{self._path.name} is not a sound database of etcd: {error}"
-            raise unchanged(Damaged(said, _ANOTHER)) from error
+            message = f"{self._path.name} is not a sound database of etcd: {error}"
+            raise unchanged(Damaged(message, _ANOTHER)) from error
 
     def count_keys(self) -> int:
         """Read all revisions, and count the keys that exist at the last."""
@@ -109,27 +109,28 @@ class Revisions:
 
     def _read(self, database: Database) -> Iterator[Revision]:
         has_keys = False
-        for name, entries in database.buckets():
-            has_keys |= name == b"key"
-            before = b""
+        for bucket, entries in database.buckets():
+            has_keys |= bucket == b"key"
+            previous_name = b""
             for entry in entries:  # of the other buckets too, so that their pages count as used
-                if name == b"key":
-                    if entry[1]:  # a restore raises the revision by an empty entry
-                        yield _revision(entry, before)
-                    before = entry[0]
-                elif (name, entry[0]) == _COMPACTED:
-                    self.current = int.from_bytes(entry[1][:8])
-            self.last = max(self.last, int.from_bytes(before[:8]))
+                entry_name, value, _ = entry
+                if bucket == b"key":
+                    if value:  # a restore raises the revision by an empty entry
+                        yield _revision(entry, previous_name)
+                    previous_name = entry_name
+                elif (bucket, entry_name) == _COMPACTED:
+                    self.current = int.from_bytes(value[:8])
+            self.last = max(self.last, int.from_bytes(previous_name[:8]))
         if not has_keys:
             raise Malformed("it has no bucket for keys")
         self.current = max(self.current, self.last)
         self.free = self._path.stat().st_size - database.used
 
 
-def _revision(entry: Entry, before: bytes) -> Revision:
+def _revision(entry: Entry, previous_name: bytes) -> Revision:
     name, message, size = entry
     number, key = next(protobuf.fields(message), (0, b""))
-    if name <= before or name[8:9] != b"_" or len(name) < _NAME or name[_NAME:] not in (b"", b"t"):
+    if name <= previous_name or name[8:9] != b"_" or len(name) < _NAME or name[_NAME:] not in (b"", b"t"):
         raise Malformed("a revision is out of order")
     if number != _KEY or not isinstance(key, bytes):
         raise Malformed("a revision has no key")

@@ -15,10 +15,10 @@ _MINOR = re.compile(rb"3\.([0-9]{1,3})")
 
 @dataclass(frozen=True)
 class StoredCluster:
-    """The defaults stand for a file that cannot be read."""
+    """What a database says about its cluster. The defaults stand for a file that cannot be read."""
 
     peer_urls: frozenset[str] = frozenset()
-    """The first one of each member."""
+    """The first peer URL of each member."""
     minor: int = 0
     """The minor version that the members had agreed on: 6 for etcd 3.6."""
     auth: bool = False
@@ -28,17 +28,17 @@ def stored_cluster(path: Path) -> StoredCluster:
     """Read a snapshot or a database file."""
     try:
         with path.open("rb") as file:
-            found = {
+            buckets = {
                 name: {key: value for key, value, _ in entries}
                 for name, entries in Database(file).buckets()
                 if name in _BUCKETS
             }
     except Malformed:
         return StoredCluster()
-    members, cluster, auth = (found.get(name, {}) for name in _BUCKETS)
+    members, cluster, auth = (buckets.get(name, {}) for name in _BUCKETS)
     minor = _MINOR.match(cluster.get(b"clusterVersion", b""))
     return StoredCluster(
-        frozenset(url[1].decode() for url in map(_PEER_URL.search, members.values()) if url),
-        int(minor[1]) if minor else 0,
-        auth.get(b"authEnabled") == b"\x01",
+        peer_urls=frozenset(url[1].decode() for url in map(_PEER_URL.search, members.values()) if url),
+        minor=int(minor[1]) if minor else 0,
+        auth=auth.get(b"authEnabled") == b"\x01",
     )

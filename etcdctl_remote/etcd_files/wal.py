@@ -25,6 +25,10 @@ STATE = 3
 CRC = 4
 SNAPSHOT = 5
 _FRAME = 8
+_SIZE_BITS = (1 << 56) - 1
+"""The bits of a frame's length that are the size of its record. The top byte holds the size of any padding."""
+_TYPE_BYTE = 1
+"""The offset of a record's type."""
 _SECTOR = 512
 LONGEST = 1 << 28
 """The most bytes to read of one file. etcd starts a new one after 64 MiB, so a much longer file is not valid."""
@@ -56,7 +60,7 @@ class Tail:
     crc: int
     """The running checksum, from which the next record continues."""
     member: int
-    """Its id."""
+    """The id of the log's member."""
     entries: bool = True
     """Whether the file has entries. If not, it was just started, and the previous file shows where the log ends."""
     cluster: int = 0
@@ -87,92 +91,103 @@ class Reading:
 
     ended: bool = False
     """Whether the rest of the file can be ignored."""
-    _held: bytearray = field(default_factory=bytearray)
+    _unread: bytearray = field(default_factory=bytearray)
     _last: bytes = b""
     """The last record, which may not have reached the disk completely."""
-    _before: bytes = b""
+    _before_last: bytes = b""
     _begins: int = 0
     """Where the last record begins, with its frame."""
     _ends: int = 0
-    _of: dict[int, bytes] = field(default_factory=dict)
+    _last_by_type: dict[int, bytes] = field(default_factory=dict)
     """The last record of each type, not counting `_last`."""
 
     def take(self, data: bytes) -> None:
         """Read the next piece."""
-        self._held += data
-        at = 0
-        while at + _FRAME <= len(self._held):
-            (length,) = struct.unpack_from("<q", self._held, at)
-            size = length & (1 << 56) - 1
-            whole = _FRAME + size + (length >> 56 & 7 if length < 0 else 0)
-            if self._ends + whole > LONGEST:
+        self._unread += data
+        offset = 0
+        while offset + _FRAME <= len(self._unread):
+            (length,) = struct.unpack_from("<q", self._unread, offset)
+            size = length & _SIZE_BITS
+            padding = length >> 56 & 7 if length < 0 else 0
+            frame_size = _FRAME + size + padding
+            if self._ends + frame_size > LONGEST:
                 self.ended = True
                 break
-            if length and at + whole > len(self._held):
+            if length and offset + frame_size > len(self._unread):
                 break
-            record = bytes(self._held[at + _FRAME : at + _FRAME + size])
-            if size < 2 or (_zeroed(record, self._ends + _FRAME) and not _follows(record, self._last)):
+            record = bytes(self._unread[offset + _FRAME : offset + _FRAME + size])
+            if size < 2 or (
+                _has_zero_sector(record, self._ends + _FRAME) and not _follows(record, self._last)
+            ):
                 self.ended = True
                 break
             if self._last:
-                self._of[self._last[1]] = self._last
-            self._before = self._last
+                self._last_by_type[self._last[_TYPE_BYTE]] = self._last
+            self._before_last = self._last
             self._last = record
             self._begins = self._ends
-            self._ends = self._ends + whole
-            at += whole
-        del self._held[:at]
+            self._ends = self._ends + frame_size
+            offset += frame_size
+        del self._unread[:offset]
 
     @property
     def tail(self) -> Tail:
         """Return where the log ends. Like etcd, ignore a partly written record and everything after it."""
         last = self._last
         end = self._ends
-        of = dict(self._of)
-        if last and _follows(last, self._before):
-            of[last[1]] = last
+        last_by_type = dict(self._last_by_type)
+        if last and _follows(last, self._before_last):
+            last_by_type[last[_TYPE_BYTE]] = last
         elif last:
-            last = self._before
+            last = self._before_last
             end = self._begins
-        entry, state, snapshot, metadata = (
-            dict(protobuf.fields(_data(of.get(type_, b"")))) for type_ in (ENTRY, STATE, SNAPSHOT, METADATA)
-        )
-        index, term = max(
-            (number_at(entry, 3), number_at(entry, 2)), (number_at(snapshot, 1), number_at(snapshot, 2))
-        )
-        known = HardState(*(number_at(state, name) for name in (1, 2, 3)))
+        entry = _data_fields(last_by_type.get(ENTRY, b""))
+        state = _data_fields(last_by_type.get(STATE, b""))
+        snapshot = _data_fields(last_by_type.get(SNAPSHOT, b""))
+        metadata = _data_fields(last_by_type.get(METADATA, b""))
+        end_of_entries = (number_at(entry, 3), number_at(entry, 2))
+        end_of_snapshot = (number_at(snapshot, 1), number_at(snapshot, 2))
+        index, term = max(end_of_entries, end_of_snapshot)
         return Tail(
-            term, index, known, end, _sum(last), number_at(metadata, 1), ENTRY in of, number_at(metadata, 2)
+            term=term,
+            index=index,
+            state=HardState(term=number_at(state, 1), vote=number_at(state, 2), commit=number_at(state, 3)),
+            end=end,
+            crc=_checksum(last),
+            member=number_at(metadata, 1),
+            entries=ENTRY in last_by_type,
+            cluster=number_at(metadata, 2),
         )
 
 
 def read_ids(head: bytes) -> tuple[int, int] | None:
     """Read the cluster id and member id at the start of a log file."""
-    at = 0
-    while at + _FRAME <= len(head):
-        (length,) = struct.unpack_from("<q", head, at)
-        end = at + _FRAME + (length & (1 << 56) - 1)
-        record = dict(protobuf.fields(head[at + _FRAME : end]))
+    offset = 0
+    while offset + _FRAME <= len(head):
+        (length,) = struct.unpack_from("<q", head, offset)
+        end = offset + _FRAME + (length & _SIZE_BITS)
+        record = dict(protobuf.fields(head[offset + _FRAME : end]))
         if record.get(1) == METADATA and isinstance(data := record.get(3), bytes):
             ids = dict(protobuf.fields(data))
             return number_at(ids, 2), number_at(ids, 1)
-        at = end + (length >> 56 & 7 if length < 0 else 0)
+        padding = length >> 56 & 7 if length < 0 else 0
+        offset = end + padding
     return None
 
 
-def _zeroed(record: bytes, at: int) -> bool:
+def _has_zero_sector(record: bytes, offset: int) -> bool:
     """Whether a sector of a record is all zeros, as after a power failure during the write."""
     return any(
-        not any(record[begin : begin + _SECTOR]) for begin in range(-at % _SECTOR, len(record), _SECTOR)
+        not any(record[begin : begin + _SECTOR]) for begin in range(-offset % _SECTOR, len(record), _SECTOR)
     )
 
 
 def _follows(record: bytes, before: bytes) -> bool:
     """Whether a record is complete: its checksum continues that of the previous one."""
-    return record[1] == CRC or crc32c(_data(record), _sum(before)) == _sum(record)
+    return record[_TYPE_BYTE] == CRC or crc32c(_data(record), _checksum(before)) == _checksum(record)
 
 
-def _sum(record: bytes) -> int:
+def _checksum(record: bytes) -> int:
     return number_at(dict(protobuf.fields(record)), 2)
 
 
@@ -180,13 +195,17 @@ def _data(record: bytes) -> bytes:
     return bytes_at(dict(protobuf.fields(record)), 3)
 
 
+def _data_fields(record: bytes) -> dict[int, int | bytes]:
+    return dict(protobuf.fields(_data(record)))
+
+
 def encode_record(kind: int, data: bytes, before: int) -> tuple[bytes, int]:
     """Encode the record that follows the checksum `before`; return it with its own checksum."""
-    sum_ = crc32c(data, before)
-    record = protobuf.message({1: kind, 2: sum_, 3: data})
+    checksum = crc32c(data, before)
+    record = protobuf.message({1: kind, 2: checksum, 3: data})
     padding = -len(record) % 8
     length = len(record) | ((0x80 | padding) << 56 if padding else 0)
-    return struct.pack("<Q", length) + record + bytes(padding), sum_
+    return struct.pack("<Q", length) + record + bytes(padding), checksum
 
 
 def crc32c(data: bytes, before: int = 0) -> int:

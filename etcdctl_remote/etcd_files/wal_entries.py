@@ -17,8 +17,13 @@ from .wal import CRC, ENTRY, METADATA, SNAPSHOT, STATE
 from .wal_records import DAMAGE, LogRecord, has_unused_end, read_data, read_records
 
 _FIRST_TERM = 1
-"""Of the entries that a new or restored cluster begins with. The first election starts the next term."""
+"""The term that a new or restored cluster begins with. The first election starts the next term."""
 _HIGHEST = 1 << 62
+# The fields of a raft entry. Its type is 0 unless it changes the members.
+_ENTRY_TYPE = 1
+_ENTRY_TERM = 2
+_ENTRY_INDEX = 3
+_ENTRY_DATA = 4
 _VERSION = re.compile(rb"\x053\.([0-9])\.0")
 """The cluster's version, in the request that sets it."""
 
@@ -34,10 +39,10 @@ class LogExtent:
     ends_cleanly: bool = False
     """Whether nothing can have followed its last readable entry."""
     began_empty: bool = False
-    """Whether it proves that the cluster had no data before entry 1. A restored cluster had."""
+    """Whether the log proves that the cluster had no data before entry 1, and so was not restored."""
 
     def end_after(self, index: int) -> int:
-        """Return the last entry that follows this one without a gap."""
+        """Return the last entry that follows entry `index` without a gap."""
         return next((stretch[-1] for stretch in self.stretches if index + 1 in stretch), index)
 
 
@@ -58,7 +63,7 @@ class MemberLog:
         self._offsets = array("I")
         self.committed = 0
         self._committed_before_gap: int | None = None
-        """None unless records are missing since the last entry."""
+        """The commit index from before the records that are missing since the last entry; None if none are."""
         self._checksum = 0
         self._last_read: int | None = None
         self._may_be_restored = False
@@ -71,8 +76,10 @@ class MemberLog:
     def extent(self) -> LogExtent:
         stretches: list[range] = []
         for index in self._indexes:
-            start = stretches.pop().start if stretches and stretches[-1].stop == index else index
-            stretches.append(range(start, index + 1))
+            if stretches and stretches[-1].stop == index:
+                stretches[-1] = range(stretches[-1].start, index + 1)
+            else:
+                stretches.append(range(index, index + 1))
         last_was_open = self._last_read == len(self.files) - 1 and has_unused_end(self.files[-1])
         return LogExtent(
             tuple(stretches),
@@ -82,7 +89,7 @@ class MemberLog:
         )
 
     def term_at(self, index: int) -> int:
-        """Return 0 if that entry cannot be read."""
+        """Return the term of an entry; 0 if the entry cannot be read."""
         place = bisect_left(self._indexes, index)
         return self._terms[place] if index in self._indexes[place : place + 1] else 0
 
@@ -93,8 +100,8 @@ class MemberLog:
             with self.files[number].open("rb") as file:
                 for place in in_file:
                     entry = dict(protobuf.fields(read_data(file, self._offsets[place])))
-                    if not number_at(entry, 1) and changes_data(bytes_at(entry, 4)):
-                        yield bytes_at(entry, 4)
+                    if not number_at(entry, _ENTRY_TYPE) and changes_data(bytes_at(entry, _ENTRY_DATA)):
+                        yield bytes_at(entry, _ENTRY_DATA)
 
     @property
     def _had_leader(self) -> bool:
@@ -126,14 +133,13 @@ class MemberLog:
 
     def _take_snapshot(self, index: int, term: int) -> None:
         self._may_be_restored |= term == _FIRST_TERM
-        if (
-            index > self.committed and self.term_at(index) != term
-        ):  # it came from the leader, in place of this log
+        if index > self.committed and self.term_at(index) != term:
+            # The snapshot came from the leader, in place of this log.
             self._drop_from(self.committed + 1)
 
     def _take_entry(self, entry: dict[int, int | bytes], file_number: int, offset: int) -> None:
-        term = number_at(entry, 2)
-        index = number_at(entry, 3)
+        term = number_at(entry, _ENTRY_TERM)
+        index = number_at(entry, _ENTRY_INDEX)
         if not (0 < index < _HIGHEST and term < _HIGHEST):
             self._note_gap()
             return
@@ -146,8 +152,8 @@ class MemberLog:
         self._terms.append(term)
         self._file_numbers.append(file_number)
         self._offsets.append(offset)
-        request = bytes_at(entry, 4)
-        if number_at(entry, 1):
+        request = bytes_at(entry, _ENTRY_DATA)
+        if number_at(entry, _ENTRY_TYPE):
             self.member_changes += 1
         elif (version := _VERSION.search(request, 0, 100)) and not changes_data(request):
             self.minor = int(version[1])

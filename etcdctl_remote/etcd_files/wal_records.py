@@ -27,13 +27,13 @@ _START = re.compile(rb"\x08[\x01-\x05](?:\x10[\x80-\xff]{0,4}[\0-\x7f])?(?:\x1a(
 class LogRecord(NamedTuple):
     kind: int
     offset: int
-    """Of its frame in the file."""
+    """The offset of the record's frame in the file."""
     data: bytes = b""
     checksum: int = 0
 
 
 def read_records(path: Path) -> Iterator[LogRecord]:
-    """The unused zeros at the end of the file are no damage."""
+    """Yield the records of a file, and DAMAGE for what cannot be read. Unused zeros at its end are no damage."""
     content, used = _written_part(path)
     offset = 0
     previous: LogRecord | None = None
@@ -86,12 +86,16 @@ def _record_at(content: bytes, offset: int) -> tuple[LogRecord | None, int]:
     if head.end() + data_size != end:
         return None, offset
     checksum = number_at(dict(protobuf.fields(head[0])), 2) & 0xFFFFFFFF
-    return LogRecord(head[0][1], offset, content[head.end() : end], checksum), end + -size % _FRAME
+    kind = content[start + 1]
+    padding = -size % _FRAME
+    return LogRecord(kind, offset, content[head.end() : end], checksum), end + padding
 
 
 def _next_record(content: bytes, offset: int) -> int:
     for head in _START.finditer(content, offset + _FRAME):
         frame = head.start() - _FRAME
-        if frame % _FRAME == 0 and _record_at(content, frame)[0]:
-            return frame
+        if frame % _FRAME == 0:
+            record, _ = _record_at(content, frame)
+            if record:
+                return frame
     return len(content)
