@@ -80,12 +80,12 @@ class Gateway:
         self._wait = wait
         began = time.monotonic()
         self._stream.handshake()
-        self._handshake = time.monotonic() - began if context else DIAL_SECONDS / ROUNDS
+        self._handshake_seconds = time.monotonic() - began if context else DIAL_SECONDS / ROUNDS
         tunnel.settimeout(self._patience)
 
     @property
     def _patience(self) -> float:
-        return max(self._wait, ROUNDS * self._handshake)
+        return max(self._wait, ROUNDS * self._handshake_seconds)
 
     @classmethod
     def to(
@@ -103,9 +103,9 @@ class Gateway:
         never sent one (`Server.Shutdown` of Go's net/http).
         """
         with opening(host.dial(address, port, DIAL_SECONDS)) as tunnel:
-            made = cls(tunnel, context(), address, wait)
-            made.ask(STATUS, {})
-            return made
+            gateway = cls(tunnel, context(), address, wait)
+            gateway.ask(STATUS, {})
+            return gateway
 
     def ask(self, path: str, body: Mapping[str, object]) -> dict[str, Any]:
         """Send a request and return its answer; raises `ERRORS`."""
@@ -118,15 +118,16 @@ class Gateway:
         text = response.read(LIMIT)
         if len(text) == LIMIT:
             raise ConnectionError(f"its response is larger than {LIMIT >> 20} MiB")
-        if (took := 2 * (time.monotonic() - began)) < self._handshake:  # a handshake is two round trips
-            self._handshake = took
+        two_round_trips = 2 * (time.monotonic() - began)  # as long as a handshake
+        if two_round_trips < self._handshake_seconds:
+            self._handshake_seconds = two_round_trips
             self._tunnel.settimeout(self._patience)
         if response.status != http.HTTPStatus.OK:
-            raise _refusal(response.status, text.decode("utf-8", "replace"))
-        found = json.loads(text)
-        if not isinstance(found, dict):
+            raise _http_error(response.status, text.decode("utf-8", "replace"))
+        answer = json.loads(text)
+        if not isinstance(answer, dict):
             raise ConnectionError(CLOSED)
-        return found
+        return answer
 
     def get(self, path: str, method: str = "GET") -> str:
         """Fetch a page such as /metrics; raises `ERRORS`."""
@@ -135,7 +136,7 @@ class Gateway:
         return body_of(self._stream)
 
     def close(self) -> None:
-        """Close it, from any thread."""
+        """Close the connection, from any thread."""
         with suppress(OSError, EOFError):
             self._tunnel.close()
 
@@ -151,7 +152,7 @@ def opening(tunnel: Tunnel) -> Iterator[Tunnel]:
         raise
 
 
-def _refusal(status: int, text: str) -> OSError:
+def _http_error(status: int, text: str) -> OSError:
     """Distinguish a permanent denial from a temporary failure."""
     if status == http.HTTPStatus.NOT_FOUND and not text.startswith("{"):
         return Disabled(OFF)
@@ -160,10 +161,10 @@ def _refusal(status: int, text: str) -> OSError:
     return refusal(f"HTTP {status}: {text[:200].strip()}")
 
 
-def refusal(said: str) -> OSError:
+def refusal(message: str) -> OSError:
     """Turn etcd's error into ours."""
-    found = DENIAL.search(said) or _STALE.search(said)
-    return Denied(f"etcd's auth denies the request: {found[0]}") if found else ConnectionError(said)
+    denial = DENIAL.search(message) or _STALE.search(message)
+    return Denied(f"etcd's auth denies the request: {denial[0]}") if denial else ConnectionError(message)
 
 
 def encoded(text: str) -> str:

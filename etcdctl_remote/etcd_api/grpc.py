@@ -28,7 +28,7 @@ from .responses import DIAL_SECONDS, LIMIT
 from .stream import DEADLINE_FACTOR, stream_over
 
 LOGIN_SECONDS = 5.0
-"""Checking a password is slow on purpose."""
+"""The timeout of a login: etcd checks a password slowly on purpose."""
 WINDOW = 4 << 20
 """Bytes that a member may send ahead. With HTTP/2's 64 KiB, a large answer would take many round trips."""
 SLOWEST = 8000
@@ -77,28 +77,29 @@ class Grpc:
 
         `receive` gets each message of a streamed answer instead, undecoded.
         """
-        used = self._token.text if self._token else ""
+        used_token = self._token.text if self._token else ""
         try:
-            return self._call(path, body, used, receive)
+            return self._call(path, body, used_token, receive)
         except TimeoutError:
             # A simple token holds a raft index. After a restore etcd waits for that index, and never rejects it.
-            if self._token and self._token.text == used:
+            if self._token and self._token.text == used_token:
                 self._token.text = ""
             raise
         except Denied:
             if self._token is None or path == AUTHENTICATE:
                 raise
-        if self._token.text == used:
+        if self._token.text == used_token:
             # A new learner knows only later tokens, and the next voter's login makes one.
             self._token.text = ""
         login = self._token.login
         answer = self._call(AUTHENTICATE, {"name": login.user, "password": login.password})
         # While the key for tokens is replaced, this member rejects the one that another thread has just stored.
-        fresh = self._token.text = answer.get("token", "")
-        return self._call(path, body, fresh, receive)
+        fresh_token = answer.get("token", "")
+        self._token.text = fresh_token
+        return self._call(path, body, fresh_token, receive)
 
     def close(self) -> None:
-        """Close it, from any thread."""
+        """Close the connection, from any thread."""
         with suppress(OSError, EOFError):
             self._tunnel.close()
 
@@ -114,64 +115,68 @@ class Grpc:
             ":path": f"/etcdserverpb.{method.name}",
             "content-type": "application/grpc",
             "te": "trailers",
-            **({"token": token} if token else {}),
         }
-        upload = len(request) / SLOWEST  # the member may be silent until it has all
-        self._tunnel.settimeout(upload + max(self._patience, LOGIN_SECONDS if path == AUTHENTICATE else 0))
+        if token:
+            headers["token"] = token
+        upload_seconds = len(request) / SLOWEST  # the member may be silent until it has the whole request
+        login_seconds = LOGIN_SECONDS if path == AUTHENTICATE else 0
+        self._tunnel.settimeout(upload_seconds + max(self._patience, login_seconds))
         try:
-            number = self._http.get_next_available_stream_id()
-            self._http.send_headers(number, list(headers.items()))
-            self._http.increment_flow_control_window(WINDOW, number)
-            said, data = self._exchange(number, struct.pack(">BI", 0, len(request)) + request, receive)
+            stream_id = self._http.get_next_available_stream_id()
+            self._http.send_headers(stream_id, list(headers.items()))
+            self._http.increment_flow_control_window(WINDOW, stream_id)
+            message = struct.pack(">BI", 0, len(request)) + request
+            response_headers, data = self._exchange(stream_id, message, receive)
         except h2.exceptions.H2Error as error:
             raise ConnectionError(f"not a valid gRPC response: {untrusted.line(error, 200)}") from error
-        if said.get(b"grpc-status") != b"0":
-            raise refusal(untrusted.line(unquote(said.get(b"grpc-message", b"not a gRPC response")), 200))
+        if response_headers.get(b"grpc-status") != b"0":
+            reason = unquote(response_headers.get(b"grpc-message", b"not a gRPC response"))
+            raise refusal(untrusted.line(reason, 200))
         answer = messages.decode(messages.answer_shape(method, body), data[_MESSAGE_HEADER:])
         return {"result": answer} if method.streams else answer
 
-    def _send(self, number: int, unsent: bytes) -> bytes:
+    def _send(self, stream_id: int, unsent: bytes) -> bytes:
         """Send as much of a request as the member accepts now, and all else that is pending. Return the rest."""
-        while unsent and (room := self._http.local_flow_control_window(number)) > 0:
+        while unsent and (room := self._http.local_flow_control_window(stream_id)) > 0:
             size = min(room, self._http.max_outbound_frame_size)
-            self._http.send_data(number, unsent[:size], end_stream=size >= len(unsent))
+            self._http.send_data(stream_id, unsent[:size], end_stream=size >= len(unsent))
             unsent = unsent[size:]
         if pending := self._http.data_to_send():
             self._stream.send(pending)
         return unsent
 
     def _exchange(
-        self, number: int, unsent: bytes, receive: Receiver | None
+        self, stream_id: int, unsent: bytes, receive: Receiver | None
     ) -> tuple[dict[bytes, bytes], bytes]:
         """Send a request on the one open stream, and read the headers, trailers and data of its answer."""
-        said: dict[bytes, bytes] = {}
+        response_headers: dict[bytes, bytes] = {}
         data = bytearray()
-        moved = len(unsent)
+        transferred = len(unsent)
         began = time.monotonic()
         while len(data) <= self._limit:
-            unsent = self._send(number, unsent)
-            for event in self._events(number):
+            unsent = self._send(stream_id, unsent)
+            for event in self._events(stream_id):
                 match event:
                     case h2.events.ResponseReceived() | h2.events.TrailersReceived():
-                        said |= dict(event.headers)
+                        response_headers |= dict(event.headers)
                     case h2.events.DataReceived():
                         data += event.data
-                        moved += len(event.data)
+                        transferred += len(event.data)
                         if receive:
                             _pass_on(data, receive)
                         self._http.acknowledge_received_data(event.flow_controlled_length, event.stream_id)
                     case h2.events.StreamEnded() if len(data) <= self._limit:
-                        return said, bytes(data)
+                        return response_headers, bytes(data)
                     case h2.events.ConnectionTerminated() | h2.events.StreamReset():
                         raise Closing(CLOSED)
-            allowed = max(self._patience, DEADLINE_FACTOR * DIAL_SECONDS) + moved / SLOWEST
+            allowed = max(self._patience, DEADLINE_FACTOR * DIAL_SECONDS) + transferred / SLOWEST
             if time.monotonic() - began > allowed:
                 raise TimeoutError(
                     f"not finished after {allowed:.0f} s: it sends less than {SLOWEST} bytes a second"
                 )
         raise ConnectionError(f"its response is larger than {self._limit >> 20} MiB")
 
-    def _events(self, number: int) -> Iterator[h2.events.Event]:
+    def _events(self, stream_id: int) -> Iterator[h2.events.Event]:
         """Receive what comes next for this stream or the connection.
 
         h2 gets one frame at a time. It rejects the PING that a stopping member sends behind its GOAWAY, and would
@@ -185,7 +190,8 @@ class Grpc:
         while frame := self._whole_frame():
             self._unread = self._unread[len(frame) :]
             for event in self._http.receive_data(frame):
-                if getattr(event, "stream_id", number) == number:  # not the late reset of a refused request
+                # An event of another stream is the late reset of a refused request.
+                if getattr(event, "stream_id", stream_id) == stream_id:
                     yield event
 
     def _whole_frame(self) -> bytes:

@@ -129,7 +129,7 @@ METHODS: Mapping[str, Method] = {
         "Auth/RoleRevokePermission", {**_ROLE, "key": (2, bytes), "range_end": (3, bytes)}
     ),
 }
-"""By the gateway's path."""
+"""The calls, by their path in the JSON gateway."""
 
 
 def encode(shape: Shape, body: Mapping[str, Any]) -> bytes:
@@ -137,12 +137,15 @@ def encode(shape: Shape, body: Mapping[str, Any]) -> bytes:
     written = []
     for name, value in body.items():
         number, kind = shape[name]
-        kind, values = (kind[0], value) if isinstance(kind, list) else (kind, [value])
-        written += [protobuf.message({number: _written(kind, each)}) for each in values]
+        if isinstance(kind, list):
+            (item_kind,) = kind
+            written += [protobuf.message({number: _encode_value(item_kind, item)}) for item in value]
+        else:
+            written.append(protobuf.message({number: _encode_value(kind, value)}))
     return b"".join(written)
 
 
-def _written(kind: Any, value: Any) -> int | bytes:
+def _encode_value(kind: Any, value: Any) -> int | bytes:
     if isinstance(value, Secret):
         return value.reveal
     if kind in (int, bool):
@@ -160,28 +163,28 @@ def answer_shape(method: Method, body: Mapping[str, Any]) -> Shape:
 def decode(shape: Shape, data: bytes) -> dict[str, Any]:
     """Read an answer. Unknown fields are skipped; ValueError if a known one has another type."""
     names = {number: name for name, (number, _) in shape.items()}
-    found: dict[str, Any] = {}
+    answer: dict[str, Any] = {}
     for number, value in protobuf.fields(data):
         if name := names.get(number):
-            kind = shape[name][1]
+            _, kind = shape[name]
             if isinstance(kind, list):
-                found.setdefault(name, []).append(_read(kind[0], value))
+                answer.setdefault(name, []).append(_decode_value(kind[0], value))
             else:
-                found[name] = _read(kind, value)
-    return found
+                answer[name] = _decode_value(kind, value)
+    return answer
 
 
-def _read(kind: Any, value: int | bytes) -> Any:
+def _decode_value(kind: Any, value: int | bytes) -> Any:
     if isinstance(value, int) != (kind in (int, bool)):
         raise ValueError("a field of the response has another type than etcd gives it")
     if isinstance(value, int):
         return kind(value)
     if kind in (str, bytes):
         return value.decode("utf-8", "replace") if kind is str else base64.b64encode(value).decode()
-    return _read_key(value) if kind is _KEY else decode(kind, value)
+    return _decode_key(value) if kind is _KEY else decode(kind, value)
 
 
-def _read_key(message: bytes) -> dict[str, str]:
+def _decode_key(message: bytes) -> dict[str, str]:
     number, key = next(protobuf.fields(message), (0, b""))
     if number != 1 or isinstance(key, int):
         raise ValueError("an entry of the response does not start with a key")

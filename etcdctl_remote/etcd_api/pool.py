@@ -22,17 +22,19 @@ class Pool(Generic[C]):
         """Make a request over the idle connection, or else over a new one; None if both fail."""
         if idle := self._idle.pop(member, None):
             with suppress(*ERRORS):  # its etcd may have restarted since
-                return self._over(member, idle, request)
+                return self._request_over(member, idle, request)
         with suppress(*ERRORS):
-            return self._over(member, connect(), request)
+            return self._request_over(member, connect(), request)
         return None
 
     def keep(self, member: Hashable, connection: C) -> None:
-        """A gRPC connection is not kept: a member that stops would wait for it."""
-        if not isinstance(connection, Gateway) or self._idle.setdefault(member, connection) is not connection:
+        """Keep a connection for the next request, or close it if the member has an idle one already."""
+        # A gRPC connection is never kept: a member that stops would wait for it.
+        is_kept = isinstance(connection, Gateway) and self._idle.setdefault(member, connection) is connection
+        if not is_kept:
             connection.close()
 
-    def _over(self, member: Hashable, connection: C, request: Callable[[C], T]) -> T:
+    def _request_over(self, member: Hashable, connection: C, request: Callable[[C], T]) -> T:
         try:
             answer = request(connection)
         except BaseException:

@@ -1,4 +1,7 @@
-"""Protobuf's wire format, as far as etcd's messages use it: numbers and bytes. Pure."""
+"""Protobuf's wire format, as far as etcd's messages use it: numbers and bytes. Pure.
+
+A field begins with a tag. `tag >> 3` is the field's number, and `tag & 7` is its type: 0 for a number, 2 for bytes.
+"""
 
 from __future__ import annotations
 
@@ -7,13 +10,13 @@ from collections.abc import Iterator, Mapping
 
 def fields(message: bytes) -> Iterator[tuple[int, int | bytes]]:
     """List the fields of a message by number, up to the first that is neither a number nor bytes."""
-    at = 0
-    while at < len(message):
-        tag, at = _read_varint(message, at)
-        value, at = _read_varint(message, at)
+    offset = 0
+    while offset < len(message):
+        tag, offset = _read_varint(message, offset)
+        value, offset = _read_varint(message, offset)
         if tag & 7 == 2:
-            yield tag >> 3, message[at : at + value]
-            at += value
+            yield tag >> 3, message[offset : offset + value]
+            offset += value
         elif tag & 7 == 0:
             yield tag >> 3, value
         else:
@@ -23,18 +26,18 @@ def fields(message: bytes) -> Iterator[tuple[int, int | bytes]]:
 def whole(message: bytes) -> dict[int, int | bytes]:
     """Return the last value of each field; ValueError unless the fields fill the message exactly."""
     values: dict[int, int | bytes] = {}
-    at = 0
-    while at + 1 < len(message):
-        tag, at = _read_varint(message, at)
-        value, at = _read_varint(message, at)
+    offset = 0
+    while offset + 1 < len(message):
+        tag, offset = _read_varint(message, offset)
+        value, offset = _read_varint(message, offset)
         if tag >> 3 == 0 or tag & 7 not in (0, 2):
             raise ValueError("a field is neither a number nor bytes")
         if tag & 7 == 2:
-            values[tag >> 3] = message[at : at + value]
-            at += value
+            values[tag >> 3] = message[offset : offset + value]
+            offset += value
         else:
             values[tag >> 3] = value
-    if at != len(message):
+    if offset != len(message):
         raise ValueError("the last field is incomplete")
     return values
 
@@ -61,17 +64,17 @@ def message(values: Mapping[int, int | bytes]) -> bytes:
     )
 
 
-def _read_varint(data: bytes, at: int) -> tuple[int, int]:
+def _read_varint(data: bytes, offset: int) -> tuple[int, int]:
     """Return a number and the offset behind it. It has ten bytes at most."""
-    if at < len(data) and data[at] < 0x80:
-        return data[at], at + 1
+    if offset < len(data) and data[offset] < 0x80:
+        return data[offset], offset + 1
     value = 0
-    for count, byte in enumerate(data[at : at + 10]):
+    for count, byte in enumerate(data[offset : offset + 10]):
         value |= (byte & 0x7F) << 7 * count
-        at += 1
+        offset += 1
         if byte < 0x80:
             break
-    return value, at
+    return value, offset
 
 
 def varint(value: int) -> bytes:

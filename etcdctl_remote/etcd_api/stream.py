@@ -45,14 +45,14 @@ class Stream:
     def chain(self) -> tuple[bytes, ...] | None:
         """The chain that the other side sent (DER), its own certificate first; None if this Python cannot tell.
 
-        Before Python 3.13 only the inner object has it, and returns objects instead of bytes.
+        Before Python 3.13 only the inner object has the chain, and returns objects instead of bytes.
         """
         inner = getattr(self._tls, "_sslobj", None)
         get_chain = getattr(self._tls, _CHAIN, None) or getattr(inner, _CHAIN, None)
-        shown = get_chain() if get_chain else None
-        if shown is None:
+        chain = get_chain() if get_chain else None
+        if chain is None:
             return None
-        return tuple(one if isinstance(one, bytes) else one.public_bytes(_DER) for one in shown)
+        return tuple(cert if isinstance(cert, bytes) else cert.public_bytes(_DER) for cert in chain)
 
     def send(self, data: bytes) -> None:
         """Send all of a short message."""
@@ -71,7 +71,7 @@ class Stream:
     def _pump(self, call: Callable[[], T]) -> T:
         while True:
             try:
-                done = call()
+                result = call()
             except ssl.SSLWantReadError:
                 self._flush()
                 self._fill()
@@ -81,7 +81,7 @@ class Stream:
                 raise
             else:
                 self._flush()
-                return done
+                return result
 
     def _flush(self) -> None:
         if self._out.pending:
@@ -95,9 +95,10 @@ class Stream:
 
 
 class PlainStream:
-    """One connection without TLS, used like a `Stream`: below one, or for the http ports of an adopted cluster."""
+    """One connection without TLS. It carries a `Stream`, or replaces one for the http ports of an adopted cluster."""
 
-    certificate = chain = None
+    certificate = None
+    chain = None
 
     def __init__(self, tunnel: Tunnel, timeout: float) -> None:
         self.tunnel = tunnel
@@ -110,7 +111,7 @@ class PlainStream:
         self._end = time.monotonic() + max(at_least, DEADLINE_FACTOR * self._timeout)
 
     def handshake(self) -> None:
-        """There is none."""
+        """Do nothing: only TLS has a handshake."""
 
     def send(self, data: bytes) -> None:
         """Send all of a short message."""
