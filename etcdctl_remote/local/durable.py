@@ -26,7 +26,7 @@ def atomic(
 ) -> Iterator[BufferedRandom]:
     """Open a file under the name `partial`. If the block succeeds, sync it and rename it to `path`.
 
-    If it is `lasting`, its folder is synced too, and so must be readable.
+    With `lasting`, the file's folder is synced too, and so must be readable.
     """
     partial = partial or path.with_name(f".{path.name}.{secrets.token_hex(4)}{PART}")
     with ExitStack() as cleanup:

@@ -12,14 +12,14 @@ from importlib.util import find_spec
 def adding(extra: str) -> str:
     """Return the command that installs an extra's packages into the running environment."""
     try:
-        stated = requires("etcdctl-remote") or []
+        requirements = requires("etcdctl-remote") or []
     except PackageNotFoundError:  # run from its sources
         return f"in the checkout of etcdctl-remote, run: pip install '.[{extra}]'"
-    ours = re.compile(rf"""([^;]+);.*\bextra == ["']{extra}["']""")
-    wanted = [found[1].strip() for found in map(ours.match, stated) if found]
+    of_extra = re.compile(rf"""([^;]+);.*\bextra == ["']{extra}["']""")
+    packages = [match[1].strip() for match in map(of_extra.match, requirements) if match]
     tool = (sys.executable, "-m", "pip", "install") if find_spec("pip") else _UV
-    return shlex.join((*tool, *wanted))
+    return shlex.join((*tool, *packages))
 
 
 _UV = ("uv", "pip", "install", "--python", sys.executable)
-"""An environment that uv made has no pip."""
+"""The command for an environment that uv made, which has no pip."""

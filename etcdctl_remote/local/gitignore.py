@@ -21,14 +21,18 @@ def ignore(folder: Path, ours: Sequence[str] = EVERYTHING) -> None:
 
     A folder that cannot take the file must not stop a backup or a repair.
     """
-    with suppress(OSError), safe_write.opened(folder.absolute()) as opened:
-        names = os.listdir(opened)  # noqa: PTH208 (by descriptor)
+    with suppress(OSError), safe_write.opened(folder.absolute()) as descriptor:
+        names = os.listdir(descriptor)  # noqa: PTH208 (by descriptor)
         if FILE in names:
-            if os.lstat(FILE, dir_fd=opened).st_size:
+            if os.lstat(FILE, dir_fd=descriptor).st_size:
                 return
-            os.unlink(FILE, dir_fd=opened)  # a killed run left it empty
-        only_ours = all(any(fnmatchcase(name, each) for each in (*ours, FILE)) for name in names)
-        lines = EVERYTHING if only_ours else [f"/{each}" for each in ours]
-        mode = os.fstat(opened).st_mode & 0o644  # git ignores a list that it cannot read
-        with durable.new_file(FILE, mode, opened) as file:
+            os.unlink(FILE, dir_fd=descriptor)  # a killed run left it empty
+        only_ours = all(_matches_any(name, (*ours, FILE)) for name in names)
+        lines = EVERYTHING if only_ours else [f"/{pattern}" for pattern in ours]
+        mode = os.fstat(descriptor).st_mode & 0o644  # git ignores a list that it cannot read
+        with durable.new_file(FILE, mode, descriptor) as file:
             file.writelines(f"{line}\n".encode() for line in lines)
+
+
+def _matches_any(name: str, patterns: Sequence[str]) -> bool:
+    return any(fnmatchcase(name, pattern) for pattern in patterns)

@@ -20,14 +20,14 @@ from . import durable
 
 _FOLDER = os.O_RDONLY | os.O_DIRECTORY
 LIMIT = 1 << 20
-"""Bytes; certificates and keys have some thousands."""
+"""The most bytes that are read of a file. Certificates and keys have some thousands."""
 _ACL = "system.posix_acl_access"
 """The attribute in which Linux keeps a file's ACL (`setfacl`)."""
 
 
 @dataclass(frozen=True)
 class ExistingFile:
-    """A file that is there."""
+    """The content and permissions of a file that may be replaced."""
 
     content: bytes
     owner: int
@@ -44,69 +44,71 @@ class ExistingFile:
     @property
     def can_be_kept(self) -> bool:
         """Whether the current user may create a file with the same owner and group."""
-        mine = self.owner == os.geteuid() and self.group in (os.getegid(), *os.getgroups())
-        return mine or os.geteuid() == 0
+        is_own = self.owner == os.geteuid() and self.group in (os.getegid(), *os.getgroups())
+        return is_own or os.geteuid() == 0
 
 
 @contextmanager
 def opened(folder: Path, *, make: bool = False) -> Iterator[int]:
     """Open a folder; OSError if it is missing. `make` creates it, private to its owner, and any missing parents."""
     mode = 0o700 if make else 0
-    found = _as_root(folder, mode) if os.geteuid() == 0 else _opened(folder, mode)
+    descriptor = _open_as_root(folder, mode) if os.geteuid() == 0 else _open_as_user(folder, mode)
     try:
-        yield found
+        yield descriptor
     finally:
-        os.close(found)
+        os.close(descriptor)
 
 
-def _opened(folder: Path, mode: int) -> int:
+def _open_as_user(folder: Path, mode: int) -> int:
     if mode:
         folder.mkdir(mode, parents=True, exist_ok=True)
     return os.open(folder, _FOLDER)
 
 
-def _as_root(folder: Path, mode: int) -> int:
+def _open_as_root(folder: Path, mode: int) -> int:
     """Open the path one component at a time. Follow a link only where no user but root can have created it."""
     if folder == folder.parent:
         return os.open(folder, _FOLDER)
-    above = _as_root(folder.parent, mode and 0o755)
+    parent = _open_as_root(folder.parent, 0o755 if mode else 0)
     try:
-        about = os.fstat(above)
-        flags = _FOLDER | (os.O_NOFOLLOW if about.st_uid or about.st_mode & 0o022 else 0)
+        status = os.fstat(parent)
+        others_can_write = status.st_uid != 0 or status.st_mode & 0o022
+        flags = _FOLDER | (os.O_NOFOLLOW if others_can_write else 0)
         try:
-            return os.open(folder.name, flags, dir_fd=above)
+            return os.open(folder.name, flags, dir_fd=parent)
         except FileNotFoundError:
             if not mode:
                 raise
-            os.mkdir(folder.name, mode, dir_fd=above)
-            return os.open(folder.name, flags, dir_fd=above)
+            os.mkdir(folder.name, mode, dir_fd=parent)
+            return os.open(folder.name, flags, dir_fd=parent)
         except NotADirectoryError as error:
             raise NotADirectoryError(
                 errno.ENOTDIR, "not a folder, or is a link that is unsafe for root to follow", str(folder)
             ) from error
     finally:
-        os.close(above)
+        os.close(parent)
 
 
 def existing(folder: int, name: str) -> ExistingFile | None:
     """Read a file in an opened folder; None if it is missing. OSError if it is a link or not a regular file."""
     try:
-        number = os.open(name, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK, dir_fd=folder)
+        descriptor = os.open(name, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK, dir_fd=folder)
     except FileNotFoundError:
         return None
-    with os.fdopen(number, "rb") as file:
-        about = os.fstat(number)
-        if not stat.S_ISREG(about.st_mode):
+    with os.fdopen(descriptor, "rb") as file:
+        status = os.fstat(descriptor)
+        if not stat.S_ISREG(status.st_mode):
             raise OSError(errno.EINVAL, "not a regular file", name)
         content = file.read(LIMIT)
-        return ExistingFile(content, about.st_uid, about.st_gid, about.st_mode & 0o777, _acl(number))
+        return ExistingFile(content, status.st_uid, status.st_gid, status.st_mode & 0o777, _acl(descriptor))
 
 
 def replaceable(folder: Path, names: Iterable[str]) -> bool:
     """Whether the current user may replace these files and keep their owner and group."""
     try:
-        with opened(folder) as found:
-            kept = all(was is None or was.can_be_kept for was in (existing(found, name) for name in names))
+        with opened(folder) as descriptor:
+            files = (existing(descriptor, name) for name in names)
+            kept = all(file is None or file.can_be_kept for file in files)
     except OSError:
         return False
     return kept and os.access(folder, os.W_OK | os.X_OK)
@@ -117,45 +119,46 @@ def put(folder: int, files: Mapping[str, bytes], before: Mapping[str, ExistingFi
 
     Keys get mode 0600 and the rest 0644, unless `before` has a file whose permissions to keep.
     """
-    made: dict[str, str] = {}
+    final_names: dict[str, str] = {}
     try:
         for name, content in files.items():
             partial = f".{name}.{secrets.token_hex(4)}"
-            made[partial] = name
+            final_names[partial] = name
             _write(folder, partial, content, before.get(name))
-        for partial, name in made.items():
+        for partial, name in final_names.items():
             os.replace(partial, name, src_dir_fd=folder, dst_dir_fd=folder)
         durable.sync(folder)
     except OSError:
-        for partial in made:
+        for partial in final_names:
             with suppress(OSError):
                 os.unlink(partial, dir_fd=folder)
         raise
 
 
-def _write(folder: int, name: str, content: bytes, like: ExistingFile | None) -> None:
-    private = like or name.rpartition(".")[0].endswith(".key")
+def _write(folder: int, name: str, content: bytes, replaced: ExistingFile | None) -> None:
+    without_random_suffix, _, _ = name.rpartition(".")
+    private = replaced or without_random_suffix.endswith(".key")
     with durable.new_file(name, 0o600 if private else 0o644, folder) as file:
-        if like:
-            _copy_permissions(file.fileno(), like)
+        if replaced:
+            _copy_permissions(file.fileno(), replaced)
         file.write(content)
 
 
-def _copy_permissions(number: int, like: ExistingFile) -> None:
-    """Give an empty file the same permissions, without ever widening them on the way."""
-    os.fchown(number, like.owner, like.group)
-    if like.access is not None:
-        os.setxattr(number, _ACL, like.access)  # and with it the mode
+def _copy_permissions(descriptor: int, replaced: ExistingFile) -> None:
+    """Give an empty file the permissions of `replaced`, without ever widening them on the way."""
+    os.fchown(descriptor, replaced.owner, replaced.group)
+    if replaced.access is not None:
+        os.setxattr(descriptor, _ACL, replaced.access)  # this sets the mode too
         return
-    if _acl(number) is not None:  # inherited from the folder
-        os.removexattr(number, _ACL)
-    os.fchmod(number, like.mode)
+    if _acl(descriptor) is not None:  # inherited from the folder
+        os.removexattr(descriptor, _ACL)
+    os.fchmod(descriptor, replaced.mode)
 
 
-def _acl(number: int) -> bytes | None:
+def _acl(descriptor: int) -> bytes | None:
     if not hasattr(os, "getxattr"):  # macOS
         return None
     try:
-        return os.getxattr(number, _ACL)
+        return os.getxattr(descriptor, _ACL)
     except OSError:
         return None
