@@ -15,9 +15,9 @@ class Coded(str):
 
     def __new__(cls, code: str, sentence: str) -> Coded:
         """Take the code first, so that a long sentence does not hide it."""
-        made = super().__new__(cls, sentence)
-        made.code = code
-        return made
+        instance = super().__new__(cls, sentence)
+        instance.code = code
+        return instance
 
     def __getnewargs__(self) -> tuple[str, str]:  # type: ignore[override]
         return self.code, str(self)
@@ -30,9 +30,14 @@ def coded(code: str, sentences: Iterable[str]) -> Iterator[Coded]:
 
 def reports(code: str) -> Callable[[Callable[_P, Mapping[str, str]]], Callable[_P, dict[str, str]]]:
     """Decorate a check that returns a sentence for each host, so that all have this code."""
-    return lambda check: (
-        lambda *args, **named: {host: Coded(code, said) for host, said in check(*args, **named).items()}
-    )
+
+    def decorate(check: Callable[_P, Mapping[str, str]]) -> Callable[_P, dict[str, str]]:
+        def check_with_code(*args: _P.args, **named: _P.kwargs) -> dict[str, str]:
+            return {host: Coded(code, sentence) for host, sentence in check(*args, **named).items()}
+
+        return check_with_code
+
+    return decorate
 
 
 def quoting(cause: str, sentence: str) -> str:
@@ -41,6 +46,6 @@ def quoting(cause: str, sentence: str) -> str:
 
 
 def code_of(sentence: str) -> str | None:
-    """Return the code of a sentence; None if there is nothing to say."""
+    """Return the code of a sentence; None if it has no code."""
     code: str | None = getattr(sentence, "code", None)
     return code

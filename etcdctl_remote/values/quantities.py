@@ -10,19 +10,18 @@ from fractions import Fraction
 _NUMBER = r"([0-9]{1,20}(?:\.[0-9]{1,9})?) ?"
 _SIZE = re.compile(rf"{_NUMBER}(?:b|([kmgt])(i?b?))", re.I | re.A)
 _TERM = re.compile(rf"{_NUMBER}([a-zµ]+) ?")
+_SECONDS_BY_SPELLINGS = {
+    "us µs": "1e-6",
+    "ms msec millisecond milliseconds": "1e-3",
+    "s sec secs second seconds": "1",
+    "m min mins minute minutes": "60",
+    "h hr hrs hour hours": "3600",
+    "d day days": "86400",
+    "w week weeks": "604800",
+    "y year years": "31536000",
+}
 _SECONDS = {
-    unit: Fraction(length)
-    for units, length in {
-        "us µs": "1e-6",
-        "ms msec millisecond milliseconds": "1e-3",
-        "s sec secs second seconds": "1",
-        "m min mins minute minutes": "60",
-        "h hr hrs hour hours": "3600",
-        "d day days": "86400",
-        "w week weeks": "604800",
-        "y year years": "31536000",
-    }.items()
-    for unit in units.split()
+    unit: Fraction(length) for units, length in _SECONDS_BY_SPELLINGS.items() for unit in units.split()
 }
 
 
@@ -31,8 +30,10 @@ def read_size(text: str) -> int | None:
     match = _SIZE.fullmatch(text)
     if match is None:
         return None
-    power = "KMGT".index(match[2].upper()) + 1 if match[2] else 0
-    return math.ceil(Fraction(match[1]) * Fraction(1000 if match[3] in ("b", "B") else 1024) ** power)
+    number, prefix, suffix = match.groups()
+    power = "KMGT".index(prefix.upper()) + 1 if prefix else 0
+    base = 1000 if suffix in ("b", "B") else 1024
+    return math.ceil(Fraction(number) * Fraction(base) ** power)
 
 
 def read_duration(text: str, unit: str) -> int | None:
@@ -57,8 +58,15 @@ def size(count: float) -> str:
 
 def go_duration(milliseconds: float) -> str:
     """Write the time of one request as Go's `time.Duration` prints itself: `812.4µs`, `2.192932ms`, `1.5s`."""
-    unit, factor = ("µs", 1e3) if milliseconds < 1 else ("ms", 1) if milliseconds < 1000 else ("s", 1e-3)
-    return f"{milliseconds * factor:.9f}".rstrip("0").removesuffix(".") + unit
+    if milliseconds < 1:
+        return _without_trailing_zeros(milliseconds * 1e3) + "µs"
+    if milliseconds < 1000:
+        return _without_trailing_zeros(milliseconds) + "ms"
+    return _without_trailing_zeros(milliseconds * 1e-3) + "s"
+
+
+def _without_trailing_zeros(number: float) -> str:
+    return f"{number:.9f}".rstrip("0").removesuffix(".")
 
 
 def seconds(count: float) -> str:

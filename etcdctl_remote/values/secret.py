@@ -50,15 +50,16 @@ def redacted(text: str) -> str:
     if ":/" not in text:
         return text
 
-    def hide(found: re.Match[str]) -> str:
-        known = found["user"] and text[max(0, found.start() - 4) : found.start()].lower().endswith(_OPEN)
-        return found[0] if known else f"://{HIDDEN}@"
+    def hide(match: re.Match[str]) -> str:
+        scheme = text[max(0, match.start() - 4) : match.start()].lower()
+        is_public = match["user"] and scheme.endswith(_OPEN)
+        return match[0] if is_public else f"://{HIDDEN}@"
 
     return _SIGNED.sub(rf"\1{HIDDEN}", _LOGIN.sub(hide, text))
 
 
 def redacted_quotes(text: str) -> str:
-    """Also redact quoted parts of a message that are not whole URLs: `'user:password@host'`."""
+    """Redact a message, including its quoted parts that are not whole URLs: `'user:password@host'`."""
     return _QUOTED.sub(rf"\1:{HIDDEN}@", redacted(text))
 
 
@@ -67,17 +68,17 @@ def redacted_all(value: object) -> object:
     if isinstance(value, str):
         return redacted(value)
     if isinstance(value, dict):
-        return {key: redacted_all(each) for key, each in value.items()}
-    return [redacted_all(each) for each in value] if isinstance(value, list | tuple) else value
+        return {key: redacted_all(item) for key, item in value.items()}
+    return [redacted_all(item) for item in value] if isinstance(value, list | tuple) else value
 
 
 def split_login(address: str) -> tuple[str, Login | None]:
     """Split a URL into the part that may be shown and its login."""
     scheme, slashes, rest = address.partition("://")
     host = re.split("[/?#]", rest, maxsplit=1)[0]
-    given, at, _ = host.rpartition("@")
+    credentials, at, _ = host.rpartition("@")
     if not at:
         return address, None
-    user, _, password = given.partition(":")
+    user, _, password = credentials.partition(":")
     login = Login(unquote(user), Secret(unquote(password).encode()))
-    return scheme + slashes + rest[len(given) + 1 :], login
+    return scheme + slashes + rest[len(credentials) + 1 :], login

@@ -70,15 +70,15 @@ def member(name: object, id: int) -> str:
 
 def url(value: object) -> str:
     """Return the value if it is a valid member URL, else ""."""
-    found = URL.fullmatch(value) if isinstance(value, str) else None
-    if found is None:
+    match = URL.fullmatch(value) if isinstance(value, str) else None
+    if match is None:
         return ""
     try:
-        ipaddress.IPv6Address(found["six"] or "::")
-        digits(found["port"] or "0", 65535)
+        ipaddress.IPv6Address(match["six"] or "::")
+        digits(match["port"] or "0", 65535)
     except ValueError:
         return ""
-    return found[0]
+    return match[0]
 
 
 def seconds(text: str) -> float | None:
@@ -130,4 +130,4 @@ def _in_key(character: str) -> str:
 
 def typed_key(text: str) -> bytes:
     """Read a name from the command line, as `key` writes it."""
-    return re.sub(rb"\\x([0-9a-f]{2})", lambda odd: bytes([int(odd[1], 16)]), os.fsencode(text))
+    return re.sub(rb"\\x([0-9a-f]{2})", lambda escape: bytes([int(escape[1], 16)]), os.fsencode(text))
