@@ -21,9 +21,9 @@ def patch_invoke() -> None:
 
     `invoke --help` exits before that, so only `invoke` and `invoke help` show the tasks by subject.
     """
-    ParseError.__str__ = _explained  # type: ignore[method-assign,assignment]
-    Program.print_help = _help  # type: ignore[method-assign,assignment]
-    Program.print_task_help = _task_help  # type: ignore[method-assign,assignment]
+    ParseError.__str__ = _explain_error  # type: ignore[method-assign,assignment]
+    Program.print_help = _print_help  # type: ignore[method-assign,assignment]
+    Program.print_task_help = _print_task_help  # type: ignore[method-assign,assignment]
     Program.parse_tasks = _parse_tasks  # type: ignore[method-assign,assignment]
     sys.excepthook = hook
     atexit.register(flushed)
@@ -33,7 +33,7 @@ adopt = patch_invoke
 """The name that a `tasks.py` copied from 0.2.0 imports."""
 
 
-def _explained(error: ParseError) -> str:
+def _explain_error(error: ParseError) -> str:
     return explained(error, "invoke")
 
 
@@ -42,9 +42,9 @@ def _parse_tasks(program: Program) -> None:
     _PARSE_TASKS(program)
 
 
-def _task_help(program: Program, name: str) -> None:
+def _print_task_help(program: Program, name: str) -> None:
     print_task(program.binary, name)
 
 
-def _help(program: Program) -> None:
+def _print_help(program: Program) -> None:
     print_tasks(program.binary)

@@ -44,7 +44,9 @@ class Problem(Exception):
     @property
     def by_host(self) -> dict[str, str]:
         """What was seen on each host, also for an error about a single host."""
-        return self.hosts or ({self.host: bare(self.host, self)} if self.host else {})
+        if self.hosts:
+            return self.hosts
+        return {self.host: bare(self.host, self)} if self.host else {}
 
     @property
     def details(self) -> tuple[str, ...]:
@@ -80,7 +82,7 @@ class BadInventory(UsageError):
 
     code = "inventory"
     mistakes: tuple[str, ...] = ()
-    """Without their places, for an inventory that is not in a file."""
+    """The mistakes without their places, for an inventory that is not in a file."""
 
 
 class NoTerminal(UsageError):
@@ -194,23 +196,23 @@ class TimedOut(Failed):
     code = "timed-out"
 
 
-def refuse_mistakes(found: Iterable[UsageError]) -> None:
+def refuse_mistakes(errors: Iterable[UsageError]) -> None:
     """Raise one error with all the mistakes; do nothing if there are none."""
-    wrong = list(found)
-    if len(wrong) == 1:
-        raise wrong[0]
-    if wrong:
-        hints = dict.fromkeys(each.hint for each in wrong if each.hint)
-        raise UsageError("; ".join(each.message for each in wrong), "; ".join(hints))
+    mistakes = list(errors)
+    if len(mistakes) == 1:
+        raise mistakes[0]
+    if mistakes:
+        hints = dict.fromkeys(mistake.hint for mistake in mistakes if mistake.hint)
+        raise UsageError("; ".join(mistake.message for mistake in mistakes), "; ".join(hints))
 
 
 @contextmanager
-def collecting(wrong: list[UsageError]) -> Iterator[None]:
-    """Add a mistake to `wrong` and continue, so that `refuse_mistakes` reports all at once."""
+def collecting(mistakes: list[UsageError]) -> Iterator[None]:
+    """Add a mistake to `mistakes` and continue, so that `refuse_mistakes` reports all at once."""
     try:
         yield
     except UsageError as mistake:
-        wrong.append(mistake)
+        mistakes.append(mistake)
 
 
 def gather(failures: Mapping[str, Exception], doing: str) -> Problem:
@@ -220,21 +222,28 @@ def gather(failures: Mapping[str, Exception], doing: str) -> Problem:
     """
     problems = {host: _as_problem(host, error, doing) for host, error in failures.items()}
     if len(problems) == 1:
-        return on(*next(iter(problems.items())))
-    kinds = (Unreachable, Refused, Failed, UsageError)
-    kind = next((k for k in kinds if any(isinstance(p, k) for p in problems.values())), Failed)
-    seen = {host: _host_line(host, problem) for host, problem in problems.items()}
+        host, problem = problems.popitem()
+        return on(host, problem)
+    kind = _most_serious_kind(problems)
+    host_lines = {host: _host_line(host, problem) for host, problem in problems.items()}
     rerun = any(problem.rerun for problem in problems.values())
-    return kind(f"{doing} failed on {len(problems)} hosts", _hints(problems), seen, rerun=rerun)
+    return kind(f"{doing} failed on {len(problems)} hosts", _hints(problems), host_lines, rerun=rerun)
+
+
+def _most_serious_kind(problems: Mapping[str, Problem]) -> type[Problem]:
+    for kind in (Unreachable, Refused, Failed, UsageError):
+        if any(isinstance(problem, kind) for problem in problems.values()):
+            return kind
+    return Failed
 
 
 def answered(answers: Mapping[str, _T | Exception], doing: str) -> tuple[dict[str, _T], dict[str, Problem]]:
     """Split what hosts answered into results and problems. Any other exception is a bug, and is raised."""
-    failures = {host: each for host, each in answers.items() if isinstance(each, Exception)}
-    if bugs := {host: each for host, each in failures.items() if not isinstance(each, Problem)}:
+    failures = {host: answer for host, answer in answers.items() if isinstance(answer, Exception)}
+    if bugs := {host: answer for host, answer in failures.items() if not isinstance(answer, Problem)}:
         raise gather(bugs, doing)
-    results = {host: each for host, each in answers.items() if not isinstance(each, Exception)}
-    return results, {host: each for host, each in failures.items() if isinstance(each, Problem)}
+    results = {host: answer for host, answer in answers.items() if not isinstance(answer, Exception)}
+    return results, {host: answer for host, answer in failures.items() if isinstance(answer, Problem)}
 
 
 def on(host: str, problem: Problem) -> Problem:
@@ -261,8 +270,8 @@ def at(host: str) -> Iterator[None]:
 
 def none_reached(problems: Mapping[str, Problem]) -> Unreachable:
     """Say of every host why it cannot be reached, and what to do."""
-    seen = {host: _host_line(host, problem) for host, problem in problems.items()}
-    return Unreachable("all hosts are unreachable", _hints(problems), seen)
+    host_lines = {host: _host_line(host, problem) for host, problem in problems.items()}
+    return Unreachable("all hosts are unreachable", _hints(problems), host_lines)
 
 
 def bare(host: str, problem: Problem) -> Coded:
@@ -293,22 +302,21 @@ def worded(error: BaseException) -> str:
             | ssl.SSLZeroReturnError()
             | http.client.IncompleteRead()
         ):
-            said = CLOSED
+            return CLOSED
         case ssl.SSLCertVerificationError(verify_message=why):
-            said = f"its certificate is not accepted: {why}"
+            return f"its certificate is not accepted: {why}"
         case ssl.SSLError(reason=str(code)):  # a constant of OpenSSL, such as TLSV1_ALERT_UNKNOWN_CA
-            said = code.lower().replace("_", " ")
+            return code.lower().replace("_", " ")
         case http.client.HTTPException() | zlib.error():
-            said = "it responds, but not with HTTP"
+            return "it responds, but not with HTTP"
         case json.JSONDecodeError() | UnicodeDecodeError() | RecursionError():
-            said = "its response cannot be read"
+            return "its response cannot be read"
         case TimeoutError(strerror=None):
-            said = "no answer in time"
+            return "no answer in time"
         case OSError(strerror=str(reason), filename=None):
-            said = reason
+            return reason
         case _:
-            said = str(error) or "it failed without a reason"
-    return said
+            return str(error) or "it failed without a reason"
 
 
 _COMMAND = re.compile("`(?:mkdir|ssh)[^`]*`")
@@ -321,12 +329,12 @@ def _hints(problems: Mapping[str, Problem]) -> str:
     for host, problem in problems.items():
         if problem.hint:
             hosts.setdefault(_COMMAND.sub("", problem.hint), []).append(host)
-    said = []
+    hints = []
     for first, *others in hosts.values():
         differ = any(problems[host].hint != problems[first].hint for host in others)
         likewise = f" (for {first}; do the same for {', '.join(others)})" if differ else ""
-        said.append(problems[first].hint + likewise)
-    return "; ".join(said)
+        hints.append(problems[first].hint + likewise)
+    return "; ".join(hints)
 
 
 def _as_problem(host: str, error: Exception, doing: str) -> Problem:
@@ -340,5 +348,5 @@ def _as_problem(host: str, error: Exception, doing: str) -> Problem:
 
 def _host_line(host: str, problem: Problem) -> Coded:
     """Return one host's line: its message without its name, then the problem's own lines for hosts."""
-    lines = (bare(host, problem), *(f"{k}: {v}" for k, v in problem.hosts.items()))
+    lines = (bare(host, problem), *(f"{name}: {text}" for name, text in problem.hosts.items()))
     return Coded(problem.code, "; ".join(lines))

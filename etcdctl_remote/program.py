@@ -66,7 +66,7 @@ class EtcdctlRemote(Program):
         print_task(self.binary, name)
 
     def parse_core(self, argv: list[str] | None) -> None:
-        with _usage():
+        with _exit_on_wrong_usage():
             super().parse_core(argv)
         # Invoke has turned bytecode caching off, so every run would compile the tasks again.
         sys.dont_write_bytecode = bool(sys.flags.dont_write_bytecode)
@@ -79,7 +79,7 @@ class EtcdctlRemote(Program):
                 self._parse_with(tasks_up_to(self.core.unparsed[0]))
                 if not any(self.args[option].value for option in ("help", "list", "complete")):
                     return
-        with _usage():
+        with _exit_on_wrong_usage():
             self._parse_with(all_tasks())
 
     def _parse_with(self, tasks: Collection) -> None:
@@ -88,12 +88,12 @@ class EtcdctlRemote(Program):
         super().parse_tasks()
 
     def parse_cleanup(self) -> None:
-        with _usage():
+        with _exit_on_wrong_usage():
             super().parse_cleanup()
 
 
 @contextmanager
-def _usage() -> Iterator[None]:
+def _exit_on_wrong_usage() -> Iterator[None]:
     try:
         yield
     except ParseError as error:

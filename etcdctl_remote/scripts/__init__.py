@@ -26,7 +26,7 @@ Script = NewType("Script", str)
 FOLDER = Path(__file__).parent
 
 _UNSENT = re.compile(r"^ *(#.*)?\n", re.M)
-"""Comment lines and empty lines: each command carries its script, so they stay here, as its indentation does."""
+"""Comment lines and empty lines. Like indentation, they are not sent, because each command carries its script."""
 _INDENTATION = re.compile(r"^ +", re.M)
 _NAMED = re.compile(r'^\. (?P<included>lib/\w+)\.sh\n|"\$\(cat (?P<quoted>[\w/.]+)\.sh\)"', re.M)
 
