@@ -69,7 +69,7 @@ def _reason(error_text: str) -> str:
     """Find the words of the store, or of the system, in what the library prints."""
     if answer := re.search(r"<Code>(.*?)</Code>.*?<Message>(.*?)[\n<]", error_text, re.S):
         return f"{answer[1]}: {answer[2]}"
-    inner = re.findall(r'(?:message|error): "([^"]+)"', error_text)
+    inner: list[str] = re.findall(r'(?:message|error): "([^"]+)"', error_text)
     if inner:
         return inner[-1]
     first_line, _, _ = error_text.partition("\n")

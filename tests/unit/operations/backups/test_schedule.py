@@ -149,9 +149,9 @@ def test_new_node_gets_the_schedule_of_the_other_nodes(tmp_path: Path) -> None:
 
 def test_a_backup_is_taken_if_only_a_removed_node_has_a_recent_one(tmp_path):
     want = desired_cluster(tmp_path)
-    state = seen(want, scheduled(want))
-    hosts = {**state.now.hosts, "n3": replace(state.now.hosts["n3"], installed=None)}
-    todo = plan(want.cluster, replace(state, now=replace(state.now, hosts=hosts)), NOTHING)
+    observed = seen(want, scheduled(want))
+    hosts = {**observed.state.hosts, "n3": replace(observed.state.hosts["n3"], installed=None)}
+    todo = plan(want.cluster, replace(observed, state=replace(observed.state, hosts=hosts)), NOTHING)
     assert todo.stages[-1].steps == (TakeBackup("n1"), TakeBackup("n2"))
 
 
@@ -176,10 +176,10 @@ def test_unreachable_node_keeps_its_turn_only_if_already_scheduled(tmp_path: Pat
 
     def without_n3(world: ClusterWorld) -> Plan:
         found = seen(want, world)
-        hosts = {name: host for name, host in found.now.hosts.items() if name != "n3"}
-        now = replace(found.now, hosts=hosts, unreachable={"n3": "timed out"})
+        hosts = {name: host for name, host in found.state.hosts.items() if name != "n3"}
+        now = replace(found.state, hosts=hosts, unreachable={"n3": "timed out"})
         kept = {name: each for name, each in found.kept.items() if name != "n3"}
-        return plan(want.cluster, replace(found, now=now, kept=kept), ScheduleRequest())
+        return plan(want.cluster, replace(found, state=now, kept=kept), ScheduleRequest())
 
     assert not without_n3(scheduled(want))
     world = deployed_world(want)
