@@ -37,6 +37,7 @@ ONE_CA = ("client", "peer")
     passwords="change the passwords of the clients; no member is touched",
     ca="replace the CAs, all node certificates, and the nodes' secrets for etcd's auth",
     ca_only="replace only one CA: client or peer",
+    fresh="with --ca: refuse to continue an earlier replacement, whose new CA a former colleague may have",
     pause_before_leaves="with --ca: pause when members trust both CAs, so you can give clients the new CA bundle",
     pause_before_drop="with --ca: pause before the old CA is dropped, so you can give clients new certificates",
     confirm="the cluster's name; confirms a plan that interrupts service. With --ca, the task then also "
@@ -57,6 +58,7 @@ def rotate_certs(
     pause_before_leaves: bool = False,
     pause_before_drop: bool = False,
     unshared: bool = False,
+    fresh: bool = False,
 ) -> None:
     """Renew certificates or passwords, or replace the CAs.
 
@@ -82,6 +84,8 @@ def rotate_certs(
         mistakes.append(
             UsageError(f"--passwords cannot be used with {' '.join(others)}", "run them one after the other")
         )
+    if fresh and not replaces:
+        mistakes.append(UsageError("--fresh needs --ca", "add --ca"))
     refuse_mistakes([*mistakes, *_unknown_values(asked.inventory, node, ca_only)])
     if passwords:
         from ..operations.clients.with_clients import new_passwords
@@ -93,7 +97,7 @@ def rotate_certs(
         from ..operations.certificates.replace_ca import replace_ca
 
         task = _replacement(ca_only, leaves=pause_before_leaves, drop=pause_before_drop)
-        run = functools.partial(replace_ca, task=task)
+        run = functools.partial(replace_ca, task=replace(task, fresh=fresh))
         duties = Duties("rotate-certs", clients=Job(new_ca="client" in task.which), unshared=unshared)
         change(duties, run, asked, "done", noted={"ca": ca_only or "all", "pause": task.pause})
         return

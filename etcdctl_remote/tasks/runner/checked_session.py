@@ -32,8 +32,17 @@ def checked(session: Session, path: Path, duties: Duties) -> Iterator[Session]:
     cluster = session.cluster
     session = replace(session, guards=replace(session.guards, unedited=lambda: _refuse_edited(path, cluster)))
     prepare = _prepare_managed if cluster.managed else _prepare_attached
-    with prepare(session, duties) as ready, reporting_unfinished(ready):
-        yield ready
+    with ExitStack() as stack:
+        try:
+            ready = stack.enter_context(prepare(session, duties))
+        except Problem:
+            from ...operations.unfinished.in_store import report_from_store
+
+            if cluster.managed:
+                report_from_store(cluster, session.ui)
+            raise
+        with reporting_unfinished(ready):
+            yield ready
 
 
 @contextmanager

@@ -227,3 +227,11 @@ def test_no_inventory_is_wrong_usage(
     assert caught.value.code == 2
     assert "no such file" in capsys.readouterr().err
     assert call.opened == 0
+
+
+def test_fresh_reaches_the_replacement_and_needs_ca(call: Call, ask: Ask, capsys: Capture) -> None:
+    with pytest.raises(Exit):
+        ask(fresh=True)
+    assert "--fresh needs --ca" in capsys.readouterr().err
+    ask(ca=True, fresh=True)
+    assert call.task == CaRequest(BOTH, fresh=True)

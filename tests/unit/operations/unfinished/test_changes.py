@@ -6,13 +6,17 @@ from dataclasses import dataclass, replace
 import pytest
 
 from etcdctl_remote.desired.inventory import editing
-from etcdctl_remote.errors import Failed, Refused
+from etcdctl_remote.errors import Failed, Refused, Unreachable
 from etcdctl_remote.etcd_files.stored_cluster import StoredCluster
 from etcdctl_remote.operations.patroni import old_keys
+from etcdctl_remote.operations.session.duties import Duties
+from etcdctl_remote.operations.session.user_interface import UserInterface
 from etcdctl_remote.operations.unfinished import at_end
 from etcdctl_remote.operations.unfinished.changes import unfinished_changes
 from etcdctl_remote.operations.unfinished.traces import has_traces
 from etcdctl_remote.plan.steps.recover import SnapshotFromData
+from etcdctl_remote.tasks.runner.checked_session import checked
+from tests.simulation.fake_hosts import fake_session
 from tests.simulation.rebuilds import Operator, new_operator
 from tests.simulation.releases import ReleaseWorld, reload_inventory
 from tests.simulation.snapshots import SnapshotWorld
@@ -117,3 +121,52 @@ def test_data_of_a_newer_version_is_recovered_once_the_inventory_has_that_versio
     reload_inventory(operator.deployment)
     operator.recover()
     operator.assert_serves("first")
+
+
+def test_an_undo_of_newer_data_needs_no_upgrade_while_the_cluster_is_down(
+    deploy_release, operator, monkeypatch
+):
+    deployment = deploy_release(str(OLD))
+    world = World(**vars(deployment.world) | {"snapshots": operator.world.snapshots})
+    operator = replace(operator, deployment=replace(deployment, world=world))
+    operator.restore("other")
+    stored = old_keys.OldKeys(revision=2, cluster=StoredCluster(minor=NEW.minor))
+    monkeypatch.setattr(old_keys, "on_host", lambda *given: stored)
+    with pytest.raises(Refused, match="run `upgrade"):
+        operator.undo()
+    for name in world.machines:
+        world.stop(name)
+    with pytest.raises(Refused, match=f'set `version: "{NEW.line}'):
+        operator.undo()
+    editing.set_version(deployment.cluster.source, NEW)
+    reload_inventory(operator.deployment)
+    world.learners.clear()  # the old data is from 3.6
+    (copy,) = (step for step in operator.undo().steps if isinstance(step, SnapshotFromData))
+    assert copy.programs.endswith(str(NEW))
+    assert set(world.runs.values()) == {NEW}
+    operator.assert_serves("first")
+
+
+def test_a_fresh_replacement_never_ends_with_a_ca_that_existed_before(make_deployment):
+    deployment = make_deployment()
+    deployment.replace_ca(pause="before-drop")
+    known = deployment.session().certs.held().authorities.client.trust
+    with pytest.raises(Refused, match="finish it with `rotate-certs --ca`, then"):
+        deployment.replace_ca(fresh=True)
+    deployment.replace_ca()
+    deployment.replace_ca(fresh=True)
+    assert known not in deployment.session().certs.held().ca_bundle
+
+
+def test_a_refusal_at_login_lists_what_the_store_knows(make_deployment):
+    deployment = make_deployment()
+    deployment.replace_ca(pause="before-drop")
+    reported = []
+    session = replace(
+        fake_session(spec=deployment.cluster),
+        ui=UserInterface(unfinished=reported.extend),
+        unreachable={"n1": Unreachable("n1: no route")},
+    )
+    with pytest.raises(Unreachable), checked(session, deployment.cluster.source, Duties("deploy")):
+        pass
+    assert [change.code for change in reported] == ["ca-replacement-unfinished"]

@@ -54,6 +54,7 @@ SAMPLES = {
 OWN_SAMPLES = {
     "init": {"--node": "n1=10.0.0.1", "-i": "new.yaml", "--inventory": "new.yaml"},
     "adopt": {"--host": "n1", "-i": "new.yaml", "demo": "--host=n1"},
+    "attach": {"-i": "new.yaml", "demo": "--host=n1"},
     "move-leader": {"--to": "n2"},
     "certs.issue": {"--name": "billing"},
 }
