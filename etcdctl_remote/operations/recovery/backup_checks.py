@@ -14,9 +14,8 @@ from ..backups.fetch import FetchedBackup
 
 def refuse_newer(cluster: ClusterSpec, backup: FetchedBackup) -> None:
     """Refuse a backup saved by a newer minor version: an older etcd may not understand its data."""
-    if (
-        0 < backup.minor <= cluster.version.minor
-    ):  # during an upgrade, newer members still write the old format
+    # During an upgrade, newer members still write the old format.
+    if 0 < backup.minor <= cluster.version.minor:
         return
     if backup.manifest and backup.manifest.too_new_for(cluster.version):
         saved = Version.leading(backup.manifest.version)
@@ -63,10 +62,10 @@ def _host(url: str) -> str | None:
 
 def cost(cluster: ClusterSpec, backup: FetchedBackup) -> str:
     """Return the warning that is shown when the operator must type the cluster's name."""
-    return "; ".join(filter(None, (_lost(cluster, backup), backup.unproven)))
+    return "; ".join(filter(None, (_describe_loss(cluster, backup), backup.unproven)))
 
 
-def _lost(cluster: ClusterSpec, backup: FetchedBackup) -> str:
+def _describe_loss(cluster: ClusterSpec, backup: FetchedBackup) -> str:
     when = f"{backup.manifest.taken_at:%Y-%m-%d %H:%M} UTC" if backup.manifest else f"{backup.name} was saved"
     lost = f"all data written to {cluster.name} after {when} will be lost"
     return f"{lost}, and perhaps earlier data too" if backup.manifest and backup.manifest.objection else lost
@@ -74,7 +73,7 @@ def _lost(cluster: ClusterSpec, backup: FetchedBackup) -> str:
 
 def notes(cluster: ClusterSpec, state: ClusterState, backup: FetchedBackup) -> Iterator[str]:
     """Say what is lost, whether the backup's origin is proven, and which cluster it is from."""
-    yield _lost(cluster, backup)
+    yield _describe_loss(cluster, backup)
     if backup.unproven:
         yield f"{backup.unproven}: any user with write access to its location could have created it"
     yield from backup.passed

@@ -60,8 +60,8 @@ def _refuse_running(installation: Installation, state: ClusterState) -> None:
     """A member that runs could take writes after its files are copied."""
     if running := [name for name in with_data(state) if state.hosts[name].unit.running]:
         stop = wording_of(installation.cluster, state).say(Remedy.STOP_ALL)
-        seen = f"etcd still runs on {', '.join(running)}, so its files may change"
-        raise unchanged(Refused(seen, f"{stop}, then run the task again", rerun=True))
+        message = f"etcd still runs on {', '.join(running)}, so its files may change"
+        raise unchanged(Refused(message, f"{stop}, then run the task again", rerun=True))
 
 
 def recover_salvaged(session: Session, consent: Consent, job: Rebuild, member: SalvagedMember) -> Plan:

@@ -41,11 +41,9 @@ def hint_on_lost_host(task: str, inventory: Path) -> Iterator[None]:
         fix = f"if a host is lost for good, {instead}, then run `{task}` again"
         if task not in ("recover", "readdress"):
             fix = f"{fix}; `start` starts the other members with the data they have now"
-        if problem.hint:
-            fix = (
-                f"{problem.hint}; {fix}"
-                if task == "readdress"
-                else f"{fix}; if the host is not lost: {problem.hint}"
-            )
+        if problem.hint and task == "readdress":
+            fix = f"{problem.hint}; {fix}"
+        elif problem.hint:
+            fix = f"{fix}; if the host is not lost: {problem.hint}"
         problem.hint = fix
         raise

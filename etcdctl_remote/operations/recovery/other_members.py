@@ -24,16 +24,20 @@ def _unlisted(installation: Installation, state: ClusterState) -> dict[str, str]
     new_urls = {url for member in members.values() for url in member.peer_urls}
     with_data = {members[node].name for node in state.installed if state.hosts[node].data is Data.MEMBER}
     entries = sorted(entry for member in members.values() for entry in member.initial_cluster)
-    known = {untrusted.url(url): name for name, _, url in (entry.partition("=") for entry in entries)}
-    known |= {url: each.name or f"{each.id:x}" for each in state.last_members for url in each.peer_urls}
+    known = {}
+    for entry in entries:
+        name, _, url = entry.partition("=")
+        known[untrusted.url(url)] = name
+    for listed in state.last_members:
+        known |= dict.fromkeys(listed.peer_urls, listed.name or f"{listed.id:x}")
     return {url: name for url, name in known.items() if url and name not in with_data and url not in new_urls}
 
 
 def notes(installation: Installation, state: ClusterState) -> Iterator[str]:
     """Name the old members that must stay off."""
-    if left := [f"{name} ({url})" for url, name in _unlisted(installation, state).items()]:
+    if former := [f"{name} ({url})" for url, name in _unlisted(installation, state).items()]:
         yield (
-            f"former members that are not in the inventory: {', '.join(left)}. Keep each one off for good, or you will "
+            f"former members that are not in the inventory: {', '.join(former)}. Keep each one off for good, or you will "
             "have two live clusters"
         )
 
@@ -42,10 +46,10 @@ def refuse_running(installation: Installation, state: ClusterState) -> None:
     """Refuse while a member outside the inventory runs: it would keep serving the old data beside the new cluster."""
     session = installation.session
     unlisted = _unlisted(installation, state)
-    if held := session.certs.held():
-        running = _in_member_list(session.cluster, state) or _listing_our_hosts(
-            session, held, state, unlisted
-        )
+    if generation := session.certs.held():
+        running = _in_member_list(session.cluster, state)
+        if not running:
+            running = _listing_our_hosts(session, generation, state, unlisted)
     else:
         running = _responding(session, unlisted)
     if running:
@@ -61,12 +65,14 @@ def refuse_running(installation: Installation, state: ClusterState) -> None:
 def _in_member_list(cluster: ClusterSpec, state: ClusterState) -> dict[str, str]:
     nodes = nodes_by_id(cluster, state)
     return {
-        gate_name(state, each): " ".join(each.peer_urls) for each in state.members if each.id not in nodes
+        gate_name(state, member): " ".join(member.peer_urls)
+        for member in state.members
+        if member.id not in nodes
     }
 
 
 def _responding(session: Session, unlisted: Mapping[str, str]) -> dict[str, str]:
-    """Without a peer certificate no member tells its list, so any answer counts."""
+    """Find the unlisted members that respond at all. Without a peer certificate, none tells its member list."""
     hosts = session.fleet.hosts
     return {
         name: f"{url} responds"
@@ -76,19 +82,24 @@ def _responding(session: Session, unlisted: Mapping[str, str]) -> dict[str, str]
 
 
 def _listing_our_hosts(
-    session: Session, held: Generation, state: ClusterState, unlisted: Mapping[str, str]
+    session: Session, generation: Generation, state: ClusterState, unlisted: Mapping[str, str]
 ) -> dict[str, str]:
     """From each host, ask each unlisted member for its member list. A list that names the host is this cluster's."""
     cluster = session.cluster
 
     def ask(pair: tuple[str, str]) -> str:
         name, url = pair
-        return shown_at(session.fleet.hosts[name], url, own(held, (name, Kind.PEER)), "/members")[1]
+        _, member_list = shown_at(
+            session.fleet.hosts[name], url, own(generation, (name, Kind.PEER)), "/members"
+        )
+        return member_list
 
     hosts = [name for name, host in state.hosts.items() if host.data is Data.MEMBER]
     answers = session.fleet.spread({" ".join(pair): pair for pair in product(hosts, unlisted)}, ask)
-    return {
-        unlisted[url]: f"{url} responds to {name}, and has {name} in its member list"
-        for name, url in product(hosts, unlisted)
-        if f'"{peer_url(cluster, cluster.node(name))}"'.lower() in str(answers[f"{name} {url}"]).lower()
-    }
+    running = {}
+    for name, url in product(hosts, unlisted):
+        quoted_peer_url = f'"{peer_url(cluster, cluster.node(name))}"'
+        member_list = str(answers[f"{name} {url}"])
+        if quoted_peer_url.lower() in member_list.lower():
+            running[unlisted[url]] = f"{url} responds to {name}, and has {name} in its member list"
+    return running

@@ -41,7 +41,7 @@ class Side:
     """The date of its backup. It is fixed beforehand, so that the plan can name the backup."""
 
     def describe(self, cluster: ClusterSpec, chosen: str) -> str:
-        """Count its keys, and say how they come back."""
+        """Count the keys that only this side has, and say how they come back."""
         saved = f"This run saves its data as {self._backup(cluster)}"
         if self.keys is None:
             return f"{self.node} may have keys that {chosen} lacks. {saved}"
@@ -53,7 +53,7 @@ class Side:
         )
 
     def advice(self, cluster: ClusterSpec) -> str:
-        """Say how its keys come back."""
+        """Say how the keys of this side come back."""
         prefixes = self.keys.prefixes if self.keys else [b"/"]
         listed = " --prefix ".join(shlex.quote(untrusted.key(prefix[:LONGEST_PREFIX])) for prefix in prefixes)
         fetch = f"To fetch the missing keys, run `restore --from {self._backup(cluster)} --prefix {listed}`"
@@ -77,7 +77,7 @@ def find_sides(
 
 
 def save_sides(session: Session, state: ClusterState, sides: Sequence[Side]) -> list[Side]:
-    """Return those that were saved. A failure does not hold up the recovery, because their data stays on the hosts."""
+    """Back up each side, and return the saved ones. A failure only warns, because the data stays on its host."""
     saved = []
     for side in sides:
         try:
@@ -110,9 +110,11 @@ class _Downloads:
 def _hosts_apart(
     downloads: _Downloads, logs: Mapping[str, Survivor], chosen: str
 ) -> Iterator[tuple[str, OtherKeys | None]]:
-    own = logs[chosen].tail
+    chosen_tail = logs[chosen].tail
     for node in sorted(logs.keys() - {chosen}):
-        apart_by_ids = logs[node].tail.cluster != own.cluster or logs[node].tail.member == own.member
+        apart_by_ids = (
+            logs[node].tail.cluster != chosen_tail.cluster or logs[node].tail.member == chosen_tail.member
+        )
         try:
             kept = downloads.database(chosen)
             given_up = downloads.database(node)
@@ -123,7 +125,7 @@ def _hosts_apart(
                 yield node, None
 
 
-def _have_diverged(one: History, other: History) -> bool:
-    """`--force-new-cluster` keeps the IDs, but changes the member list."""
-    same_members = stored_cluster(one.path).peer_urls == stored_cluster(other.path).peer_urls
-    return not same_members or any(differences(one, other))
+def _have_diverged(kept: History, given_up: History) -> bool:
+    """Whether keys or member lists differ. `--force-new-cluster` keeps the IDs, but changes the member list."""
+    same_members = stored_cluster(kept.path).peer_urls == stored_cluster(given_up.path).peer_urls
+    return not same_members or any(differences(kept, given_up))

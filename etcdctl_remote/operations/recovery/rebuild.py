@@ -136,7 +136,7 @@ def tools(job: Rebuild) -> Iterator[Stage]:
 def take_out(job: Rebuild, state: ClusterState, log: Survivor) -> Step:
     """Plan to make the snapshot from a member's data.
 
-    Its copy runs alone, so an etcd that is newer than the inventory's would convert it to its own format.
+    A copy of the data runs as an only member. An etcd newer than the inventory's would convert that copy's format.
     """
     version = min(version_on(job.cluster, state.hosts[log.node]), job.cluster.version)
     if job.pause and job.pause.old.cluster.minor > version.minor:  # the host was downgraded since
@@ -152,8 +152,9 @@ def prepare(job: Rebuild) -> Iterator[Stage]:
     steps = []
     for node, member in job.members.items():
         flags = revisions.member_flags(member.name, ",".join(member.peer_urls), listed, job.token)
+        command = (*job.command, *flags)
         steps.append(
-            PrepareData(node, job.source, member.user, member.data, member.wal, (*job.command, *flags))
+            PrepareData(node, job.source, user=member.user, data=member.data, wal=member.wal, words=command)
         )
     yield Stage("Prepare the new data on all hosts, next to the current data", tuple(steps))
 
@@ -168,8 +169,17 @@ def _edit(job: Rebuild) -> Iterator[Stage]:
         changes["the login of these tasks"] = f"give the user {job.login.user} its present password"
     node, member = next(iter(job.members.items()))
     title = f"in a copy of the snapshot, {', and '.join(changes.values())}"
-    where = member.data, member.user, job.command[0]
-    edit = EditSnapshot(node, title, job.snapshot, job.source, job.pause.requests, *where, job.login)
+    edit = EditSnapshot(
+        node,
+        title,
+        snapshot=job.snapshot,
+        into=job.source,
+        requests=job.pause.requests,
+        data=member.data,
+        user=member.user,
+        tool=job.command[0],
+        login=job.login,
+    )
     yield Stage(f"Keep {' and '.join(changes)}", (edit,))
 
 
@@ -179,9 +189,11 @@ def record(job: Rebuild) -> Stage:
 
 def stop(installation: Installation, state: ClusterState) -> Iterator[Stage]:
     """Plan to stop every member that runs, or that its runner would try again."""
-    up = [name for name, host in state.hosts.items() if not (host.unit.idle and runner_of(host).acts_at_once)]
+    running = [
+        name for name, host in state.hosts.items() if not (host.unit.idle and runner_of(host).acts_at_once)
+    ]
     yield from installation.before_outage()
-    yield from stop_all_stages(installation.cluster, up, state, replaced=True)
+    yield from stop_all_stages(installation.cluster, running, state, replaced=True)
 
 
 def swap(job: Rebuild, suffix: str = "unused") -> Stage:
@@ -201,8 +213,8 @@ def swap(job: Rebuild, suffix: str = "unused") -> Stage:
 
 def start(job: Rebuild) -> Iterable[Stage]:
     """Plan to start all members, and to wait until each serves in the new cluster."""
-    held = job.installation.session.certs.readable()
-    steps = start_steps(job.cluster, with_our_units(job.state), job.members, held)
+    generation = job.installation.session.certs.readable()
+    steps = start_steps(job.cluster, with_our_units(job.state), job.members, generation)
     stage = Stage("Start all members together", steps, over(steps), _all_serve(job), DEADLINE)
     return job.installation.start_stages(stage, after_outage=True)
 
@@ -212,12 +224,14 @@ def _all_serve(job: Rebuild) -> Gate:
 
     A member that denies us is ready, so it has a quorum. The data may lack its node's user, which is created next.
     """
-    new = job.cluster_id
+    new_id = job.cluster_id
 
     def gate(state: ClusterState) -> str | None:
-        old = {name: id for id, names in state.cluster_ids.items() if id != new for name in names}
+        old_ids = {name: id for id, names in state.cluster_ids.items() if id != new_id for name in names}
         down = conditions.all_serve([name for name in job.note.hosts if name not in state.denied])(state)
-        return down or "; ".join(f"{name} reports cluster id {id:x}" for name, id in old.items()) or None
+        if down:
+            return down
+        return "; ".join(f"{name} reports cluster id {id:x}" for name, id in old_ids.items()) or None
 
     return gate
 
@@ -225,17 +239,17 @@ def _all_serve(job: Rebuild) -> Gate:
 # -- what the plan says ------------------------------------------------------------------------
 
 
-def with_warnings(job: Rebuild, todo: Plan) -> Plan:
+def with_warnings(job: Rebuild, plan: Plan) -> Plan:
     """Add what the plan of every rebuild says."""
-    todo = todo.with_notes(other_members.notes(job.installation, job.state))
-    todo = todo.with_notes(revisions.implausible_notes(job.state, job.at))
-    todo = todo.with_notes(version_notes(job.cluster, job.state))
+    plan = plan.with_notes(other_members.notes(job.installation, job.state))
+    plan = plan.with_notes(revisions.implausible_notes(job.state, job.at))
+    plan = plan.with_notes(version_notes(job.cluster, job.state))
     auth = None
     if job.pause:
-        todo = todo.with_notes(job.pause.notes())
+        plan = plan.with_notes(job.pause.notes())
         auth = None if job.pause.old.revision is None else job.pause.old.cluster.auth
-    todo = todo.with_notes(job.installation.rebuild_notes(auth=auth))
-    return todo.with_dangers(v2_dangers(job.cluster, job.state.hosts.values(), todo))
+    plan = plan.with_notes(job.installation.rebuild_notes(auth=auth))
+    return plan.with_dangers(v2_dangers(job.cluster, job.state.hosts.values(), plan))
 
 
 def undo_note(job: Rebuild) -> str:
@@ -245,18 +259,18 @@ def undo_note(job: Rebuild) -> str:
             f"{job.earlier} was interrupted: `restore --undo` brings back the data from before that run. Any writes to "
             f"the data that it put in place are only kept in {ASIDE}.{stamp_of(job.at)}-unused, in the data directory"
         )
-    left = [name for name, host in job.state.hosts.items() if host.data is Data.MEMBER]
-    aside = "the current data is moved aside"
-    if len(left) >= quorum(len(job.state.hosts)):
-        aside += ", and `restore --undo` brings it back"
-    elif left and job.task == "restore":
-        aside += f"; to keep using the data that is still on {', '.join(left)}, run `recover` instead"
+    with_data = [name for name, host in job.state.hosts.items() if host.data is Data.MEMBER]
+    note = "the current data is moved aside"
+    if len(with_data) >= quorum(len(job.state.hosts)):
+        note += ", and `restore --undo` brings it back"
+    elif with_data and job.task == "restore":
+        note += f"; to keep using the data that is still on {', '.join(with_data)}, run `recover` instead"
     if former := job.installation.read_note(job.state):
-        aside += f". The data from before {former} stays in {former.aside}, but no undo reaches it any more"
-    return aside
+        note += f". The data from before {former} stays in {former.aside}, but no undo reaches it any more"
+    return note
 
 
-# -- running them ------------------------------------------------------------------------------
+# -- running the plan --------------------------------------------------------------------------
 
 
 @contextmanager

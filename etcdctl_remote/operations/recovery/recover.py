@@ -71,7 +71,7 @@ class Choice:
     logs: Mapping[str, Survivor]
     best: Survivor
     named: bool = False
-    """Whether the operator has chosen it."""
+    """Whether the operator has chosen `best` with `--node`."""
     sides: Sequence[Side] = ()
 
 
@@ -102,7 +102,7 @@ def recover(
     if not salvage:
         refuse_startable(cluster, state, node)
     if consent.dry_run and state.unreachable:
-        return _what_is_left(session, state)
+        return _plan_with_logs_only(session, state)
     installation.refuse_unrestorable(in_place)
     other_members.refuse_running(installation, state)
     if salvage:
@@ -115,9 +115,11 @@ def recover(
     choice = _choose_survivor(session, state, node)
     job = _rebuild_from(installation.with_release(state, dry_run=consent.dry_run), state, choice.best, folder)
     job = replace(job, earlier=earlier)
-    todo = plan(job, choice, loss_note(cluster, state, choice.logs, choice.best, choice.sides))
-    carry_out(session, consent, todo, state, lambda ready: execute(ready, todo, job, choice), canary=False)
-    return todo
+    recovery = plan(job, choice, loss_note(cluster, state, choice.logs, choice.best, choice.sides))
+    carry_out(
+        session, consent, recovery, state, lambda ready: execute(ready, recovery, job, choice), canary=False
+    )
+    return recovery
 
 
 def _choose_survivor(session: Session, state: ClusterState, node: str) -> Choice:
@@ -159,13 +161,13 @@ def best_undamaged(cluster: ClusterSpec, state: ClusterState, logs: Mapping[str,
 
 
 def plan(job: Rebuild, choice: Choice, cost: str) -> Plan:
-    """Show every log and which one is used. The members stop first, so that it does not change while it is copied."""
+    """Show every log and which one is used. The members stop first, so that no log grows during the copy."""
     chosen = choice.best.node
     notes = [*log_notes(job.state, choice.logs, chosen)]
     if job.pause and job.pause.old.revision is not None:
         notes.append(f"the database file of {chosen} has {counted(job.pause.old.count, 'key')}")
     notes += [side.describe(job.cluster, chosen) for side in choice.sides]
-    todo = Plan(
+    recovery = Plan(
         f"{job.task} {job.cluster.name} from {chosen}",
         (
             *_before_stop(job, choice),
@@ -175,7 +177,7 @@ def plan(job: Rebuild, choice: Choice, cost: str) -> Plan:
         (*notes, cost, rebuild.undo_note(job)),
         dangers=(Coded("rebuilds", cost),),
     )
-    return rebuild.with_warnings(job, todo)
+    return rebuild.with_warnings(job, recovery)
 
 
 def _before_stop(job: Rebuild, choice: Choice) -> tuple[Stage, ...]:
@@ -200,25 +202,25 @@ def _after_stop(job: Rebuild, best: Survivor) -> tuple[Stage, ...]:
     )
 
 
-def execute(session: Session, todo: Plan, job: Rebuild, choice: Choice) -> None:
+def execute(session: Session, recovery: Plan, job: Rebuild, choice: Choice) -> None:
     """Record the run on the hosts, rebuild the cluster from the chosen data, and check that every member has it."""
     refuse_full(job.snapshot.parent, choice.best.size)
     job = job.with_certificates()
     sound = {name: choice.logs[name] for name in data_loss.with_data(job.state) if name in choice.logs}
     with rebuild.cleanup_on_failure(session, job):
-        session.execute(replace(todo, stages=_before_stop(job, choice)))
+        session.execute(replace(recovery, stages=_before_stop(job, choice)))
         with hint_next_best(job.cluster, sound, choice.best), hint_on_failure(undo_hint(job.cluster)):
-            session.execute(replace(todo, stages=tuple(rebuild.stop(job.installation, job.state))))
-            best = _once_stopped(session, job.state, choice)
+            session.execute(replace(recovery, stages=tuple(rebuild.stop(job.installation, job.state))))
+            best = _confirm_choice(session, job.state, choice)
             saved = save_sides(job.installation.session, job.state, choice.sides)
-            rebuild.switch_and_verify(session, job, replace(todo, stages=_after_stop(job, best)))
+            rebuild.switch_and_verify(session, job, replace(recovery, stages=_after_stop(job, best)))
     for side in saved:
         session.ui.warn(
             f"any writes that only {side.node} took are not in the cluster yet. {side.advice(job.cluster)}"
         )
 
 
-def _once_stopped(session: Session, state: ClusterState, choice: Choice) -> Survivor:
+def _confirm_choice(session: Session, state: ClusterState, choice: Choice) -> Survivor:
     """Read the chosen log again: members take writes until they stop. Fail if another has overtaken it since the plan."""
     logs = read_logs(session, state)
     best = choose(session.cluster, state, logs, choice.best.node)
@@ -246,15 +248,15 @@ def hint_next_best(cluster: ClusterSpec, logs: Mapping[str, Survivor], best: Sur
             f"`restore --from latest --confirm {cluster.name}`"
         )
         if others:
-            next_ = furthest(others)
+            next_best = furthest(others)
             problem.hint = (
-                f"run `recover --node {next_.node} --confirm {cluster.name}` to use the data of {next_.node}, up to "
-                f"entry {next_.tail.index}; or {problem.hint}"
+                f"run `recover --node {next_best.node} --confirm {cluster.name}` to use the data of {next_best.node}, up to "
+                f"entry {next_best.tail.index}; or {problem.hint}"
             )
         raise
 
 
-def _what_is_left(session: Session, state: ClusterState) -> Plan:
+def _plan_with_logs_only(session: Session, state: ClusterState) -> Plan:
     """Show the logs in a dry run that cannot reach every host."""
     logs = read_logs(session, state)
     notes = list(log_notes(state, logs))
@@ -267,10 +269,10 @@ def _what_is_left(session: Session, state: ClusterState) -> Plan:
 def log_notes(state: ClusterState, logs: Mapping[str, Survivor], chosen: str = "") -> Iterator[str]:
     """Say what is left on each host."""
     for name, host in state.hosts.items():
-        yield f"{name}: {_has(host, logs.get(name))}{', chosen' if name == chosen else ''}"
+        yield f"{name}: {_describe_data(host, logs.get(name))}{', chosen' if name == chosen else ''}"
 
 
-def _has(host: HostState, log: Survivor | None) -> str:
+def _describe_data(host: HostState, log: Survivor | None) -> str:
     if log:
         return f"{log}, but its data is damaged" if data_loss.describe_damage(host) else str(log)
     return "its log could not be read" if host.data is Data.MEMBER else f"no data ({host.data})"
@@ -297,7 +299,7 @@ def refuse_quorum(cluster: ClusterSpec, state: ClusterState, node: str = "") -> 
 
 
 def _may_serve_unseen(state: ClusterState) -> list[str]:
-    """A process that never had a member's data, or that keeps crashing on it, cannot be part of a quorum."""
+    """Name the silent members that may be in a quorum. One that never had data, or crashes on it, cannot be."""
     hosts = (state.hosts[name] for name in state.uncertain)
     return [
         host.node
@@ -310,17 +312,21 @@ def refuse_startable(cluster: ClusterSpec, state: ClusterState, node: str) -> No
     """Refuse if no data is left, or if a majority has its data and the operator named no `node`."""
     name = cluster.name
     size = state.size(len(cluster.nodes))
-    alive = data_loss.with_data(state)
-    if len(alive) >= quorum(size) and not node:
+    with_data = data_loss.with_data(state)
+    if len(with_data) >= quorum(size) and not node:
+        if data_loss.majority_readdressed(cluster, state):
+            advice = data_loss.advise_start(cluster, state)
+        else:
+            advice = (
+                "run `start`. If the members do not start (`logs` shows why), `recover --node N` rebuilds the cluster "
+                "from the data of node N"
+            )
         raise Refused(
-            f"{len(alive)} of {size} members of {name} still have their data, which is enough for a quorum: there is "
+            f"{len(with_data)} of {size} members of {name} still have their data, which is enough for a quorum: there is "
             "nothing to recover; nothing was changed",
-            data_loss.advise_start(cluster, state)
-            if data_loss.majority_readdressed(cluster, state)
-            else "run `start`. If the members do not start (`logs` shows why), `recover --node N` rebuilds the cluster "
-            "from the data of node N",
+            advice,
         )
-    if not (alive or node or state.unreachable):
+    if not (with_data or node or state.unreachable):
         raise Refused(
             f"no host has any usable data of {name}; nothing was changed",
             "restore a backup with `restore --from latest`",
@@ -338,17 +344,22 @@ def loss_note(
     after = f"after entry {best.tail.index} of {best.node} ({best.written:%Y-%m-%d %H:%M:%S} UTC)"
     apart = [side.node for side in sides]
     logs = {name: log for name, log in same_cluster(logs, best).items() if name not in apart}
-    last = furthest(logs)
-    if last.rank > best.rank:
-        having = " and ".join(sorted(name for name, one in logs.items() if one.rank == last.rank))
-        more = last.tail.index - best.tail.index
-        many = f"log entries: {more}" if more > 0 else f"log entries of the later term {last.rank[0]}"
+    newest = furthest(logs)
+    if newest.rank > best.rank:
+        holders = " and ".join(sorted(name for name, log in logs.items() if log.rank == newest.rank))
+        missing_entries = newest.tail.index - best.tail.index
+        last_term = newest.rank[0]
+        amount = (
+            f"log entries: {missing_entries}"
+            if missing_entries > 0
+            else f"log entries of the later term {last_term}"
+        )
         fix = (
             "its data is damaged, but `recover --salvage` may keep them"
-            if data_loss.describe_damage(state.hosts[last.node])
-            else f"to keep them, run `recover --node {last.node}`"
+            if data_loss.describe_damage(state.hosts[newest.node])
+            else f"to keep them, run `recover --node {newest.node}`"
         )
-        return f"writes {after} will be lost, although they are still on {having} ({many}); {fix}"
+        return f"writes {after} will be lost, although they are still on {holders} ({amount}); {fix}"
     if apart:
         return f"the cluster keeps only the data of {best.node}, and loses the writes that only {' or '.join(apart)} took"
     size = state.size(len(cluster.nodes))

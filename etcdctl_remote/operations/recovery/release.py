@@ -19,20 +19,22 @@ from ..rollout.checks.release import member_versions
 def version_notes(cluster: ClusterSpec, state: ClusterState) -> Iterator[Coded]:
     """Name the members whose version changes."""
     if others := _other_versions(cluster, state):
-        seen = ", ".join(f"{node} has etcd {version}" for node, version in others.items())
-        yield Coded("other-version", f"all members will run the inventory's etcd {cluster.version}; {seen}")
+        message = ", ".join(f"{node} has etcd {version}" for node, version in others.items())
+        yield Coded(
+            "other-version", f"all members will run the inventory's etcd {cluster.version}; {message}"
+        )
 
 
 def refuse_newer_data(cluster: ClusterSpec, state: ClusterState, node: str, stored_minor: int) -> None:
     """Refuse a member's data that the inventory's version cannot read. `stored_minor` is 0 if it is unknown."""
     version = _other_versions(cluster, state).get(node)
     if version and (stored_minor or version.minor) > cluster.version.minor:
-        seen = f"{node} has data of etcd {version.line}, but the inventory asks for {cluster.version}"
+        message = f"{node} has data of etcd {version.line}, but the inventory asks for {cluster.version}"
         fix = f'set `version: "{version}"` in the inventory, then run the task again'
-        raise unchanged(Refused(Coded("other-version", seen), fix, rerun=True))
+        raise unchanged(Refused(Coded("other-version", message), fix, rerun=True))
 
 
 def _other_versions(cluster: ClusterSpec, state: ClusterState) -> dict[str, Version]:
-    """The members of an attached cluster keep their owner's versions."""
+    """Return the members' versions that a rebuild changes. In an attached cluster it changes none."""
     versions = member_versions(cluster, state) if allows(cluster, "upgrade") else {}
     return {node: version for node, version in versions.items() if version != cluster.version}

@@ -72,23 +72,29 @@ def restore(session: Session, consent: Consent, backup: FetchedBackup, folder: P
     keys_in_backup = started(old_keys.in_file, backup.path)
     trial = trial_restore(site, backup, dry_run=consent.dry_run) if site.possible else None
     content = trial.content if trial else backup.content
+    revision = content.revision if content else None
     at = datetime.now(UTC)
     job = Rebuild(
         "restore",
         installation,
         state,
         backup.path,
-        command=revisions.restore_command_with_bump(
-            cluster, state, content.revision if content else None, at
-        ),
+        command=revisions.restore_command_with_bump(cluster, state, revision, at),
         at=at,
         earlier=earlier,
         origin=backup.checksum,
         pause=Pause.of(session, keys_in_backup.result(), folder),
     )
-    todo = plan(job, backup, trial)
-    carry_out(session, consent, todo, state, lambda ready: _execute(ready, todo, job, content), canary=False)
-    return todo
+    restore_plan = plan(job, backup, trial)
+    carry_out(
+        session,
+        consent,
+        restore_plan,
+        state,
+        lambda ready: _execute(ready, restore_plan, job, content),
+        canary=False,
+    )
+    return restore_plan
 
 
 def _refuse_unfit(cluster: ClusterSpec, backup: FetchedBackup) -> None:
@@ -106,13 +112,13 @@ def plan(job: Rebuild, backup: FetchedBackup, trial: Restored | None) -> Plan:
         *trial_notes(backup, trial),
         *revisions.restart_notes(cluster),
     )
-    todo = Plan(
+    restore_plan = Plan(
         f"restore {cluster.name} from {backup.name}",
         (*_before_stop(job), *_switch(job)),
         notes,
         dangers=(Coded("loses-writes", backup_checks.cost(cluster, backup)),),
     )
-    return rebuild.with_warnings(job, todo)
+    return rebuild.with_warnings(job, restore_plan)
 
 
 def _before_stop(job: Rebuild) -> tuple[Stage, ...]:
@@ -129,10 +135,10 @@ def _switch(job: Rebuild) -> tuple[Stage, ...]:
     return *stop, rebuild.swap(job), *rebuild.start(job), job.installation.mark_done(job.note)
 
 
-def _execute(session: Session, todo: Plan, job: Rebuild, content: Content | None) -> None:
+def _execute(session: Session, restore_plan: Plan, job: Rebuild, content: Content | None) -> None:
     job = job.with_certificates()
     with rebuild.cleanup_on_failure(session, job):
-        session.execute(replace(todo, stages=_before_stop(job)))
+        session.execute(replace(restore_plan, stages=_before_stop(job)))
     expected = edited_content(content, job.snapshot, job.source)
     with hint_on_failure(undo_hint(job.cluster)):
-        rebuild.switch_and_verify(session, job, replace(todo, stages=_switch(job)), expected)
+        rebuild.switch_and_verify(session, job, replace(restore_plan, stages=_switch(job)), expected)

@@ -47,6 +47,9 @@ LARGEST = 256 << 20
 PER_KEY = 300
 """Bytes that a key takes besides its name and value, in our memory and in etcd's file."""
 NAMED = 100
+"""The most keys that a message names."""
+_PRESENT = 0
+"""The revision with which etcd returns the present keys."""
 _REVISION_ERRORS = {
     "required revision has been compacted": "was compacted; take the keys from a backup, with `--from latest`",
     "required revision is a future revision": "has not been reached yet",
@@ -79,24 +82,24 @@ def restore_keys(session: Session, consent: Consent, request: KeyRequest) -> Pla
     connect = partial(admin.as_node, session, node, keys.LARGEST_ANSWER)
     read = partial(_read, node, connect, request.selection)
 
-    former = _collected(
-        read(source) if isinstance(source, int) else keys_in_backup(source, request.selection)
-    )
     if isinstance(source, int):
+        former = _collect(read(source))
         _refuse_disputed(session, request, source, former, set(state.serving) - {node})
+    else:
+        former = _collect(keys_in_backup(source, request.selection))
     today = in_cluster(session) if any(map(patroni.prefix_of, former)) else {}
     step = WriteKeys(node, "", (), connect)
-    todo = plan(request, former, _digests(read(0)), step, set(patronis_own(former, today)))
-    written = [key for step in todo.steps if isinstance(step, WriteKeys) for key in step.keys]
+    key_plan = plan(request, former, _digests(read(_PRESENT)), step, set(patronis_own(former, today)))
+    written = [key for step in key_plan.steps if isinstance(step, WriteKeys) for key in step.keys]
 
     def run(session: Session) -> None:
-        session.execute(todo)
-        _verify(written, _digests(read(0)))
+        session.execute(key_plan)
+        _verify(written, _digests(read(_PRESENT)))
 
-    if todo:
+    if key_plan:
         _refuse_without_room(cluster, state, _weight(written))
-        carry_out(session, consent, todo, state, run)
-    return todo
+        carry_out(session, consent, key_plan, state, run)
+    return key_plan
 
 
 def _refuse_disputed(
@@ -107,15 +110,16 @@ def _refuse_disputed(
     for node in sorted(others):
         connect = partial(admin.as_node, session, node, keys.LARGEST_ANSWER)
         if _digests(_read(node, connect, request.selection, revision)) != expected:
-            said = f"the members disagree about these keys at revision {revision}"
-            raise unchanged(Refused(Coded("data-differs", said), "run `compare`, which names the repair"))
+            message = f"the members disagree about these keys at revision {revision}"
+            raise unchanged(Refused(Coded("data-differs", message), "run `compare`, which names the repair"))
 
 
 def patronis_own(former: Keys, today: Scopes) -> Iterator[bytes]:
-    """List the keys that could change a primary. A running Patroni writes all again by itself, but its configuration."""
+    """List the keys that could change a primary. A running Patroni rewrites all its keys except `config`."""
     for prefix in {*patroni.scopes(former.values()), *today}:
         yield from (prefix + patroni.FAILOVER, prefix + patroni.SYNC)
-    for scope in (scope for scope in today.values() if scope.members):
+    running = [scope for scope in today.values() if scope.members]
+    for scope in running:
         yield from (scope.prefix + name for name in patroni.NAMES if name != patroni.CONFIG)
         if scope.config and (key := former.get(scope.prefix + patroni.CONFIG)):
             old = patroni.document(key.value)
@@ -124,7 +128,7 @@ def patronis_own(former: Keys, today: Scopes) -> Iterator[bytes]:
 
 
 def plan(
-    request: KeyRequest, former: Keys, present: Keys, step: WriteKeys, patronis: Collection[bytes] = ()
+    request: KeyRequest, former: Keys, present: Keys, step: WriteKeys, patroni_keys: Collection[bytes] = ()
 ) -> Plan:
     """Compare the keys. The values of `present` are digests, and `step` says through which member to write."""
     if not former:
@@ -134,12 +138,14 @@ def plan(
         )
     changed = [key for key in sorted(former) if not _has(present, former[key])]
     leased = {key for key in changed if former[key].leased or (key in present and present[key].leased)}
-    allowed = [key for key in changed if key not in leased and key not in patronis]
+    allowed = [key for key in changed if key not in leased and key not in patroni_keys]
     missing = [replace(former[key], modified=0) for key in allowed if key not in present]
     differ = [replace(former[key], modified=present[key].modified) for key in allowed if key in present]
     work = {"create": missing, "overwrite": differ if request.overwrite else []}
     steps = tuple(
-        replace(step, verb=verb, keys=tuple(some), diff=_listing(some)) for verb, some in work.items() if some
+        replace(step, verb=verb, keys=tuple(entries), diff=_listing(entries))
+        for verb, entries in work.items()
+        if entries
     )
     counts = (
         f"missing: {len(missing)}; with another value: {len(differ)}; unchanged: {len(former) - len(changed)}; "
@@ -148,14 +154,14 @@ def plan(
     notes = [
         Fact(counts),
         *_unmatched(request, former),
-        *_notes(request, [each.key for each in differ], leased),
+        *_notes(request, [entry.key for entry in differ], leased),
     ]
-    if risky := [key for key in changed if key in patronis]:
+    if risky := [key for key in changed if key in patroni_keys]:
         notes.append(f"keys of Patroni that could change PostgreSQL's primary are left out: {_named(risky)}")
     why = "the notes say which keys were left out" if changed else "no key is missing"
     stage = Stage("Write the keys", steps)
-    todo = Plan(f"restore keys from {request.origin}", (stage,), tuple(notes), if_empty=why)
-    return todo.with_dangers(_dangers(request, len(work["overwrite"])) if todo else ())
+    key_plan = Plan(f"restore keys from {request.origin}", (stage,), tuple(notes), if_empty=why)
+    return key_plan.with_dangers(_dangers(request, len(work["overwrite"])) if key_plan else ())
 
 
 def _unmatched(request: KeyRequest, former: Keys) -> Iterator[str]:
@@ -182,8 +188,8 @@ def _dangers(request: KeyRequest, overwritten: int) -> Iterator[Coded]:
         yield Coded("unverified-backup", request.source.unproven)
 
 
-def _listing(some: Iterable[KeyValue]) -> PlainLines:
-    return PlainLines("\n".join(f"+{untrusted.key(each.key)}" for each in some))
+def _listing(entries: Iterable[KeyValue]) -> PlainLines:
+    return PlainLines("\n".join(f"+{untrusted.key(entry.key)}" for entry in entries))
 
 
 def _named(names: Collection[bytes]) -> str:
@@ -194,12 +200,12 @@ def _named(names: Collection[bytes]) -> str:
 def keys_in_backup(backup: FetchedBackup, selection: Selection) -> Iterator[KeyValue]:
     """Read the file twice: first find each key's last revision, so that no older value is kept in memory."""
     last: dict[bytes, int] = {}
-    for number, each in enumerate(Revisions(backup.path)):
-        if each.key in selection:
-            last[each.key] = -1 if each.deleted else number
-    for number, each in enumerate(Revisions(backup.path)):
-        if last.get(each.key) == number:
-            yield KeyValue(each.key, *each.content())
+    for number, entry in enumerate(Revisions(backup.path)):
+        if entry.key in selection:
+            last[entry.key] = -1 if entry.deleted else number
+    for number, entry in enumerate(Revisions(backup.path)):
+        if last.get(entry.key) == number:
+            yield KeyValue(entry.key, *entry.content())
 
 
 def _read(
@@ -215,45 +221,45 @@ def _read(
         raise Failed(f"{node}: the keys cannot be read: {in_full(node, error)}", "see `health`") from error
 
 
-def _collected(found: Iterable[KeyValue]) -> Keys:
+def _collect(entries: Iterable[KeyValue]) -> Keys:
     kept = {}
     weight = 0
-    for each in found:
-        kept[each.key] = each
-        weight = weight + _weight([each])
+    for entry in entries:
+        kept[entry.key] = entry
+        weight += _weight([entry])
         if weight > LARGEST:
-            said = f"the selected keys take more than {size(LARGEST)}"
-            raise Refused(said, "choose longer prefixes, and run the task for each")
+            message = f"the selected keys take more than {size(LARGEST)}"
+            raise Refused(message, "choose longer prefixes, and run the task for each")
     return kept
 
 
-def _digests(found: Iterable[KeyValue]) -> Keys:
-    return _collected(replace(each, value=sha256(each.value).digest()) for each in found)
+def _digests(entries: Iterable[KeyValue]) -> Keys:
+    return _collect(replace(entry, value=sha256(entry.value).digest()) for entry in entries)
 
 
 def _has(present: Keys, wanted: KeyValue) -> bool:
     return wanted.key in present and present[wanted.key].value == sha256(wanted.value).digest()
 
 
-def _weight(some: Iterable[KeyValue]) -> int:
-    return sum(len(each.key) + len(each.value) + PER_KEY for each in some)
+def _weight(entries: Iterable[KeyValue]) -> int:
+    return sum(len(entry.key) + len(entry.value) + PER_KEY for entry in entries)
 
 
 def _refuse_without_room(cluster: ClusterSpec, state: ClusterState, weight: int) -> None:
     """Refuse during an alarm, and if the keys may raise one. A value may take twice its size in etcd's pages."""
-    for name, end in state.endpoints.items():
-        if end.alarms:
+    for name, endpoint in state.endpoints.items():
+        if endpoint.alarms:
             raise unchanged(Refused("an alarm is active, so etcd rejects writes", "run `alarms.resolve`"))
         quota = quota_of(cluster.node(name), state.hosts[name])
-        if quota and max(end.db_size, end.db_in_use + 2 * weight) >= quota:
-            said = f"{size(weight)} more may fill the database of {name}, whose quota is {size(quota)}"
-            raise unchanged(Refused(said, f"see `usage`, or {advise_raising(state.hosts[name])}"))
+        if quota and max(endpoint.db_size, endpoint.db_in_use + 2 * weight) >= quota:
+            message = f"{size(weight)} more may fill the database of {name}, whose quota is {size(quota)}"
+            raise unchanged(Refused(message, f"see `usage`, or {advise_raising(state.hosts[name])}"))
 
 
 def _verify(written: Iterable[KeyValue], present: Keys) -> None:
-    if left := [each.key for each in written if not _has(present, each)]:
+    if unwritten := [entry.key for entry in written if not _has(present, entry)]:
         raise Failed(
-            f"the other keys are restored, but not these: {_named(left)}",
+            f"the other keys are restored, but not these: {_named(unwritten)}",
             "a client has changed them since the plan, or they exceed `max-request-bytes`; run the task again for a "
             "new plan",
         )

@@ -69,19 +69,21 @@ def interrupted_run(installation: Installation, state: ClusterState) -> RestoreN
 def to_continue(
     installation: Installation, state: ClusterState, logs: Mapping[str, Survivor], at: datetime
 ) -> RestoreNote | None:
-    """Decide `interrupted_run` from the running cluster, or from the logs if there is no quorum."""
+    """Return the note of the run to continue. The running cluster decides, or without a quorum the `logs`."""
     note = installation.unfinished(state)
     if note is None or is_back(note, state):
         return None
-    if mixed(installation.cluster, state) or any(
-        old.started_empty for old in installation.moved_aside(note, state).values()
-    ):
+    if mixed(installation.cluster, state):
         return note
-    late = note.began + IN_USE
+    if any(old.started_empty for old in installation.moved_aside(note, state).values()):
+        return note
+    in_use_from = note.began + IN_USE
     if state.has_quorum:
-        used = at >= late or note.task != "restore"
+        used = at >= in_use_from or note.task != "restore"
     else:
-        used = at >= late and any(log.had_leader and log.written > late for log in logs.values())
+        used = at >= in_use_from and any(
+            log.had_leader and log.written > in_use_from for log in logs.values()
+        )
     return None if used else note
 
 
@@ -104,7 +106,9 @@ def data_to_recover(
     }
     logs = read_logs(installation.session, replace(state, hosts=swapped))
     refuse_unread(replace(state, hosts=swapped), logs)
-    return (None, state) if any(log.had_leader for log in logs.values()) else (note, before)
+    if any(log.had_leader for log in logs.values()):
+        return None, state
+    return note, before
 
 
 def with_old_data(state: ClusterState, note: RestoreNote, kept: Mapping[str, MovedAside]) -> ClusterState:

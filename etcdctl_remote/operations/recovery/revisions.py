@@ -38,12 +38,13 @@ def restore_command_with_bump(
     words = restore_command(cluster.version, cluster.releases)
     if not can_raise(version):
         return words
-    highest = max(
-        (revision for revision in _revisions(state).values() if revision <= _furthest(at)), default=0
+    plausible = [reported for reported in _revisions(state).values() if reported <= _highest_plausible(at)]
+    highest = max(plausible, default=0)
+    lowest_new = max(highest + JUMP, int(at.timestamp()) * PACE)
+    bump_flag = (
+        f"{RAISE}{JUMP}:{lowest_new}" if revision is None else f"{_BUMP}{max(JUMP, lowest_new - revision)}"
     )
-    above = max(highest + JUMP, int(at.timestamp()) * PACE)
-    by = f"{RAISE}{JUMP}:{above}" if revision is None else f"{_BUMP}{max(JUMP, above - revision)}"
-    return (*words, by, "--mark-compacted")
+    return (*words, bump_flag, "--mark-compacted")
 
 
 def member_flags(name: str, peer_urls: str, initial_cluster: str, token: str) -> tuple[str, ...]:
@@ -71,7 +72,7 @@ def tell_restarts(session: Session) -> None:
 def implausible_notes(state: ClusterState, at: datetime) -> Iterator[str]:
     """Name members that report an impossible revision. It is ignored: near the largest number, etcd stops for good."""
     for name, revision in sorted(_revisions(state).items()):
-        if revision > _furthest(at):
+        if revision > _highest_plausible(at):
             yield (
                 f"{name} reports revision {revision}, which is impossibly high: the new revisions will be lower. If clients "
                 "have seen that revision, restart every client that watches keys"
@@ -79,10 +80,10 @@ def implausible_notes(state: ClusterState, at: datetime) -> Iterator[str]:
 
 
 def _revisions(state: ClusterState) -> dict[str, int]:
-    return {name: end.revision for name, end in state.endpoints.items()}
+    return {name: endpoint.revision for name, endpoint in state.endpoints.items()}
 
 
-def _furthest(at: datetime) -> int:
+def _highest_plausible(at: datetime) -> int:
     """Return the highest plausible revision: twice the first revision that the clock alone gives."""
     return 2 * int(at.timestamp()) * PACE
 
@@ -90,7 +91,9 @@ def _furthest(at: datetime) -> int:
 def first_revision(revision: int, command: tuple[str, ...]) -> int:
     """Return the first revision after `command`. A snapshot without writes reports 1, but is raised from 0."""
     jump = next((int(word.removeprefix(_BUMP)) for word in command if word.startswith(_BUMP)), 0)
-    return revision + jump - (revision == 1 and jump > 0)
+    if revision == 1 and jump > 0:
+        return jump
+    return revision + jump
 
 
 def can_raise(version: Version) -> bool:

@@ -62,11 +62,8 @@ def salvage_copy(request: CopyRequest, stage: Stage, tell: Tell) -> Salvaged:
         if method.outcome is Outcome.NOTHING:
             older = "" if request.backup else "If you have a snapshot of this cluster, add `--backup FILE`. "
             raise nothing_true(f"keep these files. {older}`--partial` saves what can be read, but {PARTIAL}")
-        programs = (
-            _checked_programs(request.etcd, findings.minor)
-            if request.etcd
-            else _release(findings.minor, tell)
-        )
+        release = request.etcd or _download_release(findings.minor, tell)
+        programs = _check_programs(release, findings.minor)
         result = salvage(findings, method, TemporaryEtcd.here(programs), folder, stage)
         with stage(f"write {request.out}", 0):
             _write(result.path, request.out)
@@ -105,24 +102,24 @@ def _find_files(request: CopyRequest, folder: Path, stage: Stage) -> MemberFiles
         return in_archive(request.source, folder / "files", sent)
 
 
-def _release(minor: int, tell: Tell) -> Path:
+def _download_release(minor: int, tell: Tell) -> Path:
     """Download the newest patch of the data's minor version, unless it is in the cache."""
     line = f"3.{minor}"
-    give = "add `--etcd DIR`, a folder with the programs of the member's release"
+    advice = "add `--etcd DIR`, a folder with the programs of the member's release"
     if line not in versions.lines():
-        raise unchanged(Refused("the files name no version of etcd that this program knows", give))
+        raise unchanged(Refused("the files name no version of etcd that this program knows", advice))
     try:
         programs = local(ReleaseSpec(), versions.newest(line), cache_dir(), tell)
     except Problem as problem:
         raise unchanged(
-            Refused(f"etcd {line} is needed, but cannot be had: {problem.what}", give)
+            Refused(f"etcd {line} is needed, but cannot be had: {problem.what}", advice)
         ) from problem
     if programs is None:
         raise _cannot_run_etcd("etcd has no release for its processor")
-    return _checked_programs(programs, minor)
+    return programs
 
 
-def _checked_programs(folder: Path, minor: int) -> Path:
+def _check_programs(folder: Path, minor: int) -> Path:
     """Refuse programs that do not run here, or that might apply the log differently."""
     folder = folder.absolute()
     try:
@@ -134,11 +131,12 @@ def _checked_programs(folder: Path, minor: int) -> Path:
     version = re.search(rb"etcd Version: 3\.([0-9]+)", answer.stdout)
     if version is None:
         raise _cannot_run_etcd(f"{folder / 'etcd'} does not tell its version")
-    if minor not in (0, int(version[1])):
+    program_minor = int(version[1])
+    if minor not in (0, program_minor):
         raise UsageError(
-            f"--etcd {folder}: it has etcd 3.{int(version[1])}, but etcd 3.{minor} has written the data"
+            f"--etcd {folder}: it has etcd 3.{program_minor}, but etcd 3.{minor} has written the data"
         )
-    tools = ("etcdctl",) if int(version[1]) < 6 else ("etcdctl", "etcdutl")
+    tools = ("etcdctl",) if program_minor < 6 else ("etcdctl", "etcdutl")
     if missing := [name for name in tools if not (folder / name).is_file()]:
         raise UsageError(f"--etcd {folder}: it lacks {' and '.join(missing)}")
     return folder
@@ -150,7 +148,7 @@ def _cannot_run_etcd(reason: str) -> Refused:
 
 
 def _write(snapshot: Path, out: Path) -> None:
-    """The file gets its name only when it is complete."""
+    """Write the snapshot to `out`. The file gets that name only when it is complete."""
     with suppress(OSError), snapshot.open("rb") as file:  # on one file system, it needs no copy
         durable.sync(file.fileno())
         out.hardlink_to(snapshot)
@@ -159,7 +157,7 @@ def _write(snapshot: Path, out: Path) -> None:
     need = snapshot.stat().st_size
     free = shutil.disk_usage(out.parent).free
     if free < need:
-        seen = f"{out.parent}: {size(free)} are free, but {size(need)} are needed"
-        raise unchanged(Refused(seen, "free some space there, or choose another `--out`"))
+        message = f"{out.parent}: {size(free)} are free, but {size(need)} are needed"
+        raise unchanged(Refused(message, "free some space there, or choose another `--out`"))
     with snapshot.open("rb") as source, durable.atomic(out) as target:
         shutil.copyfileobj(source, target, 1 << 20)

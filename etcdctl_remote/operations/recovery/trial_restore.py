@@ -19,27 +19,27 @@ def trial_restore(site: DrillSite, source: FetchedBackup, *, dry_run: bool) -> R
     """
     session = site.session
     version = site.version
-    known = source.manifest
+    manifest = source.manifest
     size = source.path.stat().st_size
     try:
         with StageReporter(session, 1).stage(
             "test restore, before anything is changed", site.place, size
         ) as sent:
-            found = site.restore(source.path, sent)
+            restored = site.restore(source.path, sent)
     except (NoRoom, Refused):
         if not dry_run and any(host.unit.running for host in site.now.hosts.values()):
             raise
         return None
-    wanted = source.content
-    if wanted and known and known.version != str(version):  # another version may hash differently
-        wanted = replace(wanted, hash=found.content.hash)
-    if wanted and wanted != found.content:
+    expected = source.content
+    if expected and manifest and manifest.version != str(version):  # another version may hash differently
+        expected = replace(expected, hash=restored.content.hash)
+    if expected and expected != restored.content:
         raise Refused(
-            f"{source.name} does not match its manifest: it has {describe(found.content)}, but should have "
-            f"{describe(wanted)}; nothing was changed",
+            f"{source.name} does not match its manifest: it has {describe(restored.content)}, but should have "
+            f"{describe(expected)}; nothing was changed",
             "choose another backup from `backup.list`",
         )
-    return found
+    return restored
 
 
 def trial_notes(source: FetchedBackup, trial: Restored | None) -> Iterator[str]:

@@ -64,53 +64,62 @@ def undo(session: Session, consent: Consent, folder: Path) -> Plan:
     cluster = installation.cluster
     installation.refuse_unrestorable(state)
     note = installation.read_note(state)
-    if note and _in_place(session, note, state):
+    if note and _is_undone(session, note, state):
         return resume.finish(session, consent, note)
-    before = old_members(state, note, installation.moved_aside(note, state)) if note else None
-    if note is None or before is None:
+    old_state = old_members(state, note, installation.moved_aside(note, state)) if note else None
+    if note is None or old_state is None:
         return undo_by_renames(session, consent, why="")
 
     at = datetime.now(UTC)
-    old = _read_old(session, before, note)
+    old = _read_old(session, old_state, note)
     _refuse_newer(cluster, state, note, old)
     pause = Pause.of(session, old, folder)
     command = revisions.restore_command_with_bump(cluster, state, None, at)
-    job = Rebuild(note.task, installation, state, folder / "undone.db", command, at, note, pause=pause)
+    job = Rebuild(
+        note.task,
+        installation,
+        state,
+        snapshot=folder / "undone.db",
+        command=command,
+        at=at,
+        earlier=note,
+        pause=pause,
+    )
     by_renames = partial(_by_renames, consent, job, pause)
     if not (revisions.can_raise(cluster.version) or _needs_change(job, pause)):
         return by_renames("")
     other_members.refuse_running(installation, state)
-    logs = read_logs(session, before)
-    _refuse_unread(cluster, before, logs)
+    logs = read_logs(session, old_state)
+    _refuse_unread(cluster, old_state, logs)
     try:
-        logs = without_odd(session, before, logs)
+        logs = without_odd(session, old_state, logs)
     except Refused as disputed:  # each member gets its own data back
         return by_renames(disputed.what)
 
     job = replace(job, installation=installation.with_release(state, dry_run=consent.dry_run))
-    todo = plan(job, before, furthest(logs))
+    undo_plan = plan(job, old_state, furthest(logs))
 
     def run(session: Session) -> None:
-        nonlocal todo
+        nonlocal undo_plan
         signed = job.with_certificates()
-        if failure := _prepare(session, signed, before, logs):
-            todo = by_renames(failure)
+        if failure := _prepare(session, signed, old_state, logs):
+            undo_plan = by_renames(failure)
             return
         with hint_on_failure():
-            rebuild.switch_and_verify(session, signed, replace(todo, stages=_switch(signed)))
+            rebuild.switch_and_verify(session, signed, replace(undo_plan, stages=_switch(signed)))
 
-    carry_out(session, consent, todo, state, run, canary=False)
-    return todo
+    carry_out(session, consent, undo_plan, state, run, canary=False)
+    return undo_plan
 
 
-def _prepare(session: Session, job: Rebuild, before: ClusterState, logs: Mapping[str, Survivor]) -> str:
+def _prepare(session: Session, job: Rebuild, old_state: ClusterState, logs: Mapping[str, Survivor]) -> str:
     """Restore the old data beside the present. Return what has failed, if renames can do without it."""
     refuse_full(job.snapshot.parent, max(log.size for log in logs.values()))
     session.execute(Plan(_title(job), tuple(rebuild.trials(job.installation, job.state))))
     try:
         with rebuild.cleanup_on_failure(session, job):
             session.execute(Plan(_title(job), tuple(rebuild.tools(job))))
-            _take_out_furthest(session, job, before, logs)
+            _take_out_furthest(session, job, old_state, logs)
             session.execute(Plan(_title(job), tuple(rebuild.prepare(job))))
     except Unreadable:
         raise
@@ -119,7 +128,7 @@ def _prepare(session: Session, job: Rebuild, before: ClusterState, logs: Mapping
     return ""
 
 
-def _in_place(session: Session, note: RestoreNote, state: ClusterState) -> bool:
+def _is_undone(session: Session, note: RestoreNote, state: ClusterState) -> bool:
     """Whether an earlier undo reached all hosts. If its cluster had a leader, a host without data lost it later."""
     return marked_back(note, state) and (is_back(note, state) or resume.had_leader(session, state))
 
@@ -127,7 +136,7 @@ def _in_place(session: Session, note: RestoreNote, state: ClusterState) -> bool:
 def old_members(
     state: ClusterState, note: RestoreNote, kept: Mapping[str, MovedAside]
 ) -> ClusterState | None:
-    """Return the old cluster's members with their old data; None if it has to be renamed back instead."""
+    """Return the old cluster's members with their old data; None if they are no majority, so renames are needed."""
     ids = Counter(old.cluster_id for old in kept.values() if old.member)
     id, count = ids.most_common(1)[0] if ids else (0, 0)
     if count < quorum(len(state.hosts)):
@@ -137,24 +146,25 @@ def old_members(
     return replace(state, hosts={name: hosts[name] for name in members})
 
 
-def plan(job: Rebuild, before: ClusterState, best: Survivor) -> Plan:
+def plan(job: Rebuild, old_state: ClusterState, best: Survivor) -> Plan:
     """Prepare the old data while the restored cluster serves; then stop all members, swap, and start all."""
     cluster = job.cluster
     stages = (
         *rebuild.trials(job.installation, job.state),
         *rebuild.tools(job),
-        _take_out(job, before, best),
+        _take_out(job, old_state, best),
         *rebuild.prepare(job),
         *_switch(job),
     )
     raised = "revisions continue above all earlier ones, so clients that watch keys will reload them"
     notes = (
         f"{cluster.name} is unavailable to all clients for some seconds, while it switches to the prepared data",
-        f"{_lost(job)}; the current data is moved aside to {job.members[best.node].data}/{ASIDE}.{stamp_of(job.at)}-undone",
+        f"{_describe_loss(job)}; the current data is moved aside to "
+        f"{job.members[best.node].data}/{ASIDE}.{stamp_of(job.at)}-undone",
         next(revisions.restart_notes(cluster), raised),
     )
-    todo = Plan(_title(job), stages, notes, dangers=(Coded("loses-writes", _lost(job)),))
-    return rebuild.with_warnings(job, todo)
+    undo_plan = Plan(_title(job), stages, notes, dangers=(Coded("loses-writes", _describe_loss(job)),))
+    return rebuild.with_warnings(job, undo_plan)
 
 
 def _switch(job: Rebuild) -> tuple[Stage, ...]:
@@ -171,7 +181,7 @@ def _switch(job: Rebuild) -> tuple[Stage, ...]:
 def _by_renames(consent: Consent, job: Rebuild, pause: Pause, why: str) -> Plan:
     """Move the old data back as it is, unless a part of it is outdated. `why` says what else has failed."""
     session = job.installation.session
-    if outdated := _outdated(job, pause.old):
+    if outdated := _why_outdated(job, pause.old):
         raise Refused(
             f"the previous data could not be rebuilt: {why}. It cannot be moved back as it is, because "
             f"{outdated}; nothing was changed",
@@ -193,7 +203,7 @@ def _by_renames(consent: Consent, job: Rebuild, pause: Pause, why: str) -> Plan:
     return undo_by_renames(session, consent, why, notes)
 
 
-def _outdated(job: Rebuild, old: OldKeys) -> str:
+def _why_outdated(job: Rebuild, old: OldKeys) -> str:
     """Say why the old data would leave the cluster without a quorum, or these tasks without a login."""
     if gone := old.cluster.peer_urls - _peer_urls(job):
         return f"it lists members that the inventory lacks: {', '.join(sorted(gone))}"
@@ -215,9 +225,9 @@ def _peer_urls(job: Rebuild) -> set[str]:
     return {url for member in job.members.values() for url in member.peer_urls}
 
 
-def _read_old(session: Session, before: ClusterState, note: RestoreNote) -> OldKeys:
+def _read_old(session: Session, old_state: ClusterState, note: RestoreNote) -> OldKeys:
     """Read the old database. Refused if it is unreadable, because a downgrade may have followed the restore."""
-    places = {node: config.data for node, config in before.installed.items()}
+    places = {node: config.data for node, config in old_state.installed.items()}
     old = old_keys.newest(session, {node: (data,) for node, data in places.items()})
     if old.revision is None and note.done:  # an unfinished restore admits no other change
         raise Refused(
@@ -253,16 +263,16 @@ def _title(job: Rebuild) -> str:
     return f"undo {job.note} in {job.cluster.name}"
 
 
-def _lost(job: Rebuild) -> str:
+def _describe_loss(job: Rebuild) -> str:
     return f"all data written to {job.cluster.name} since {job.note} will be lost"
 
 
-def _take_out(job: Rebuild, before: ClusterState, log: Survivor) -> Stage:
-    return Stage(f"Copy the previous data of {log.node}", (rebuild.take_out(job, before, log),))
+def _take_out(job: Rebuild, old_state: ClusterState, log: Survivor) -> Stage:
+    return Stage(f"Copy the previous data of {log.node}", (rebuild.take_out(job, old_state, log),))
 
 
 def _take_out_furthest(
-    session: Session, job: Rebuild, before: ClusterState, logs: Mapping[str, Survivor]
+    session: Session, job: Rebuild, old_state: ClusterState, logs: Mapping[str, Survivor]
 ) -> None:
     """Snapshot the old member with the newest log. If it is damaged, try the next one.
 
@@ -270,19 +280,19 @@ def _take_out_furthest(
     """
     best = furthest(logs)
     try:
-        session.execute(Plan(_title(job), (_take_out(job, before, best),)))
+        session.execute(Plan(_title(job), (_take_out(job, old_state, best),)))
     except Unreadable as problem:
         others = {name: log for name, log in logs.items() if name != best.node}
         if len(others) < quorum(len(job.cluster.nodes)):
             problem.hint = _FROM_BACKUP
             raise
         session.ui.tell(f"{problem.message}; using the data of {furthest(others).node} instead")
-        _take_out_furthest(session, job, before, others)
+        _take_out_furthest(session, job, old_state, others)
 
 
-def _refuse_unread(cluster: ClusterSpec, before: ClusterState, logs: Mapping[str, Survivor]) -> None:
+def _refuse_unread(cluster: ClusterSpec, old_state: ClusterState, logs: Mapping[str, Survivor]) -> None:
     """Refuse to choose unless a majority of the logs could be read: fewer may lack acknowledged writes."""
-    unread = {name: config.data for name, config in before.installed.items() if name not in logs}
+    unread = {name: config.data for name, config in old_state.installed.items() if name not in logs}
     if len(logs) >= quorum(len(cluster.nodes)):
         return
     raise Refused(

@@ -33,29 +33,35 @@ WATCHERS = Coded("revisions-go-back", f"revisions go back: {revisions.RESTART}")
 def undo_by_renames(session: Session, consent: Consent, why: str, notes: Sequence[str] = ()) -> Plan:
     """Put the old directories back and start their members. `why` says what failed, if a rebuild was tried first."""
     installation, state = installation_of(session).for_rebuild()
-    todo = plan(installation, state, datetime.now(UTC)).with_notes(notes)
+    undo_plan = plan(installation, state, datetime.now(UTC)).with_notes(notes)
     if why:
         note = f"the previous data could not be rebuilt, so it is moved back as it is: {why}"
-        todo = replace(todo, title=f"{todo.title} by renaming directories")
-        todo = todo.with_notes([note]).with_dangers([WATCHERS])
+        undo_plan = replace(undo_plan, title=f"{undo_plan.title} by renaming directories")
+        undo_plan = undo_plan.with_notes([note]).with_dangers([WATCHERS])
     carry_out(
-        installation.session, consent, todo, state, lambda ready: _execute(ready, todo, why), canary=False
+        installation.session,
+        consent,
+        undo_plan,
+        state,
+        lambda ready: _execute(ready, undo_plan, why),
+        canary=False,
     )
-    return todo
+    return undo_plan
 
 
-def _execute(session: Session, todo: Plan, why: str) -> None:
+def _execute(session: Session, undo_plan: Plan, why: str) -> None:
     """Rename, start the members if they can form a quorum, and delete the note."""
-    *back, forget = todo.stages
-    if back:
-        session.execute(replace(todo, stages=tuple(back)))
+    *renames, delete_note = undo_plan.stages
+    if renames:
+        session.execute(replace(undo_plan, stages=tuple(renames)))
         revisions.tell_restarts(session)
     installation, state = installation_of(session).for_rebuild()
     members = [name for name, host in state.hosts.items() if host.data is Data.MEMBER]
-    if serves := len(members) >= quorum(len(state.hosts)):
+    serves = len(members) >= quorum(len(state.hosts))
+    if serves:
         start = plan_whole_start(installation, state, session.certs.held())
         announced(session, StartEtcd, StartApiServer).execute(start)
-    session.execute(replace(todo, stages=(forget,)))
+    session.execute(replace(undo_plan, stages=(delete_note,)))
     if why:
         session.ui.tell(WATCHERS)
     if not serves:
@@ -84,13 +90,14 @@ def plan(installation: Installation, state: ClusterState, at: datetime) -> Plan:
     kept = installation.moved_aside(note, state)
     _refuse_staying(cluster, state, note, kept)
     _refuse_worse(cluster, state, note, kept)
+    renames = tuple(_rename_stages(installation, state, note, at)) if kept else ()
     stages = (
-        *(_back(installation, state, note, at) if kept else ()),
+        *renames,
         installation.delete_note(note, f"Delete the record of {note}, once all members are healthy"),
     )
     notes = (
         f"all data written to {cluster.name} since {note} will be lost",
-        f"all members start with their previous data; the current data is moved aside to {data}/{ASIDE}.{_made(at)}",
+        f"all members start with their previous data; the current data is moved aside to {data}/{ASIDE}.{_undone_stamp(at)}",
         *revisions.restart_notes(cluster),
     )
     return Plan(
@@ -103,7 +110,7 @@ def plan(installation: Installation, state: ClusterState, at: datetime) -> Plan:
     )
 
 
-def _back(
+def _rename_stages(
     installation: Installation, state: ClusterState, note: RestoreNote, at: datetime
 ) -> Iterator[Stage]:
     yield from rebuild.trials(installation, state)
@@ -114,11 +121,13 @@ def _back(
     steps = []
     for node in note.hosts:
         member = installation.member(state, node)
-        steps.append(PutBack(node, Places(member.data, member.wal, member.config, note.stamp, _made(at))))
+        steps.append(
+            PutBack(node, Places(member.data, member.wal, member.config, note.stamp, _undone_stamp(at)))
+        )
     yield Stage("Move the previous data back", tuple(steps), gate=conditions.none_runs(tuple(state.hosts)))
 
 
-def _made(at: datetime) -> str:
+def _undone_stamp(at: datetime) -> str:
     return f"{restore_state.stamp_of(at)}-undone"
 
 
@@ -127,49 +136,52 @@ def _refuse_staying(
 ) -> None:
     """Refuse if a host would stay in the restored cluster: it was added later, or its old data was removed."""
     marked = {name: host.marker.cluster_id for name, host in state.hosts.items() if host.marker}
-    theirs = {0, *(one.cluster_id for one in kept.values())}
-    extra = (
-        state.hosts
-        if note.done and not kept
-        else {name for name, id in marked.items() if kept and id not in theirs}
-    )
-    names = [name for name in state.hosts if name in extra and name not in kept]
-    who = ", ".join(names)
-    fix = (
-        f"take {who} out of the inventory and run `restore --undo`. Then put {who} back in, and run "
-        "`replace-node --name NODE` for each"
-    )
-    if names:
-        raise Refused(
-            f"there is no data from before the last restore of {cluster.name} on {who}, which would stay in the restored "
-            "cluster; nothing was changed",
-            fix
-            if 2 * len(names) < len(state.hosts)
-            else "find a backup from that time with `backup.list`, then run `restore --from BACKUP`",
+    old_ids = {0, *(old.cluster_id for old in kept.values())}
+    if kept:
+        staying = [name for name, id in marked.items() if id not in old_ids and name not in kept]
+    else:
+        staying = list(state.hosts) if note.done else []
+    if not staying:
+        return
+    names = ", ".join(staying)
+    if 2 * len(staying) < len(state.hosts):
+        fix = (
+            f"take {names} out of the inventory and run `restore --undo`. Then put {names} back in, and run "
+            "`replace-node --name NODE` for each"
         )
+    else:
+        fix = "find a backup from that time with `backup.list`, then run `restore --from BACKUP`"
+    raise Refused(
+        f"there is no data from before the last restore of {cluster.name} on {names}, which would stay in the restored "
+        "cluster; nothing was changed",
+        fix,
+    )
 
 
 def _refuse_worse(
     cluster: ClusterSpec, state: ClusterState, note: RestoreNote, kept: Mapping[str, MovedAside]
 ) -> None:
     """Refuse to replace a working cluster with old data that cannot form a quorum."""
-    had = [
+    had_data = [
         name
         for name, host in state.hosts.items()
         if (kept[name].member if name in kept else host.data is Data.MEMBER)
     ]
-    if len(had) >= quorum(len(state.hosts)) or not (state.has_quorum or (note.done and not had)):
+    if len(had_data) >= quorum(len(state.hosts)):
+        return
+    leaves_no_data = note.done and not had_data
+    if not (state.has_quorum or leaves_no_data):
         return
     say = wording_of(cluster, state).say
+    fix = "find another backup with `backup.list`, then run `restore --from BACKUP`"
+    if had_data:
+        fix += f"; to get the previous data back anyway, {say(Remedy.STOP_ALL)}, then `restore --undo`"
+    else:
+        fix += f", or remove the cluster with {say(Remedy.DESTROY)}"
     raise Refused(
-        f"before that restore, {_who_had(had)} data of {cluster.name}: an undo would leave the cluster without a quorum; "
-        "nothing was changed",
-        "find another backup with `backup.list`, then run `restore --from BACKUP`"
-        + (
-            f"; to get the previous data back anyway, {say(Remedy.STOP_ALL)}, then `restore --undo`"
-            if had
-            else f", or remove the cluster with {say(Remedy.DESTROY)}"
-        ),
+        f"before that restore, {_who_had(had_data)} data of {cluster.name}: an undo would leave the cluster without "
+        "a quorum; nothing was changed",
+        fix,
     )
 
 

@@ -21,8 +21,12 @@ def edited_content(content: Content | None, snapshot: Path, edited: Path) -> Con
     """Return a backup's content with the changes for Patroni."""
     if content is None or edited.samefile(snapshot):
         return content
-    found = old_keys.in_file(edited)
-    return replace(content, revision=found.revision, keys=found.count) if found.revision else None
+    edited_keys = old_keys.in_file(edited)
+    return (
+        replace(content, revision=edited_keys.revision, keys=edited_keys.count)
+        if edited_keys.revision
+        else None
+    )
 
 
 def verify_members(
@@ -44,24 +48,22 @@ def verify_members(
         )
     may_hash = not obstacle
     try:  # one at a time: a member accepts no writes while it hashes
-        found = {
+        contents = {
             name: content_at(session.fleet.hosts[name], clients[name], revision, hashed=may_hash)
             for name in clients
         }
     except Compacted:
         session.ui.tell(f"the members' data was not compared: revision {revision} is already compacted")
         return
-    content, *others = set(found.values())
+    content, *others = set(contents.values())
     if others or (backup and content.keys != backup.keys):
+        expected = f"the {describe(backup)} of the backup" if backup else "the same data"
         raise Failed(
-            "the members are running, but do not hold "
-            f"{f'the {describe(backup)} of the backup' if backup else 'the same data'}",
+            f"the members are running, but do not hold {expected}",
             "run the task again, or choose another backup from `backup.list`",
-            {name: describe(each) for name, each in found.items()},
+            {name: describe(each) for name, each in contents.items()},
         )
-    why = (
-        "; revisions were raised, so clients that watch keys will notice"
-        if "--mark-compacted" in command
-        else ""
-    )
-    session.ui.tell(f"every member holds {describe(content)}{why}")
+    result = f"every member holds {describe(content)}"
+    if "--mark-compacted" in command:
+        result += "; revisions were raised, so clients that watch keys will notice"
+    session.ui.tell(result)
