@@ -80,7 +80,7 @@ def pack(archive: StoreArchive) -> Secret:
 
 def unpack(content: Secret, place: str) -> StoreArchive:
     """Read a tar; UsageError if it is not one, or contains something that a store cannot."""
-    found: dict[str, bytes | str] = {}
+    files: dict[str, bytes | str] = {}
     clusters: set[str] = set()
     try:
         with tarfile.open(fileobj=io.BytesIO(content.reveal), mode="r:") as tar:
@@ -89,8 +89,8 @@ def unpack(content: Secret, place: str) -> StoreArchive:
                     continue
                 cluster, name = _split(entry.name)
                 clusters.add(cluster)
-                found[name] = _content(tar, entry, name)
-                if len(found) > MOST:
+                files[name] = _content(tar, entry, name)
+                if len(files) > MOST:
                     raise ValueError(f"more than {MOST} files")
     except (tarfile.TarError, ValueError, OverflowError, RecursionError) as error:
         raise UsageError(f"{place} is not a backup of certificates: {error}; nothing was changed") from error
@@ -98,7 +98,7 @@ def unpack(content: Secret, place: str) -> StoreArchive:
         raise UsageError(
             f"{place} does not contain the certificates of exactly one cluster; nothing was changed"
         )
-    return StoreArchive(clusters.pop(), found)
+    return StoreArchive(clusters.pop(), files)
 
 
 def _split(text: str) -> tuple[str, str]:

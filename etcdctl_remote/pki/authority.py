@@ -67,7 +67,7 @@ class Authority:
         The common name ends with part of the serial, so that logs distinguish the old and the new CA
         of a cluster.
         """
-        return cls.until(name, key_type, now, _seconds(now) + timedelta(days=days))
+        return cls.until(name, key_type, now, _whole_seconds(now) + timedelta(days=days))
 
     @classmethod
     def until(cls, name: str, key_type: KeyType, now: datetime, end: datetime) -> Authority:
@@ -75,7 +75,7 @@ class Authority:
         key = new_key(key_type)
         serial = x509.random_serial_number()
         subject = named(f"{name[:_CA_NAME]} {serial % 16**8:08x}")
-        start = _seconds(now) - BACKDATE
+        start = _whole_seconds(now) - BACKDATE
         usage = _key_usage(key_cert_sign=True, crl_sign=True)
         identifier = x509.SubjectKeyIdentifier.from_public_key(key.public_key())
         builder = (
@@ -98,8 +98,8 @@ class Authority:
     def certify(self, profile: Profile, key: PublicKey, now: datetime, serial: int = 0) -> bytes:
         """Sign a leaf (PEM) for a given public key; it never outlives this CA."""
         self.refuse_outside_lifetime(now)
-        start = max(_seconds(now) - BACKDATE, *(one.not_valid_before_utc for one in self.chain))
-        end = min(_seconds(now) + timedelta(days=profile.days), self.not_after)
+        start = max(_whole_seconds(now) - BACKDATE, *(one.not_valid_before_utc for one in self.chain))
+        end = min(_whole_seconds(now) + timedelta(days=profile.days), self.not_after)
         builder = x509.CertificateBuilder(
             self.parsed.subject, named(profile.common_name), key, serial or x509.random_serial_number()
         )
@@ -206,7 +206,7 @@ class Authority:
     def opened(self) -> Secret:
         """The private key (PEM), decrypted if necessary. Refused if the key is not here."""
         if isinstance(self.key, Sealed):
-            return self._fitting(self.key.open())
+            return self._require_matching(self.key.open())
         if self.key is not None:
             return self.key
         if self.outside:
@@ -224,7 +224,7 @@ class Authority:
             "remove them and add them again afterwards",
         )
 
-    def _fitting(self, key: Secret) -> Secret:
+    def _require_matching(self, key: Secret) -> Secret:
         """Check a decrypted key against the certificate, which was impossible while it was encrypted."""
         try:
             fits = load_key(key).public_key() == self.parsed.public_key()
@@ -304,7 +304,7 @@ def named(common: str) -> x509.Name:
     return x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, common)] if common else [])
 
 
-def _seconds(moment: datetime) -> datetime:
+def _whole_seconds(moment: datetime) -> datetime:
     if moment.tzinfo is None:
         raise ValueError("a time without its zone")
     return moment.replace(microsecond=0)

@@ -38,10 +38,10 @@ class Signer:
 
     def signed(self, text: bytes, signature: str) -> bool:
         """Whether this is a signature of the text by one of the keys."""
-        return any(_made(key, text, signature) for key in self.keys)
+        return any(_signed_by(key, text, signature) for key in self.keys)
 
 
-def _made(key: Ed25519PrivateKey, text: bytes, signature: str) -> bool:
+def _signed_by(key: Ed25519PrivateKey, text: bytes, signature: str) -> bool:
     try:
         key.public_key().verify(bytes.fromhex(signature), text)
     except InvalidSignature:
@@ -51,20 +51,20 @@ def _made(key: Ed25519PrivateKey, text: bytes, signature: str) -> bool:
 
 def read(root: Path) -> Signer:
     """Read the keys of a store; UsageError if the file is damaged or unreadable."""
-    place = root / FILE
+    path = root / FILE
     fix = "restore the file from a backup of the certificate store; if you remove it, the next backup creates a new key"
     try:
-        content = place.read_bytes()
-        refuse_open(place, root)
+        content = path.read_bytes()
+        refuse_open(path, root)
         keys = [load_pem_private_key(each, None) for each in _PEM.findall(content)]
     except FileNotFoundError:
         return Signer()
     except (OSError, ValueError, TypeError, UnsupportedAlgorithm) as error:
-        raise UsageError(f"{place} cannot be read: {error}", fix) from error
-    ours = tuple(key for key in keys if isinstance(key, Ed25519PrivateKey))
-    if not ours or len(ours) < len(keys):
-        raise UsageError(f"{place} does not contain a valid key for signing backups", fix)
-    return Signer(ours)
+        raise UsageError(f"{path} cannot be read: {error}", fix) from error
+    signing_keys = tuple(key for key in keys if isinstance(key, Ed25519PrivateKey))
+    if not signing_keys or len(signing_keys) < len(keys):
+        raise UsageError(f"{path} does not contain a valid key for signing backups", fix)
+    return Signer(signing_keys)
 
 
 def new() -> bytes:

@@ -45,7 +45,7 @@ WEAK = ("md2", "md4", "md5", "sha1")
 
 
 def weak(certificate: x509.Certificate) -> str:
-    """Return the hash of its signature if that hash is too weak to accept; else empty."""
+    """Return the name of the hash in a certificate's signature if that hash is too weak; else empty."""
     digest = certificate.signature_hash_algorithm
     return digest.name if digest is not None and digest.name in WEAK else ""
 
@@ -56,24 +56,24 @@ def is_root(certificate: x509.Certificate) -> bool:
 
     A root's own signature proves nothing, so a root with a weak hash, which cannot be verified, counts too.
     """
-    named = certificate.subject == certificate.issuer
-    return named and (bool(weak(certificate)) or signed(certificate, certificate))
+    self_issued = certificate.subject == certificate.issuer
+    return self_issued and (bool(weak(certificate)) or signed(certificate, certificate))
 
 
 def roots(certificates: Iterable[x509.Certificate]) -> tuple[x509.Certificate, ...]:
-    """Return the self-signed ones."""
+    """Return the self-signed certificates."""
     return tuple(one for one in certificates if is_root(one))
 
 
 def upwards(first: x509.Certificate, pool: Sequence[x509.Certificate]) -> tuple[x509.Certificate, ...]:
     """Follow the issuers of `first` through `pool` as far as they go: `first` included, a root last."""
-    found = [first]
-    while not is_root(found[-1]):
-        issuer = next((one for one in pool if one not in found and signed(found[-1], one)), None)
+    path = [first]
+    while not is_root(path[-1]):
+        issuer = next((one for one in pool if one not in path and signed(path[-1], one)), None)
         if issuer is None:
             break
-        found.append(issuer)
-    return tuple(found)
+        path.append(issuer)
+    return tuple(path)
 
 
 def leads_to(

@@ -20,20 +20,20 @@ def forbidden(ca: x509.Certificate, profiles: Iterable[Profile]) -> Iterator[str
     allowed = list(limits.permitted_subtrees or ())
     excluded = list(limits.excluded_subtrees or ())
     wanted = dict.fromkeys(name for profile in profiles for name in alternative_names(profile))
-    if refused := [str(name.value) for name in wanted if not _may(name, allowed, excluded)]:
+    if refused := [str(name.value) for name in wanted if not _is_permitted(name, allowed, excluded)]:
         yield f"forbids the names {', '.join(refused)} (nameConstraints)"
 
 
-def _may(
+def _is_permitted(
     name: x509.GeneralName, allowed: Sequence[x509.GeneralName], excluded: Sequence[x509.GeneralName]
 ) -> bool:
-    """A name is allowed unless its type is constrained."""
-    same = [each for each in allowed if type(each) is type(name)]
+    """Whether the constraints permit a name. A URI is permitted only if URIs are not constrained at all."""
+    allowed_of_type = [limit for limit in allowed if type(limit) is type(name)]
     if isinstance(name, x509.UniformResourceIdentifier):
-        return not same and not any(type(each) is type(name) for each in excluded)
-    return (not same or any(_within(name, each) for each in same)) and not any(
-        _within(name, each) for each in excluded
-    )
+        return not allowed_of_type and not any(type(limit) is type(name) for limit in excluded)
+    if allowed_of_type and not any(_within(name, limit) for limit in allowed_of_type):
+        return False
+    return not any(_within(name, limit) for limit in excluded)
 
 
 def _within(name: x509.GeneralName, limit: x509.GeneralName) -> bool:

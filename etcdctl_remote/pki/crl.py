@@ -75,7 +75,7 @@ class Revocations:
         return frozenset(entry.serial for entry in self.entries)
 
     def document(self) -> list[dict[str, object]]:
-        """As `generation.json` holds it."""
+        """Return the entries as `generation.json` holds them."""
         return [
             {
                 "serial": entry.serial,
@@ -95,28 +95,28 @@ class Revocations:
             if port in entry.ports and (entry.until is None or now < entry.until)
         }
 
-    def forgotten(self, port: Port, theirs: frozenset[str]) -> frozenset[str]:
+    def forgotten(self, port: Port, on_node: frozenset[str]) -> frozenset[str]:
         """Return the serials that a port refuses now, but would accept again with our list.
 
         This compares serials, not CRL numbers. An external CA numbers its lists differently, and a list with a
         higher number may come from a store that lacks a revocation.
         """
-        ours = serials(self.files[FILES[port]]) if FILES[port] in self.files else frozenset()
-        return theirs - ours - {entry.serial for entry in self.entries if port in entry.ports}
+        in_our_list = serials(self.files[FILES[port]]) if FILES[port] in self.files else frozenset()
+        return on_node - in_our_list - {entry.serial for entry in self.entries if port in entry.ports}
 
 
 def revoke(
-    held: Revocations, new: Iterable[Revoked], signers: Mapping[Port, Authority], now: datetime
+    revocations: Revocations, new: Iterable[Revoked], signers: Mapping[Port, Authority], now: datetime
 ) -> Revocations:
     """Add revocations, and sign new lists for the affected ports."""
     added = tuple(new)
-    later = replace(held, entries=(*held.entries, *added))
+    extended = replace(revocations, entries=(*revocations.entries, *added))
     ports: dict[Port, None] = {port: None for entry in added for port in entry.ports}
-    files = {FILES[port]: _signed(signers[port], later.listed(port, now), now) for port in ports}
-    return replace(later, files={**held.files, **files})
+    files = {FILES[port]: _sign_list(signers[port], extended.listed(port, now), now) for port in ports}
+    return replace(extended, files={**revocations.files, **files})
 
 
-def _signed(signer: Authority, listed: Mapping[str, Revoked], now: datetime) -> bytes:
+def _sign_list(signer: Authority, listed: Mapping[str, Revoked], now: datetime) -> bytes:
     start = now.replace(microsecond=0)
     builder = (
         x509.CertificateRevocationListBuilder()
@@ -129,9 +129,9 @@ def _signed(signer: Authority, listed: Mapping[str, Revoked], now: datetime) -> 
         )
     )
     for serial, entry in listed.items():
-        one = x509.RevokedCertificateBuilder().serial_number(int(serial, 16))
+        revoked = x509.RevokedCertificateBuilder().serial_number(int(serial, 16))
         builder = builder.add_revoked_certificate(
-            one.revocation_date(entry.when.replace(microsecond=0)).build()
+            revoked.revocation_date(entry.when.replace(microsecond=0)).build()
         )
     der = signer.sign_list(builder).public_bytes(Encoding.DER)
     if serials(der) != frozenset(listed):
@@ -141,23 +141,24 @@ def _signed(signer: Authority, listed: Mapping[str, Revoked], now: datetime) -> 
 
 def serials(der: bytes) -> frozenset[str]:
     """Parse a list as strictly as etcd does; ValueError says why etcd would refuse every connection."""
-    if not _version_2(der):
+    if not _is_version_2(der):
         raise ValueError("not a version 2 CRL in DER format, the only format that etcd 3.6 reads")
-    found = x509.load_der_x509_crl(der)
-    tuple(found.extensions)
-    for entry in found:
+    revocation_list = x509.load_der_x509_crl(der)
+    # Extensions are parsed only when they are read, and damaged ones raise then.
+    tuple(revocation_list.extensions)
+    for entry in revocation_list:
         tuple(entry.extensions)
-    return frozenset(f"{entry.serial_number:x}" for entry in found)
+    return frozenset(f"{entry.serial_number:x}" for entry in revocation_list)
 
 
-def _version_2(der: bytes) -> bool:
+def _is_version_2(der: bytes) -> bool:
     """Whether the signed part begins with a version; without one it is version 1 (RFC 5280, 5.1)."""
-    outer = _inside(der)
-    inner = _inside(outer) if outer else None
+    outer = _sequence_content(der)
+    inner = _sequence_content(outer) if outer else None
     return inner is not None and inner.startswith(b"\x02\x01\x01")
 
 
-def _inside(der: bytes) -> bytes | None:
+def _sequence_content(der: bytes) -> bytes | None:
     """The content of a DER sequence; None if this is not one."""
     if len(der) < 2 or der[0] != 0x30:
         return None
@@ -179,28 +180,28 @@ def imported(
     """
     try:
         pem = b"-----BEGIN" in content
-        found = x509.load_pem_x509_crl(content) if pem else x509.load_der_x509_crl(content)
-        der = found.public_bytes(Encoding.DER)
+        revocation_list = x509.load_pem_x509_crl(content) if pem else x509.load_der_x509_crl(content)
+        der = revocation_list.public_bytes(Encoding.DER)
         serials(der)
     except ValueError as error:
         raise UsageError(
             f"{source} is not a revocation list that etcd can read: {error}",
             "create a version 2 list (openssl ca -gencrl with crl_extensions), as PEM or DER",
         ) from error
-    ports = tuple(port for port, signer in signers.items() if _signer_of(found, signer, carried))
+    ports = tuple(port for port, signer in signers.items() if _is_signed_by(revocation_list, signer, carried))
     if not ports:
         names = " or ".join(dict.fromkeys(repr(signer.common_name) for signer in signers.values()))
         raise UsageError(f"{source} was not signed by {names}", "ask the owner of that CA for the list")
     return ports, der
 
 
-def _signer_of(
-    found: x509.CertificateRevocationList, trusted: Authority, carried: Sequence[x509.Certificate]
+def _is_signed_by(
+    revocation_list: x509.CertificateRevocationList, trusted: Authority, carried: Sequence[x509.Certificate]
 ) -> bool:
     """Whether this CA signed a list, or an intermediate below it."""
     below = (one for one in carried if is_ca(one) and chain.leads_to(one, carried, trusted.chain))
     keys: list[Any] = [one.public_key() for one in (*trusted.chain, *below)]
-    return any(map(found.is_signature_valid, keys))
+    return any(map(revocation_list.is_signature_valid, keys))
 
 
 def read(directory: Path, document: object) -> Revocations:
@@ -210,7 +211,7 @@ def read(directory: Path, document: object) -> Revocations:
     """
     files = {name: path.read_bytes() for name in FILES.values() if (path := directory / name).exists()}
     try:
-        entries = tuple(_entry(about) for about in document) if isinstance(document, list) else ()
+        entries = tuple(_entry(fields) for fields in document) if isinstance(document, list) else ()
     except (ValueError, KeyError, TypeError) as error:
         raise UsageError(
             f"{directory}: the record of revoked certificates is damaged: {error!r}", RESTORE
@@ -228,13 +229,13 @@ def read(directory: Path, document: object) -> Revocations:
     return Revocations(entries, files)
 
 
-def _entry(about: Mapping[str, Any]) -> Revoked:
-    until = about["until"]
-    ports: list[Port] = [port for port in FILES if port in about["ports"]]
+def _entry(fields: Mapping[str, Any]) -> Revoked:
+    until = fields["until"]
+    ports: list[Port] = [port for port in FILES if port in fields["ports"]]
     return Revoked(
-        f"{int(about['serial'], 16):x}",
-        str(about["name"]),
-        datetime.fromisoformat(about["when"]),
+        f"{int(fields['serial'], 16):x}",
+        str(fields["name"]),
+        datetime.fromisoformat(fields["when"]),
         until and datetime.fromisoformat(until),
         tuple(ports),
     )

@@ -34,35 +34,35 @@ def by_command(
 ) -> Mapping[str, Credential]:
     """Run the command for each request in turn; Failed names each one that is not signed as requested."""
     signed: dict[str, Credential] = {}
-    wrong: dict[str, str] = {}
+    errors: dict[str, str] = {}
     for request in requests:
-        asked = KeyedCsr.make(request.profile)
+        keyed_csr = KeyedCsr.make(request.profile)
         try:
-            answer = formats.certificates(_run(spec, request, asked, home))
-            signed[request.label] = accepted(asked, request, answer, now)
+            answer = formats.certificates(_run(spec, request, keyed_csr, home))
+            signed[request.label] = accepted(keyed_csr, request, answer, now)
         except ValueError as error:
-            wrong[request.label] = str(error)
+            errors[request.label] = str(error)
         except subprocess.TimeoutExpired as error:
-            wrong[request.label] = f"{error.cmd[0]} did not finish within {TIMEOUT:.0f} s"
+            errors[request.label] = f"{error.cmd[0]} did not finish within {TIMEOUT:.0f} s"
             break  # each further request would wait as long
-    if wrong:
+    if errors:
         unsigned = len(requests) - len(signed)
         raise Failed(
             f"{unsigned} of {len(requests)} certificates were not signed as requested; "
             "none of the new certificates is in use",
             "fix the command in `pki.external.command`, then run the task again",
-            wrong,
+            errors,
         )
     return signed
 
 
-def _run(spec: ExternalSpec, request: Request, asked: KeyedCsr, home: Path) -> bytes:
+def _run(spec: ExternalSpec, request: Request, keyed_csr: KeyedCsr, home: Path) -> bytes:
     """Run the command with the request on its standard input; return what it wrote.
 
     ValueError if it fails, TimeoutExpired if it does not finish.
     """
     argv = spec.peer_command if request.kind == "peer" and spec.peer_command else spec.command
-    added = {
+    variables = {
         "NODE": request.owner,
         "KIND": request.kind,
         "NAMES": ",".join(sorted(request.profile.names)),
@@ -70,21 +70,26 @@ def _run(spec: ExternalSpec, request: Request, asked: KeyedCsr, home: Path) -> b
         "DAYS": str(request.profile.days),
     }
     # Two prefixes: etcdctl warns about variables that start with its own, and existing commands read the older one.
-    added = {
-        f"{begin}_{name}": value
-        for begin in ("ETCDCTLREMOTE", "ETCDCTL_REMOTE")
-        for name, value in added.items()
+    variables = {
+        f"{prefix}_{name}": value
+        for prefix in ("ETCDCTLREMOTE", "ETCDCTL_REMOTE")
+        for name, value in variables.items()
     }
     try:
-        done = subprocess.run(  # noqa: S603 (the operator's own command; a list, never a shell)
-            argv, input=asked.csr, capture_output=True, cwd=home, env={**os.environ, **added}, timeout=TIMEOUT
+        result = subprocess.run(  # noqa: S603 (the operator's own command; a list, never a shell)
+            argv,
+            input=keyed_csr.csr,
+            capture_output=True,
+            cwd=home,
+            env={**os.environ, **variables},
+            timeout=TIMEOUT,
         )
     except OSError as error:
         raise ValueError(f"{argv[0]} cannot be run: {error.strerror}") from error
-    if done.returncode:
-        said = done.stderr.decode("utf-8", "replace").strip() or "no error message"
-        raise ValueError(f"{argv[0]} exited with code {done.returncode}: {said}")
-    return done.stdout
+    if result.returncode:
+        stderr = result.stderr.decode("utf-8", "replace").strip() or "no error message"
+        raise ValueError(f"{argv[0]} exited with code {result.returncode}: {stderr}")
+    return result.stdout
 
 
 @dataclass(frozen=True)
@@ -97,31 +102,33 @@ class RequestFolder:
     def sign(self, requests: Sequence[Request], now: datetime) -> Mapping[str, Credential]:
         """Return the signed certificates. While any is missing, write the requests and refuse."""
         signed: dict[str, Credential] = {}
-        wrong: dict[str, str] = {}
+        errors: dict[str, str] = {}
         missing: dict[str, str] = {}
         unanswered: dict[str, KeyedCsr] = {}
         for request in requests:
             pending = _read(self.store / PENDING / request.label)
-            asked = pending if pending and pending.fits(request.profile) else KeyedCsr.make(request.profile)
+            keyed_csr = (
+                pending if pending and pending.fits(request.profile) else KeyedCsr.make(request.profile)
+            )
             name = f"{request.label}.crt"
             try:
-                credential = self._answer(request, asked, now)
+                credential = self._answer(request, keyed_csr, now)
             except ValueError as error:
-                wrong[name] = str(error)
+                errors[name] = str(error)
                 continue
             if credential:
                 signed[request.label] = credential
             else:
                 earlier = f" (not signed yet: the existing {name} answers an earlier request)"
                 missing[f"{request.label}.csr"] = f"{request}{earlier if (self.path / name).exists() else ''}"
-                unanswered[request.label] = asked
-        if wrong:
+                unanswered[request.label] = keyed_csr
+        if errors:
             raise UsageError(
                 f"{self.path}: some signed certificates cannot be used; "
                 "none of the new certificates is in use",
                 "if a CA certificate is missing, append it to the file; "
                 "otherwise sign the file's request again. Then run the task again",
-                wrong,
+                errors,
             )
         if missing:
             self._write(unanswered)
@@ -129,20 +136,20 @@ class RequestFolder:
         return signed
 
     def _refusal(self, requests: Sequence[Request], missing: Mapping[str, str]) -> Refused:
-        one = requests[0].label if len(requests) == 1 else "NODE-KIND"
+        stem = requests[0].label if len(requests) == 1 else "NODE-KIND"
         return Refused(
             f"{len(missing)} of {len(requests)} certificates must be signed by the external CA before the "
             f"task can continue; the requests are in {self.path}",
             "sign each request with the CA for its kind, and keep its names and usages. "
-            f"Save the certificate and its chain in the same folder as {one}.crt, then run the task again",
+            f"Save the certificate and its chain in the same folder as {stem}.crt, then run the task again",
             missing,
         )
 
-    def _answer(self, request: Request, asked: KeyedCsr, now: datetime) -> Credential | None:
+    def _answer(self, request: Request, keyed_csr: KeyedCsr, now: datetime) -> Credential | None:
         """Read the answer to a request; None if there is none for this key. ValueError says what is wrong."""
         path = self.path / f"{request.label}.crt"
         answer = formats.read(path) if path.exists() else ()
-        return accepted(asked, request, answer, now) if any(map(asked.is_for, answer)) else None
+        return accepted(keyed_csr, request, answer, now) if any(map(keyed_csr.is_for, answer)) else None
 
     def _write(self, unanswered: Mapping[str, KeyedCsr]) -> None:
         """Save each key before its request: a request is useless without its key."""
@@ -151,10 +158,10 @@ class RequestFolder:
                 disk.directory(folder)
             gitignore.ignore(self.store)
             with exclusive(self.store / ".lock"):
-                for label, asked in unanswered.items():
-                    disk.put(self.store / PENDING / f"{label}.key", asked.key.reveal)
-                    disk.put(self.store / PENDING / f"{label}.csr", asked.csr)
-                    disk.put(self.path / f"{label}.csr", asked.csr)
+                for label, keyed_csr in unanswered.items():
+                    disk.put(self.store / PENDING / f"{label}.key", keyed_csr.key.reveal)
+                    disk.put(self.store / PENDING / f"{label}.csr", keyed_csr.csr)
+                    disk.put(self.path / f"{label}.csr", keyed_csr.csr)
 
     def tidy(self, saved: Collection[Credential]) -> None:
         """Remove answered requests and their pending keys, which are now stored with the certificates."""

@@ -20,12 +20,12 @@ from ..desired.inventory.encoding import as_ascii, whole
 _BLOCK = re.compile(
     rb"-----BEGIN (CERTIFICATE|X509 CERTIFICATE|PKCS7|CMS)-----(.+?)-----END \1-----", re.DOTALL
 )
-_NONE = (
+_NO_CERTIFICATE = (
     "contains no certificate in PEM, DER or PKCS#7 format (for a .p12 or .pfx file, extract the certificates "
     "with `openssl pkcs12 -in FILE -nokeys`)"
 )
 
-# openssl sorts them otherwise.
+# openssl does not sort the certificates of a PKCS#7 file as DER demands. Such a file is still readable.
 warnings.filterwarnings("ignore", "PKCS#7 certificates could not be parsed as DER")
 
 
@@ -41,12 +41,12 @@ def certificates(content: bytes) -> tuple[x509.Certificate, ...]:
     """Read every certificate, each once, in the order of the file; ValueError if there is none."""
     content = as_ascii(content)
     try:
-        found = tuple(one for piece in _der_blocks(content) for one in _parsed(piece))
+        parsed = tuple(one for piece in _der_blocks(content) for one in _parse(piece))
     except (ValueError, UnsupportedAlgorithm) as error:
-        raise ValueError(_NONE) from error
-    if not found:
-        raise ValueError(_NONE)
-    return tuple(dict.fromkeys(found))
+        raise ValueError(_NO_CERTIFICATE) from error
+    if not parsed:
+        raise ValueError(_NO_CERTIFICATE)
+    return tuple(dict.fromkeys(parsed))
 
 
 def _der_blocks(content: bytes) -> Iterator[bytes]:
@@ -70,7 +70,7 @@ def _size(content: bytes) -> int:
     return head + int.from_bytes(content[2:head]) if head > 2 else len(content)
 
 
-def _parsed(piece: bytes) -> list[x509.Certificate]:
+def _parse(piece: bytes) -> list[x509.Certificate]:
     try:
         return [x509.load_der_x509_certificate(piece)]
     except ValueError:

@@ -38,7 +38,7 @@ NAMES = (
 
 
 def generation_of(cluster: ClusterSpec, token: str, nodes: Mapping[str, Files]) -> Generation:
-    """Make what fills an empty store from the nodes' files; Failed if they are inconsistent."""
+    """Build the first generation of an empty store from the nodes' files; Failed if they are inconsistent."""
     try:
         return _generation(cluster, token, nodes)
     except (ValueError, LookupError) as error:
@@ -48,11 +48,11 @@ def generation_of(cluster: ClusterSpec, token: str, nodes: Mapping[str, Files]) 
         ) from error
 
 
-def with_keys_of(old: Generation, found: Generation) -> Generation | None:
-    """Return the nodes' files as the next state of an outdated store; None if they have other CAs than it."""
-    if old.rotation or (old.ca_bundle, old.peer_ca_bundle) != (found.ca_bundle, found.peer_ca_bundle):
+def with_keys_of(old: Generation, on_nodes: Generation) -> Generation | None:
+    """Return the nodes' files as the next state of an outdated store; None if the nodes have other CAs."""
+    if old.rotation or (old.ca_bundle, old.peer_ca_bundle) != (on_nodes.ca_bundle, on_nodes.peer_ca_bundle):
         return None
-    return replace(found, authorities=old.authorities, seen=old.seen)
+    return replace(on_nodes, authorities=old.authorities, seen=old.seen)
 
 
 def refuse_unreadable(node: str, files: Files) -> None:
@@ -60,8 +60,8 @@ def refuse_unreadable(node: str, files: Files) -> None:
     try:
         for name in BUNDLES:
             chain.load(files[name])
-        for each in _credentials(files).values():
-            read_leaf(each.certificate_pem, each.key_pem)
+        for credential in _credentials(files).values():
+            read_leaf(credential.certificate_pem, credential.key_pem)
     except KeyError as error:
         raise Failed(f"{node}: `{Layout.CURRENT}` has no {error.args[0]}") from error
     except ValueError as error:
@@ -70,12 +70,12 @@ def refuse_unreadable(node: str, files: Files) -> None:
 
 def minority_cas(nodes: Mapping[str, Files]) -> Mapping[str, tuple[str, ...]]:
     """Return the CAs that are left out because too few nodes trust them, each with those nodes."""
-    found: dict[str, tuple[str, ...]] = {}
+    left_out: dict[str, tuple[str, ...]] = {}
     for name in BUNDLES:
-        for one, holders in _holders(nodes, name).items():
+        for ca, holders in _holders(nodes, name).items():
             if not _majority(holders, nodes):
-                found[plain_name(one.subject)] = holders
-    return found
+                left_out[plain_name(ca.subject)] = holders
+    return left_out
 
 
 def _credentials(files: Files) -> dict[Kind, Credential]:
@@ -88,17 +88,22 @@ def _credentials(files: Files) -> dict[Kind, Credential]:
 
 def _generation(cluster: ClusterSpec, token: str, nodes: Mapping[str, Files]) -> Generation:
     credentials = {
-        (node, kind): each for node, files in nodes.items() for kind, each in _credentials(files).items()
+        (node, kind): credential
+        for node, files in nodes.items()
+        for kind, credential in _credentials(files).items()
     }
-    leaves = {slot: read_leaf(each.certificate_pem, each.key_pem) for slot, each in credentials.items()}
+    leaves = {
+        slot: read_leaf(credential.certificate_pem, credential.key_pem)
+        for slot, credential in credentials.items()
+    }
     clients, peers = (_bundle(nodes, name) for name in BUNDLES)
     return Generation(
-        token,
-        _authorities(cluster, leaves, clients, peers),
-        clients,
-        peers,
-        credentials,
-        leaves,
+        token=token,
+        authorities=_authorities(cluster, leaves, clients, peers),
+        ca_bundle=clients,
+        peer_ca_bundle=peers,
+        credentials=credentials,
+        leaves=leaves,
         issued=("what the nodes hold",),
         revocations=_revocations(nodes.values()),
         seen=("-",),
@@ -108,10 +113,10 @@ def _generation(cluster: ClusterSpec, token: str, nodes: Mapping[str, Files]) ->
 
 def _shared(nodes: Mapping[str, Files]) -> dict[str, Secret]:
     """Keep the shared secrets that most nodes have."""
-    found = Counter(
+    counts = Counter(
         (name, files[name]) for files in nodes.values() for name in shared_secrets.TITLES if name in files
     )
-    return {name: Secret(content) for (name, content), count in found.items() if 2 * count > len(nodes)}
+    return {name: Secret(content) for (name, content), count in counts.items() if 2 * count > len(nodes)}
 
 
 def _bundle(nodes: Mapping[str, Files], name: str) -> bytes:
@@ -119,7 +124,7 @@ def _bundle(nodes: Mapping[str, Files], name: str) -> bytes:
 
     During a replacement the bundles differ, but a CA does not sign before all nodes trust it.
     """
-    kept = [one for one, holders in _holders(nodes, name).items() if _majority(holders, nodes)]
+    kept = [ca for ca, holders in _holders(nodes, name).items() if _majority(holders, nodes)]
     if not kept:
         raise ValueError(f"no CA in {name} is trusted by a majority of these nodes")
     same = (files[name] for files in nodes.values() if set(chain.load(files[name])) == set(kept))
@@ -128,11 +133,11 @@ def _bundle(nodes: Mapping[str, Files], name: str) -> bytes:
 
 def _holders(nodes: Mapping[str, Files], name: str) -> dict[x509.Certificate, tuple[str, ...]]:
     """Map each CA in a bundle to the nodes that trust it."""
-    found: dict[x509.Certificate, tuple[str, ...]] = {}
+    holders: dict[x509.Certificate, tuple[str, ...]] = {}
     for node, files in nodes.items():
-        for one in dict.fromkeys(chain.load(files[name])):
-            found[one] = (*found.get(one, ()), node)
-    return found
+        for ca in dict.fromkeys(chain.load(files[name])):
+            holders[ca] = (*holders.get(ca, ()), node)
+    return holders
 
 
 def _majority(some: Sized, nodes: Sized) -> bool:
@@ -156,7 +161,7 @@ def authority_of(leaves: Iterable[Leaf], bundle: bytes) -> Authority:
     """Build a CA from the signers of these leaves, followed by the other trusted roots."""
     roots = chain.load(bundle)
     paths = [chain.upwards(leaf.certificate, (*leaf.carried, *roots)) for leaf in leaves]
-    above = [one for path in paths if path[-1] in roots for one in path[1:]]
+    above = [ca for path in paths if path[-1] in roots for ca in path[1:]]
     if not above:
         raise ValueError("they were not signed by a CA that these nodes trust")
     return Authority(chain.pem(dict.fromkeys((*above, *roots))), None)
@@ -165,13 +170,15 @@ def authority_of(leaves: Iterable[Leaf], bundle: bytes) -> Authority:
 def _revocations(nodes: Iterable[Files]) -> Revocations:
     """Keep the longest list of each port. Lists do not name the holders of the certificates."""
     files: dict[str, bytes] = {}
-    for held in nodes:
+    for node_files in nodes:
         for name in crl.FILES.values():
-            if name in held and len(held[name]) > len(files.get(name, b"")):
-                files[name] = held[name]
+            if name in node_files and len(node_files[name]) > len(files.get(name, b"")):
+                files[name] = node_files[name]
     listed: dict[str, tuple[datetime, tuple[Port, ...]]] = {}
     for port, name in crl.FILES.items():
-        for entry in x509.load_der_x509_crl(files[name]) if name in files else ():
+        if name not in files:
+            continue
+        for entry in x509.load_der_x509_crl(files[name]):
             serial = f"{entry.serial_number:x}"
             _, ports = listed.get(serial, (None, ()))
             listed[serial] = entry.revocation_date_utc, (*ports, port)

@@ -49,7 +49,7 @@ class Authorities:
 
     @property
     def distinct(self) -> dict[Port, Authority]:
-        """Like `by_port`, but a shared CA appears only as `client`."""
+        """The CAs by port, each once: a shared CA appears only as `client`."""
         return self.by_port if self.own_peer else {"client": self.client}
 
     def signer(self, kind: Kind) -> Authority:
@@ -68,7 +68,7 @@ class Due:
     only: Collection[str] | None = None
     """Names of nodes; None means all."""
     force: bool = False
-    """Renew all that are looked at."""
+    """Renew every selected leaf, whether it is due or not."""
 
 
 EXPIRED = Due()
@@ -139,7 +139,7 @@ class Generation:
     shared: Mapping[str, Secret] = field(default_factory=dict)
     """The secrets that all nodes get, by file name: see `shared_secrets`."""
     former_shared: tuple[tuple[str, Secret], ...] = ()
-    """Those that were replaced. Hosts may still have them."""
+    """The shared secrets that were replaced. Hosts may still have them."""
 
     @property
     def login(self) -> Login | None:
@@ -147,7 +147,7 @@ class Generation:
         return shared_secrets.login_in(self.shared)
 
     def with_shared(self, *names: str) -> Generation:
-        """Add those of these shared secrets that do not exist yet."""
+        """Create each of the named shared secrets that does not exist yet."""
         made = {name: shared_secrets.new(name) for name in names if name not in self.shared}
         news = (f"{shared_secrets.TITLES[name]} (new)" for name in made)
         return replace(self, shared={**self.shared, **made}, issued=(*self.issued, *news))
@@ -200,7 +200,7 @@ class Generation:
         issued = (*self.issued, "cluster token (new)")
         return replace(
             self,
-            token=_token(),
+            token=_new_token(),
             formed=None,
             credentials={},
             leaves={},
@@ -212,8 +212,15 @@ class Generation:
 
 def from_cas(authorities: Authorities) -> Generation:
     """Start from CAs that exist, with a token and no leaf yet."""
-    return Generation(_token(), authorities, authorities.client.trust, authorities.peer.trust, {}, {})
+    return Generation(
+        token=_new_token(),
+        authorities=authorities,
+        ca_bundle=authorities.client.trust,
+        peer_ca_bundle=authorities.peer.trust,
+        credentials={},
+        leaves={},
+    )
 
 
-def _token() -> str:
+def _new_token() -> str:
     return secrets.token_hex(16)

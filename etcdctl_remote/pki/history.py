@@ -36,7 +36,7 @@ TITLES = {
 
 
 class Stamp(NamedTuple):
-    """One state. After `rotate-certs --back` an old content has a new number."""
+    """The name of one state of a store. After `rotate-certs --back` an old content has a new number."""
 
     number: int
     content: str
@@ -48,7 +48,7 @@ class Stamp(NamedTuple):
 
 @dataclass(frozen=True)
 class StoreHistory:
-    """Empty for a store that only a release before 0.4.0 has used."""
+    """The states that a store descends from. Empty if only a release before 0.4.0 has used the store."""
 
     states: frozenset[Stamp] = frozenset()
     copies: frozenset[str] = frozenset()
@@ -64,15 +64,17 @@ def digest(contents: Iterable[bytes]) -> str:
     return hashlib.sha256(b"".join(hashlib.sha256(each).digest() for each in contents)).hexdigest()[:32]
 
 
-def parts(root: Path, held: Generation) -> dict[str, str]:
+def parts(root: Path, generation: Generation) -> dict[str, str]:
     """Hash each part of a store. Nothing is decrypted."""
-    progress = held.rotation.state if held.rotation else ""
+    progress = generation.rotation.state if generation.rotation else ""
     entries = (root / issued.FOLDER / name / issued.META for name in reading.numbered(root / issued.FOLDER))
     return {
-        CAS: digest((held.token.encode(), held.ca_bundle, held.peer_ca_bundle, progress.encode())),
-        NODES: digest(sorted(each.certificate_pem for each in held.credentials.values())),
-        REVOCATIONS: digest(sorted(held.revocations.files.values())),
-        SECRETS: digest(sorted(each.reveal for each in held.shared.values())),
+        CAS: digest(
+            (generation.token.encode(), generation.ca_bundle, generation.peer_ca_bundle, progress.encode())
+        ),
+        NODES: digest(sorted(each.certificate_pem for each in generation.credentials.values())),
+        REVOCATIONS: digest(sorted(generation.revocations.files.values())),
+        SECRETS: digest(sorted(each.reveal for each in generation.shared.values())),
         CLIENTS: digest(entry for entry in _contents(entries) if b'"declared": true' in entry),
         PASSWORDS: digest(_contents((root / passwords.FILE, root / passwords.SEALED))),
     }
@@ -87,9 +89,9 @@ def read(root: Path) -> StoreHistory:
     """Read a store's history; UsageError if it is damaged."""
     if not (root / FILE).exists():
         return StoreHistory()
-    with reading.explained(), reading.record(root / FILE) as about:
-        states = frozenset(Stamp(int(number), str(content)) for number, content in about["states"])
-        return StoreHistory(states, frozenset(map(str, about["copies"])))
+    with reading.explained(), reading.record(root / FILE) as fields:
+        states = frozenset(Stamp(int(number), str(content)) for number, content in fields["states"])
+        return StoreHistory(states, frozenset(map(str, fields["copies"])))
 
 
 def extend(root: Path, states: Iterable[Stamp] = (), copies: Iterable[str] = ()) -> None:
@@ -97,6 +99,6 @@ def extend(root: Path, states: Iterable[Stamp] = (), copies: Iterable[str] = ())
     known = read(root)
     longer = StoreHistory(known.states.union(states), known.copies.union(copies))
     if longer != known:
-        about = {"format": reading.FORMAT, "states": sorted(longer.states), "copies": sorted(longer.copies)}
+        fields = {"format": reading.FORMAT, "states": sorted(longer.states), "copies": sorted(longer.copies)}
         with disk.writing("the store's history", root, "fix the disk problem, then run the task again"):
-            disk.put(root / FILE, json.dumps(about).encode() + b"\n")
+            disk.put(root / FILE, json.dumps(fields).encode() + b"\n")

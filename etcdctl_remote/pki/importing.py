@@ -60,51 +60,54 @@ def pair(text: str, flag: str) -> tuple[Path, Path]:
 
 def candidate(certificate: Path, key_file: Path, use: Use) -> Candidate:
     """Read a CA and its key, and check that they are usable."""
-    found = Candidate()
-    certificates = _certificates(certificate, found)
-    key = _key(key_file, use.passphrase, found)
+    result = Candidate()
+    certificates = _certificates(certificate, result)
+    key = _read_key(key_file, use.passphrase, result)
     if not certificates:
-        return found
+        return result
     signer = certificates[0]
     if key:
-        matching = [one for one in certificates if one.public_key() == key.public_key()]
-        signer = matching[0] if matching else signer
-        if not matching:
-            names = ", ".join(repr(plain_name(one.subject)) for one in certificates)
-            found.wrong.append(f"{key_file} is not the key of {certificate}, which contains {names}")
+        matching = [ca for ca in certificates if ca.public_key() == key.public_key()]
+        if matching:
+            signer = matching[0]
+        else:
+            names = ", ".join(repr(plain_name(ca.subject)) for ca in certificates)
+            result.wrong.append(f"{key_file} is not the key of {certificate}, which contains {names}")
     path = chain.upwards(signer, certificates)
-    found.wrong += [f"{certificate}: {what}" for what in _chain_errors(path, certificates, use)]
-    found.warnings += [f"{certificate}: {what}" for what in _expiry_warnings(path, use)]
-    if key and not found.wrong:
-        found.authority = Authority(chain.pem(path), key_pem(key))
-    return found
+    result.wrong += [f"{certificate}: {what}" for what in _chain_errors(path, certificates, use)]
+    result.warnings += [f"{certificate}: {what}" for what in _expiry_warnings(path, use)]
+    if key and not result.wrong:
+        result.authority = Authority(chain.pem(path), key_pem(key))
+    return result
 
 
-def _certificates(path: Path, found: Candidate) -> tuple[x509.Certificate, ...]:
+def _certificates(path: Path, result: Candidate) -> tuple[x509.Certificate, ...]:
     try:
         return formats.read(path)
     except ValueError as error:
-        found.wrong.append(f"{path} {error}")
+        result.wrong.append(f"{path} {error}")
         return ()
 
 
-def _key(path: Path, passphrase: Ask, found: Candidate) -> PrivateKey | None:
+def _read_key(path: Path, passphrase: Ask, result: Candidate) -> PrivateKey | None:
     try:
         content = Secret(as_ascii(whole(path)))
-        key = _opened(content, path, passphrase)
+        key = _load_key(content, path, passphrase)
     except OSError as error:
-        found.wrong.append(f"{path} cannot be read: {error.strerror}")
+        result.wrong.append(f"{path} cannot be read: {error.strerror}")
         return None
     except ValueError as error:
-        found.wrong.append(f"{path}: {error}")
+        result.wrong.append(f"{path}: {error}")
         return None
     if isinstance(key, ec.EllipticCurvePrivateKey | rsa.RSAPrivateKey):
         return key
-    found.wrong.append(f"{path} is a key of type {type(key).__name__.removesuffix('PrivateKey')}; {ACCEPTED}")
+    result.wrong.append(
+        f"{path} is a key of type {type(key).__name__.removesuffix('PrivateKey')}; {ACCEPTED}"
+    )
     return None
 
 
-def _opened(content: Secret, path: Path, passphrase: Ask) -> object:
+def _load_key(content: Secret, path: Path, passphrase: Ask) -> object:
     """Read a private key; asks for the passphrase only if there is one."""
     pem = b"-----BEGIN" in content.reveal
     load = serialization.load_pem_private_key if pem else serialization.load_der_private_key
@@ -127,43 +130,43 @@ def _chain_errors(
     path: Sequence[x509.Certificate], given: Sequence[x509.Certificate], use: Use
 ) -> Iterator[str]:
     """Yield every reason why members would refuse certificates from this CA."""
-    for depth, one in enumerate(path):
-        yield from (f"{plain_name(one.subject)!r} {what}" for what in _ca_errors(one, depth, use.now))
+    for depth, ca in enumerate(path):
+        yield from (f"{plain_name(ca.subject)!r} {what}" for what in _ca_errors(ca, depth, use.now))
     if not chain.is_root(path[-1]):
         yield (
             f"the chain ends at {plain_name(path[-1].subject)!r}: append the certificate of its issuer "
             f"{plain_name(path[-1].issuer)!r}, and any others up to the root"
         )
-    if unknown := [plain_name(one.subject) for one in given if one not in path]:
+    if unknown := [plain_name(ca.subject) for ca in given if ca not in path]:
         yield f"{', '.join(map(repr, unknown))} is not part of this chain: remove it from the file"
-    for one in path:
-        yield from (f"{plain_name(one.subject)!r} {what}" for what in forbidden(one, use.profiles))
+    for ca in path:
+        yield from (f"{plain_name(ca.subject)!r} {what}" for what in forbidden(ca, use.profiles))
 
 
-def _ca_errors(one: x509.Certificate, depth: int, now: datetime) -> Iterator[str]:
-    if not is_ca(one):
+def _ca_errors(ca: x509.Certificate, depth: int, now: datetime) -> Iterator[str]:
+    if not is_ca(ca):
         yield "is not a CA (basicConstraints)"
-    yield from _extension_errors(one, depth)
-    if one.not_valid_after_utc <= now:
-        yield f"expired on {one.not_valid_after_utc:%Y-%m-%d %H:%M} UTC"
-    if one.not_valid_before_utc > now:
-        yield f"is not valid before {one.not_valid_before_utc:%Y-%m-%d %H:%M} UTC"
-    kind = key_type(one)
-    if kind not in ("ecdsa-p256", "ecdsa-p384") and not _long_rsa(one):
+    yield from _extension_errors(ca, depth)
+    if ca.not_valid_after_utc <= now:
+        yield f"expired on {ca.not_valid_after_utc:%Y-%m-%d %H:%M} UTC"
+    if ca.not_valid_before_utc > now:
+        yield f"is not valid before {ca.not_valid_before_utc:%Y-%m-%d %H:%M} UTC"
+    kind = key_type(ca)
+    if kind not in ("ecdsa-p256", "ecdsa-p384") and not _long_rsa(ca):
         yield f"has a key of type {kind}; {ACCEPTED}"
-    if not chain.is_root(one) and chain.weak(one):
-        yield f"is signed with {chain.weak(one)}, which is too weak to be accepted"
+    if not chain.is_root(ca) and chain.weak(ca):
+        yield f"is signed with {chain.weak(ca)}, which is too weak to be accepted"
 
 
-def _long_rsa(one: x509.Certificate) -> bool:
-    key = one.public_key()
+def _long_rsa(ca: x509.Certificate) -> bool:
+    key = ca.public_key()
     return isinstance(key, rsa.RSAPublicKey) and key.key_size >= 2048
 
 
-def _extension_errors(one: x509.Certificate, depth: int) -> Iterator[str]:
+def _extension_errors(ca: x509.Certificate, depth: int) -> Iterator[str]:
     """Report extensions that forbid signing, this many CAs below it, or leaves with both usages."""
     both = {ExtendedKeyUsageOID.SERVER_AUTH, ExtendedKeyUsageOID.CLIENT_AUTH}
-    for extension in one.extensions:
+    for extension in ca.extensions:
         match extension.value:
             case x509.KeyUsage(key_cert_sign=False):
                 yield "may not sign certificates (keyUsage lacks keyCertSign)"
@@ -176,7 +179,7 @@ def _extension_errors(one: x509.Certificate, depth: int) -> Iterator[str]:
 
 def _expiry_warnings(path: Sequence[x509.Certificate], use: Use) -> Iterator[str]:
     """Warn about a CA that expires before new leaves would."""
-    end = min(one.not_valid_after_utc for one in path)
+    end = min(ca.not_valid_after_utc for ca in path)
     days = max((profile.days for profile in use.profiles), default=0)
     if use.now < end < use.now + timedelta(days=days):
         yield (

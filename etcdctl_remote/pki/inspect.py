@@ -84,7 +84,7 @@ def _read(pem: bytes) -> Leaf:
 
 
 def adopted(leaf: Leaf, profile: Profile) -> bool:
-    """Whether a member's leaf comes from another installer. It stays as long as it serves, whatever else it says."""
+    """Whether a member's leaf comes from another installer. Such a leaf needs only the names in `Profile.needs`."""
     return profile.needs is not None and leaf.subject != profile.common_name
 
 
@@ -92,8 +92,13 @@ def lacking_names(leaf: Leaf, profile: Profile) -> list[str]:
     """List the names that a leaf should be valid for, but is not."""
     if not adopted(leaf, profile):
         return sorted(profile.names - leaf.names)
-    has = {name.lower() for name in leaf.names}
-    return sorted(name for name in profile.needs or () if not has & {name, f"*.{name.partition('.')[2]}"})
+    certified = {name.lower() for name in leaf.names}
+    lacking = []
+    for name in profile.needs or ():
+        _, _, domain = name.partition(".")
+        if name not in certified and f"*.{domain}" not in certified:
+            lacking.append(name)
+    return sorted(lacking)
 
 
 def key_type(certificate: x509.Certificate | x509.CertificateSigningRequest) -> str:

@@ -81,10 +81,10 @@ class Passphrase:
 
     def __post_init__(self) -> None:
         kind, _, place = self.source.partition(":")
-        self.why_not = _unusable(int(place)) if kind == "fd" else ""
+        self.why_not = _why_unreadable(int(place)) if kind == "fd" else ""
 
     def get(self, what: str, *, new: bool = False) -> Secret:
-        """Read it once per run. A new passphrase must be typed twice."""
+        """Read the passphrase, once per run. A new passphrase must be typed twice."""
         if self.known is None:
             self.known = self._read(what, new=new)
         if not self.known.reveal.strip():
@@ -124,22 +124,22 @@ class Passphrase:
 
     def _from_descriptor(self, number: int, what: str) -> Secret:
         content = b""
-        lacks = self.why_not
-        if not lacks:
+        failure = self.why_not
+        if not failure:
             try:
                 with os.fdopen(number, "rb", closefd=False) as stream:
                     content = stream.read() or b""
             except OSError as error:
-                lacks = os.strerror(error.errno or 0)
-        if lacks:
+                failure = os.strerror(error.errno or 0)
+        if failure:
             raise UsageError(
-                f"the {self.noun} {what} cannot be read from file descriptor {number}: {lacks}",
+                f"the {self.noun} {what} cannot be read from file descriptor {number}: {failure}",
                 f"for example: … {number}< FILE",
             )
         return Secret(content.removesuffix(b"\n").removesuffix(b"\r"))
 
 
-def _unusable(number: int) -> str:
+def _why_unreadable(number: int) -> str:
     """Say why a descriptor cannot be read; nothing is read from it."""
     try:
         mode = fcntl.fcntl(number, fcntl.F_GETFL) & os.O_ACCMODE
@@ -198,7 +198,7 @@ class Keyring:
 def encrypt(content: Secret, to: Secret | Sequence[str]) -> bytes:
     """Encrypt for a passphrase (age's scrypt, about a second of work) or for recipients."""
     if isinstance(to, Secret):
-        return _passphrase_encrypt(content, _text(to))
+        return _passphrase_encrypt(content, _decode(to))
     return bytes(pyrage.encrypt(content.reveal, [recipient(one) for one in to]))
 
 
@@ -214,7 +214,10 @@ def _passphrase_encrypt(content: Secret, passphrase: str) -> bytes:
 
 def work_factor(content: bytes) -> int:
     """Return the work factor (log2) of trying one passphrase, as the age file's stanza states it."""
-    return int(content.split(b"\n", 2)[1].split()[-1]) if by_passphrase(content) else 0
+    if not by_passphrase(content):
+        return 0
+    stanza = content.split(b"\n", 2)[1]  # -> scrypt SALT FACTOR
+    return int(stanza.split()[-1])
 
 
 def decrypt(content: bytes, place: str, by: Secret | Path, ask: Ask | None = None) -> Secret:
@@ -222,7 +225,7 @@ def decrypt(content: bytes, place: str, by: Secret | Path, ask: Ask | None = Non
     refuse_other_file(content, place)
     try:
         if isinstance(by, Secret):
-            return _passphrase_decrypt(content, place, _text(by))
+            return _passphrase_decrypt(content, place, _decode(by))
         return Secret(pyrage.decrypt(content, identities(by, ask)))
     except pyrage.DecryptError as error:
         how = "the passphrase" if isinstance(by, Secret) else f"the identity {by}"
@@ -248,7 +251,7 @@ def _passphrase_decrypt(content: bytes, place: str, passphrase: str) -> Secret:
     )
 
 
-def _text(passphrase: Secret) -> str:
+def _decode(passphrase: Secret) -> str:
     try:
         return passphrase.reveal.decode()
     except UnicodeDecodeError:
@@ -261,10 +264,10 @@ def recipient(text: str) -> object:
     try:
         return kind.from_str(text)
     except pyrage.RecipientError as error:
-        raise UsageError(f"{text!r} is not a valid recipient: {error}", _wanted(text)) from error
+        raise UsageError(f"{text!r} is not a valid recipient: {error}", _recipient_hint(text)) from error
 
 
-def _wanted(text: str) -> str:
+def _recipient_hint(text: str) -> str:
     """Explain what a recipient is. A common mistake is to give a file name instead of its content."""
     if Path(text).expanduser().is_file():
         return f'give the content of the file, not its name: "$(cat {shlex.quote(text)})"'
@@ -282,7 +285,7 @@ def identities(path: Path, ask: Ask | None = None) -> list[object]:
     try:
         if keys:
             return [pyrage.x25519.Identity.from_str(key) for key in keys]
-        return [pyrage.ssh.Identity.from_buffer(_unlocked(content, path, ask) if ask else content)]
+        return [pyrage.ssh.Identity.from_buffer(_unlock_ssh_key(content, path, ask) if ask else content)]
     except pyrage.IdentityError as error:
         raise UsageError(
             f"{path} does not contain a usable identity: {error}",
@@ -290,7 +293,7 @@ def identities(path: Path, ask: Ask | None = None) -> list[object]:
         ) from error
 
 
-def _unlocked(content: bytes, path: Path, ask: Ask) -> bytes:
+def _unlock_ssh_key(content: bytes, path: Path, ask: Ask) -> bytes:
     """Return an SSH private key without its passphrase, which age's library cannot take."""
     try:
         with suppress(ValueError, UnsupportedAlgorithm):  # age's library says what is wrong with it

@@ -96,25 +96,25 @@ class KeyedCsr:
 
 
 def accepted(
-    asked: KeyedCsr, request: Request, answer: Sequence[x509.Certificate], now: datetime
+    keyed_csr: KeyedCsr, request: Request, answer: Sequence[x509.Certificate], now: datetime
 ) -> Credential:
     """Check the CA's answer and return it as a credential; ValueError lists every problem.
 
     The leaf may be anywhere in the answer. It may become valid a little after `now`, because it was signed
     later and by another clock. Each node's own clock is checked before anything is installed.
     """
-    certificate = next(filter(asked.is_for, answer), answer[0])
+    certificate = next(filter(keyed_csr.is_for, answer), answer[0])
     path = chain.upwards(certificate, (*request.authority.chain, *answer))
     pem = chain.pem([certificate, *(one for one in path[1:] if not chain.is_root(one))])
     leaf = read_leaf(pem)
-    if wrong := [*_leaf_errors(asked, request, leaf, now), *_chain_errors(path, request.authority, now)]:
-        raise ValueError("; ".join(wrong))
-    return Credential(pem, asked.key)
+    if errors := [*_leaf_errors(keyed_csr, request, leaf, now), *_chain_errors(path, request.authority, now)]:
+        raise ValueError("; ".join(errors))
+    return Credential(pem, keyed_csr.key)
 
 
-def _leaf_errors(asked: KeyedCsr, request: Request, leaf: Leaf, now: datetime) -> Iterator[str]:
+def _leaf_errors(keyed_csr: KeyedCsr, request: Request, leaf: Leaf, now: datetime) -> Iterator[str]:
     profile = request.profile
-    if not asked.is_for(leaf.certificate):
+    if not keyed_csr.is_for(leaf.certificate):
         yield "has a different key than the request"
     if is_ca(leaf.certificate):
         yield "is a CA certificate"
@@ -140,16 +140,16 @@ def _leaf_errors(asked: KeyedCsr, request: Request, leaf: Leaf, now: datetime) -
 def _chain_errors(path: Sequence[x509.Certificate], trusted: Authority, now: datetime) -> Iterator[str]:
     if path[-1] not in trusted.chain:
         signer = plain_name(path[-1].issuer)
-        yield f"does not chain to {trusted.common_name!r}: it was signed by {signer!r}" + (
-            ""
-            if chain.is_root(path[-1])
-            else f"; if {trusted.common_name!r} signed that CA, append the certificate of {signer!r}"
-        )
-    for one in path[1:]:
-        if not is_ca(one):
-            yield f"was signed by {plain_name(one.subject)!r}, which is not a CA"
-        if one.not_valid_before_utc > now + BACKDATE or one.not_valid_after_utc <= now:
-            yield f"was signed by {plain_name(one.subject)!r}, which is not valid now"
-    for one in path:
-        if not chain.is_root(one) and chain.weak(one):
-            yield f"{plain_name(one.subject)!r} is signed with {chain.weak(one)}, which is too weak to be accepted"
+        error = f"does not chain to {trusted.common_name!r}: it was signed by {signer!r}"
+        if not chain.is_root(path[-1]):
+            error += f"; if {trusted.common_name!r} signed that CA, append the certificate of {signer!r}"
+        yield error
+    for certificate in path[1:]:
+        if not is_ca(certificate):
+            yield f"was signed by {plain_name(certificate.subject)!r}, which is not a CA"
+        if certificate.not_valid_before_utc > now + BACKDATE or certificate.not_valid_after_utc <= now:
+            yield f"was signed by {plain_name(certificate.subject)!r}, which is not valid now"
+    for certificate in path:
+        if not chain.is_root(certificate) and chain.weak(certificate):
+            name = plain_name(certificate.subject)
+            yield f"{name!r} is signed with {chain.weak(certificate)}, which is too weak to be accepted"

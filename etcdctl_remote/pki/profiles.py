@@ -66,14 +66,15 @@ def node_profiles(cluster: ClusterSpec, node: NodeSpec) -> dict[Kind, Profile]:
     Common names have a prefix. After `auth enable`, etcd uses a client certificate's CN as the user name,
     and server certificates also work as client certificates. A node called `root` must not become a superuser.
     """
-    found = {
+    profiles = {
         Kind.SERVER: _server(cluster, node),
         Kind.PEER: _peer(cluster, node),
         Kind.CLIENT: _client(cluster, node),
     }
-    if cluster.pki.external:  # it may choose another common name, which is then no sign of an adopted leaf
-        return {kind: replace(profile, needs=None) for kind, profile in found.items()}
-    return found
+    if cluster.pki.external:
+        # An external CA may choose another common name, which is then no sign of an adopted leaf.
+        return {kind: replace(profile, needs=None) for kind, profile in profiles.items()}
+    return profiles
 
 
 def _server(cluster: ClusterSpec, node: NodeSpec) -> Profile:
@@ -83,8 +84,8 @@ def _server(cluster: ClusterSpec, node: NodeSpec) -> Profile:
     (etcd#9785). `host` is left out: only SSH uses it.
     """
     local = ("localhost", "127.0.0.1", "::1")
-    reached = (*_reached(node), *cluster.pki.names)
-    return _listener("etcd-server", cluster, node, (*local, *reached), reached)
+    public = (*_names_of(node), *cluster.pki.names)
+    return _listener("etcd-server", cluster, node, names=(*local, *public), needs=public)
 
 
 def _peer(cluster: ClusterSpec, node: NodeSpec) -> Profile:
@@ -95,7 +96,11 @@ def _peer(cluster: ClusterSpec, node: NodeSpec) -> Profile:
     they help a host with several addresses that the resolver knows.
     """
     return _listener(
-        "etcd-peer", cluster, node, (*_reached(node), *cluster.pki.names), (node.bind, node.advertised)
+        "etcd-peer",
+        cluster,
+        node,
+        names=(*_names_of(node), *cluster.pki.names),
+        needs=(node.bind, node.advertised),
     )
 
 
@@ -108,7 +113,13 @@ def _listener(
     pki = cluster.pki
     needed = frozenset(str(name) for kind in split_names(needs) for name in kind)
     return Profile(
-        common_name(prefix, node.name), dns, addresses, _BOTH, pki.leaf_days, pki.key, needs=needed
+        common_name(prefix, node.name),
+        dns,
+        addresses,
+        usages=_BOTH,
+        days=pki.leaf_days,
+        key=pki.key,
+        needs=needed,
     )
 
 
@@ -121,11 +132,18 @@ def _client(cluster: ClusterSpec, node: NodeSpec) -> Profile:
     uri = f"urn:etcdctl-remote:{quote(cluster.name, safe='')}:{quote(node.name, safe='')}"
     pki = cluster.pki
     return Profile(
-        common_name("etcdctl", node.name), (), (), ("client",), pki.leaf_days, pki.key, (uri,), frozenset()
+        common_name("etcdctl", node.name),
+        dns=(),
+        addresses=(),
+        usages=("client",),
+        days=pki.leaf_days,
+        key=pki.key,
+        uris=(uri,),
+        needs=frozenset(),
     )
 
 
-def _reached(node: NodeSpec) -> tuple[str, ...]:
+def _names_of(node: NodeSpec) -> tuple[str, ...]:
     return (node.bind, node.advertised, *node.names)
 
 

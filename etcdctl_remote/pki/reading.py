@@ -53,12 +53,11 @@ def load(root: Path, opener: Opener) -> Generation | None:
         sets = numbered(root / "ca")
         if directory is None and not sets:
             return None
-        held = (
-            from_cas(authorities(root / "ca" / _only(sets, root / "ca"), opener))
-            if directory is None
-            else _generation(root, directory, opener)
-        )
-        return replace(held, seen=seen(root))
+        if directory is None:
+            generation = from_cas(authorities(root / "ca" / _require_single(sets, root / "ca"), opener))
+        else:
+            generation = _read_generation(root, directory, opener)
+        return replace(generation, seen=seen(root))
 
 
 @contextmanager
@@ -78,20 +77,22 @@ def former(root: Path, opener: Opener) -> tuple[str, Generation] | None:
     directory = current(root)
     if directory is None:
         return None
-    held = _generation(root, directory, opener)
+    present = _read_generation(root, directory, opener)
     for name in reversed(numbered(root / "generations")):
         if int(name) < int(directory.name):
-            found = _generation(root, root / "generations" / name, opener)
-            if _content(found) != _content(held):
-                return name, replace(found, seen=seen(root))
+            earlier = _read_generation(root, root / "generations" / name, opener)
+            if _content(earlier) != _content(present):
+                return name, replace(earlier, seen=seen(root))
     return None
 
 
 def with_leaves(root: Path, opener: Opener) -> list[tuple[str, Generation]]:
     """List the generations on disk that have certificates of nodes, by name, newest first."""
     names = reversed(numbered(root / "generations"))
-    found = ((name, _generation(root, root / "generations" / name, opener)) for name in names)
-    return [(name, replace(each, seen=seen(root))) for name, each in found if each.leaves]
+    generations = ((name, _read_generation(root, root / "generations" / name, opener)) for name in names)
+    return [
+        (name, replace(generation, seen=seen(root))) for name, generation in generations if generation.leaves
+    ]
 
 
 def former_leaf(root: Path, serial: str) -> tuple[Slot, Credential, Leaf] | None:
@@ -100,8 +101,10 @@ def former_leaf(root: Path, serial: str) -> tuple[Slot, Credential, Leaf] | None
         for kind in Kind:
             for path in sorted((root / "generations" / number).glob(f"*/{kind.stem}.crt")):
                 with suppress(UsageError, OSError):
-                    if (pair := _pair(path)) and pair[1].serial == serial:
-                        return (path.parent.name, kind), *pair
+                    if pair := _read_pair(path):
+                        credential, leaf = pair
+                        if leaf.serial == serial:
+                            return (path.parent.name, kind), credential, leaf
     return None
 
 
@@ -123,18 +126,18 @@ def seen(root: Path) -> tuple[str, ...]:
 def current(root: Path) -> Path | None:
     """Find the current generation; None if there is none yet."""
     link = root / "current"
-    found = numbered(root / "generations")
+    numbers = numbered(root / "generations")
     if link.is_symlink():
         target = root / link.readlink()
-        if target.parent.name != "generations" or target.name not in found:
+        if target.parent.name != "generations" or target.name not in numbers:
             raise UsageError(
                 f"{link} points to {link.readlink()}, which does not exist",
-                f"point the link to a folder in generations/: {', '.join(found) or 'none is left'}",
+                f"point the link to a folder in generations/: {', '.join(numbers) or 'none is left'}",
             )
         return root / "generations" / target.name
-    if not found:
+    if not numbers:
         return None
-    return root / "generations" / _only(found, link)
+    return root / "generations" / _require_single(numbers, link)
 
 
 def numbered(folder: Path) -> tuple[str, ...]:
@@ -146,7 +149,7 @@ def numbered(folder: Path) -> tuple[str, ...]:
     return tuple(sorted(names, key=int))
 
 
-def _only(names: tuple[str, ...], place: Path) -> str:
+def _require_single(names: tuple[str, ...], place: Path) -> str:
     if len(names) == 1:
         return names[0]
     raise UsageError(
@@ -156,23 +159,24 @@ def _only(names: tuple[str, ...], place: Path) -> str:
     )
 
 
-def _generation(root: Path, directory: Path, opener: Opener) -> Generation:
+def _read_generation(root: Path, directory: Path, opener: Opener) -> Generation:
     with record(directory / META) as meta:
         token = str(meta["token"])
         signs = str(meta["signs"])
-        begun = meta.get("rotation")
-        state, other = (State(begun["state"]), str(begun["other"])) if begun else (None, "")
+        rotation = meta.get("rotation")
+        state = State(rotation["state"]) if rotation else None
+        other = str(rotation["other"]) if rotation else ""
     signers = authorities(root / "ca" / signs, opener)
-    held = dict(_held(directory))
+    pairs = dict(_read_pairs(directory))
     return Generation(
         token=token,
         authorities=signers,
-        ca_bundle=_bundle(directory / "ca.crt", signers.client),
-        peer_ca_bundle=_bundle(directory / "peer-ca.crt", signers.peer),
-        credentials={slot: credential for slot, (credential, _) in held.items()},
-        leaves={slot: leaf for slot, (_, leaf) in held.items()},
+        ca_bundle=_read_bundle(directory / "ca.crt", signers.client),
+        peer_ca_bundle=_read_bundle(directory / "peer-ca.crt", signers.peer),
+        credentials={slot: credential for slot, (credential, _) in pairs.items()},
+        leaves={slot: leaf for slot, (_, leaf) in pairs.items()},
         rotation=Rotation(state, authorities(root / "ca" / other, opener)) if state else None,
-        formed=_formed(formed_at(root, token) / FORMED),
+        formed=_read_formed(formed_at(root, token) / FORMED),
         revocations=crl.read(directory, meta.get("revoked", [])),
         shared={
             name: content
@@ -192,13 +196,13 @@ def _generation(root: Path, directory: Path, opener: Opener) -> Generation:
 def record(path: Path) -> Iterator[Mapping[str, Any]]:
     """Open a JSON file of the store; UsageError if its format is unknown, or a field that is read is wrong."""
     try:
-        about = json.loads(required(path))
-        if about["format"] != FORMAT:
+        fields = json.loads(required(path))
+        if fields["format"] != FORMAT:
             raise UsageError(
-                f"{path} has format {about['format']}, but this version reads format {FORMAT}",
+                f"{path} has format {fields['format']}, but this version reads format {FORMAT}",
                 "use the version of etcdctl-remote that wrote it, or a newer one",
             )
-        yield about
+        yield fields
     except (ValueError, KeyError, TypeError, AttributeError) as error:
         raise UsageError(f"{path} is damaged: {error!r}", RESTORE) from error
 
@@ -214,12 +218,12 @@ def shared_at(root: Path, token: str) -> Path:
 
 
 def former_logins(root: Path) -> list[Login]:
-    """Return every login that our tasks have had with this store. A backup knows only that of its time."""
+    """Return every login that our tasks have had with this store. Restored data may need an earlier login."""
     contents = (private_key(path, root) for path in sorted(root.glob(f"shared/**/{Layout.LOGIN}")))
     return [login for each in contents if each and (login := shared_secrets.login_in({Layout.LOGIN: each}))]
 
 
-def _formed(path: Path) -> Formed | None:
+def _read_formed(path: Path) -> Formed | None:
     content = _read(path)
     if content is None:
         return None
@@ -230,7 +234,7 @@ def _formed(path: Path) -> Formed | None:
         raise UsageError(f"{path} is damaged: {error!r}", RESTORE) from error
 
 
-def _bundle(path: Path, signer: Authority) -> bytes:
+def _read_bundle(path: Path, signer: Authority) -> bytes:
     bundle = required(path)
     if missing := [root for root in chain.roots(signer.chain) if chain.pem([root]).strip() not in bundle]:
         raise UsageError(f"{path} lacks the signing CA {plain_name(missing[0].subject)}", RESTORE)
@@ -249,19 +253,19 @@ def authorities(directory: Path, opener: Opener) -> Authorities:
 def authority(path: Path, opener: Opener) -> Authority:
     """Read one CA. An unencrypted key is checked against the certificate now, an encrypted one on decryption."""
     key, key_file = _ca_key(path, opener)
-    found = Authority(required(path), key, str(key_file), path.with_suffix(f".{OUTSIDE}").exists())
+    ca = Authority(required(path), key, str(key_file), path.with_suffix(f".{OUTSIDE}").exists())
     try:
-        fit = is_ca(found.parsed)
-        matches = not isinstance(key, Secret) or key_matches(found.parsed, key)
+        may_sign = is_ca(ca.parsed)
+        matches = not isinstance(key, Secret) or key_matches(ca.parsed, key)
     except ValueError as error:
         raise UsageError(f"{path} or its key cannot be read: {error}", RESTORE) from error
-    if not fit:
+    if not may_sign:
         raise UsageError(f"{path} is not a CA certificate", RESTORE)
-    if not found.trust:
+    if not ca.trust:
         raise UsageError(f"{path} must contain the whole chain, but the root certificate is missing", RESTORE)
     if not matches:
         raise UsageError(f"{key_file} is not the key of {path.name}", RESTORE)
-    return found
+    return ca
 
 
 def _ca_key(path: Path, opener: Opener) -> tuple[Secret | Sealed | None, Path]:
@@ -272,27 +276,30 @@ def _ca_key(path: Path, opener: Opener) -> tuple[Secret | Sealed | None, Path]:
     if (key := private_key(plain, store)) is not None:
         return key, plain
     content = private_key(sealed, store)
-    return (None, plain) if content is None else (Sealed(content.reveal, str(sealed), opener), sealed)
+    if content is None:
+        return None, plain
+    return Sealed(content.reveal, str(sealed), opener), sealed
 
 
-def _held(directory: Path) -> Iterator[tuple[Slot, tuple[Credential, Leaf]]]:
+def _read_pairs(directory: Path) -> Iterator[tuple[Slot, tuple[Credential, Leaf]]]:
     for folder in sorted(directory.iterdir()):
         if folder.name in RESERVED or folder.name.startswith("."):
             continue
         for kind in Kind:
-            if pair := _pair(folder / f"{kind.stem}.crt"):
+            if pair := _read_pair(folder / f"{kind.stem}.crt"):
                 yield (folder.name, kind), pair
 
 
-def _pair(path: Path) -> tuple[Credential, Leaf] | None:
+def _read_pair(path: Path) -> tuple[Credential, Leaf] | None:
     """Read a leaf and its key; None if both are missing, because then a new leaf can be issued."""
     key_file = path.with_suffix(".key")
     pem = _read(path)
     key = private_key(key_file, store=path.parents[3])
     if pem is None and key is None:
         return None
-    missing, other = (path, key_file) if pem is None else (key_file, path)
     if pem is None or key is None:
+        missing = path if pem is None else key_file
+        other = key_file if pem is None else path
         raise UsageError(
             f"{missing} is missing, but {other.name} exists: the certificate store may be an incomplete copy",
             f"copy it again, or remove {other.name} so that the next deploy issues a new certificate and key",

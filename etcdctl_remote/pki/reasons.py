@@ -90,31 +90,30 @@ def why_renew(
     A leaf that expires with its CA is not renewed early: the next one would expire on the same day. A different
     common name or lifetime is no reason, or a change of our defaults would renew every user's certificates.
     """
-    theirs = adopted(leaf, profile) and not ca.outside
-    names = leaf.names | {*lacking_names(leaf, profile)} if theirs else profile.names
-    signed = ca.signed(leaf.certificate) if theirs else _whole(leaf, ca)
-    texts = {
-        Trigger.EXPIRED: (expired := _expired(leaf, now)),
-        Trigger.EXPIRING: "" if expired else _expiring(leaf, ca, now, within),
-        Trigger.NAMES: _changed("names", _compared(leaf.names, names, ca), names),
-        Trigger.USAGES: ""
-        if theirs
-        else _changed("usages", frozenset(leaf.usages), frozenset(profile.usages)),
-        Trigger.ISSUER: "" if signed else f"issuer changed: {leaf.issuer} → {ca.common_name}",
-        Trigger.KEY_TYPE: ""
-        if theirs or leaf.key_type == profile.key
-        else f"key type changed: {leaf.key_type} → {profile.key}",
-        Trigger.KEY_MISMATCH: "its key belongs to another certificate" if leaf.key_matches is False else "",
-    }
+    is_adopted = adopted(leaf, profile) and not ca.outside
+    names = leaf.names | {*lacking_names(leaf, profile)} if is_adopted else profile.names
+    signed = ca.signed(leaf.certificate) if is_adopted else _has_complete_chain(leaf, ca)
+    texts = {Trigger.EXPIRED: _expired(leaf, now)}
+    if not texts[Trigger.EXPIRED]:
+        texts[Trigger.EXPIRING] = _expiring(leaf, ca, now, within)
+    texts[Trigger.NAMES] = _changed("names", _names_to_compare(leaf.names, names, ca), names)
+    if not is_adopted:
+        texts[Trigger.USAGES] = _changed("usages", frozenset(leaf.usages), frozenset(profile.usages))
+    if not signed:
+        texts[Trigger.ISSUER] = f"issuer changed: {leaf.issuer} → {ca.common_name}"
+    if not is_adopted and leaf.key_type != profile.key:
+        texts[Trigger.KEY_TYPE] = f"key type changed: {leaf.key_type} → {profile.key}"
+    if leaf.key_matches is False:
+        texts[Trigger.KEY_MISMATCH] = "its key belongs to another certificate"
     return [Reason(cause, text) for cause, text in texts.items() if text]
 
 
-def _compared(has: frozenset[str], wants: frozenset[str], ca: Authority) -> frozenset[str]:
+def _names_to_compare(present: frozenset[str], desired: frozenset[str], ca: Authority) -> frozenset[str]:
     """An external CA may add names of its own, so only missing names count."""
-    return has & wants if ca.outside else has
+    return present & desired if ca.outside else present
 
 
-def _whole(leaf: Leaf, ca: Authority) -> bool:
+def _has_complete_chain(leaf: Leaf, ca: Authority) -> bool:
     """Whether the CA signed the leaf, and the leaf includes the intermediates up to the root."""
     return ca.signed(leaf.certificate, leaf.carried) and (
         ca.outside or chain.pem(leaf.carried) == ca.intermediates
@@ -137,6 +136,8 @@ def _expiring(leaf: Leaf, ca: Authority, now: datetime, within: timedelta | None
     return ""
 
 
-def _changed(what: str, has: frozenset[str], wants: frozenset[str]) -> str:
-    parts = [f"+{name}" for name in sorted(wants - has)] + [f"-{name}" for name in sorted(has - wants)]
+def _changed(what: str, present: frozenset[str], desired: frozenset[str]) -> str:
+    parts = [f"+{name}" for name in sorted(desired - present)] + [
+        f"-{name}" for name in sorted(present - desired)
+    ]
     return f"{what} changed: {' '.join(parts)}" if parts else ""

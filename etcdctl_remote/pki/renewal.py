@@ -23,10 +23,10 @@ _ASKED = Reason(Trigger.ASKED, "requested")
 
 def begin(cluster: ClusterSpec, now: datetime) -> Generation:
     """Start from nothing: the CAs and a token, and no leaf yet."""
-    made = new_authorities(cluster, now)
+    authorities = new_authorities(cluster, now)
     return replace(
-        from_cas(made),
-        issued=tuple(_new_ca(ca) for ca in (made.client, made.own_peer) if ca),
+        from_cas(authorities),
+        issued=tuple(_new_ca(ca) for ca in (authorities.client, authorities.own_peer) if ca),
         new_authorities=True,
     )
 
@@ -43,61 +43,66 @@ def new_authorities(cluster: ClusterSpec, now: datetime) -> Authorities:
 
 
 def renewed(
-    held: Generation, cluster: ClusterSpec, now: datetime, due: Due = EXPIRED, *, moving: bool = False
+    generation: Generation, cluster: ClusterSpec, now: datetime, due: Due = EXPIRED, *, moving: bool = False
 ) -> Generation:
-    """Issue what `cluster` needs and `held` lacks; leaves that are fine stay as they are.
+    """Issue what `cluster` needs and `generation` lacks; leaves that are fine stay as they are.
 
     Nodes that left the inventory are dropped with the next change; their removal alone is not a change. With
-    `moving`, the cluster goes to other hosts, so the inventory need not share an address with `held`.
+    `moving`, the cluster goes to other hosts, so the inventory need not share an address with `generation`.
     """
-    if held.authorities.own_peer:
-        _refuse_other_peer_ca([held.authorities], cluster)
+    if generation.authorities.own_peer:
+        _refuse_other_peer_ca([generation.authorities], cluster)
     if not moving:
-        refuse_other_nodes(held, cluster)
-    credentials = dict(held.credentials)
-    leaves = dict(held.leaves)
-    changes = list(held.issued)
-    pending = dict(held.pending)
+        refuse_other_nodes(generation, cluster)
+    credentials = dict(generation.credentials)
+    leaves = dict(generation.leaves)
+    changes = list(generation.issued)
+    pending = dict(generation.pending)
     placeholders: dict[Authority, Authority] = {}
     for slot, profile in _slots(cluster, due):
-        signer = held.authorities.signer(slot[1])
+        owner, kind = slot
+        signer = generation.authorities.signer(kind)
         if slot in pending and pending[slot].authority == signer:
             continue
-        leaf = held.leaves.get(slot)
+        leaf = generation.leaves.get(slot)
         reasons = why_renew(leaf, profile, signer, now, due.within) if leaf else [_NEW]
         if reasons or due.force:
             if signer.signs_after_consent:
-                pending[slot] = Request(slot[0], slot[1].value, profile, signer)
+                pending[slot] = Request(owner, kind.value, profile, signer)
                 placeholders[signer] = placeholders.get(signer) or signer.placeholder(now)
             credentials[slot] = placeholders.get(signer, signer).issue(profile, now)
             leaves[slot] = read_leaf(credentials[slot].certificate_pem)
-            cut = _cut_short(leaves[slot], signer, profile, now)
-            changes.append(Renewal(*slot, tuple(reasons or [_ASKED]), cut))
+            remark = _remark(leaves[slot], signer, profile, now)
+            changes.append(Renewal(owner, kind, tuple(reasons or [_ASKED]), remark))
     if changes:
-        stay = {node.name for node in cluster.nodes}
-        credentials = {slot: value for slot, value in credentials.items() if slot[0] in stay}
+        in_inventory = {node.name for node in cluster.nodes}
+        credentials = {
+            (node, kind): pair for (node, kind), pair in credentials.items() if node in in_inventory
+        }
         leaves = {slot: leaves[slot] for slot in credentials}
+    replaced = [leaf for slot, leaf in generation.leaves.items() if leaves.get(slot) != leaf]
+    still_in_use = {slot: generation.credentials[slot] for slot in pending if slot in generation.credentials}
     return replace(
-        held,
+        generation,
         credentials=credentials,
         leaves=leaves,
         issued=tuple(changes),
-        replaced=(*held.replaced, *(leaf for slot, leaf in held.leaves.items() if leaves.get(slot) != leaf)),
+        replaced=(*generation.replaced, *replaced),
         pending=pending,
-        present={slot: held.credentials[slot] for slot in pending if slot in held.credentials}
-        | dict(held.present),
-        placeholder_trust=held.placeholder_trust + b"".join(ca.certificate for ca in placeholders.values()),
+        present=still_in_use | dict(generation.present),
+        placeholder_trust=generation.placeholder_trust
+        + b"".join(ca.certificate for ca in placeholders.values()),
     )
 
 
-def completed(held: Generation, signed: Mapping[Slot, Credential]) -> Generation:
+def completed(generation: Generation, signed: Mapping[Slot, Credential]) -> Generation:
     """Replace the placeholders with the real certificates."""
     leaves = {slot: read_leaf(credential.certificate_pem) for slot, credential in signed.items()}
     return replace(
-        held,
-        credentials={**held.credentials, **signed},
-        leaves={**held.leaves, **leaves},
-        pending={slot: request for slot, request in held.pending.items() if slot not in signed},
+        generation,
+        credentials={**generation.credentials, **signed},
+        leaves={**generation.leaves, **leaves},
+        pending={slot: request for slot, request in generation.pending.items() if slot not in signed},
         present={},
         placeholder_trust=b"",
     )
@@ -110,7 +115,7 @@ def _slots(cluster: ClusterSpec, due: Due) -> Iterator[tuple[Slot, Profile]]:
             yield from (((node.name, kind), profiles[kind]) for kind in Kind if kind in due.kinds)
 
 
-def _cut_short(leaf: Leaf, signer: Authority, profile: Profile, now: datetime) -> str:
+def _remark(leaf: Leaf, signer: Authority, profile: Profile, now: datetime) -> str:
     if signer.outside:
         return "to be signed by the external CA"
     if leaf.not_after < signer.not_after or now + timedelta(days=profile.days) <= signer.not_after:
@@ -119,57 +124,62 @@ def _cut_short(leaf: Leaf, signer: Authority, profile: Profile, now: datetime) -
 
 
 def _refuse_other_peer_ca(known: Collection[Authorities], cluster: ClusterSpec) -> None:
-    has = {"separate" if each.own_peer else "same" for each in known}
-    if cluster.pki.peer_ca not in has:
-        (was,) = has
-        split = ". Or run `rotate-certs --ca`, which gives peers their own CA" if was == "same" else ""
+    modes = {"separate" if each.own_peer else "same" for each in known}
+    if cluster.pki.peer_ca not in modes:
+        (stored_mode,) = modes
+        split = (
+            ". Or run `rotate-certs --ca`, which gives peers their own CA" if stored_mode == "same" else ""
+        )
         raise Refused(
             f"the inventory says `peer_ca: {cluster.pki.peer_ca}`, but the certificates of "
-            f"{cluster.name} were created with `peer_ca: {was}`",
-            f"set `peer_ca: {was}` again: the running members would not trust another CA{split}",
+            f"{cluster.name} were created with `peer_ca: {stored_mode}`",
+            f"set `peer_ca: {stored_mode}` again: the running members would not trust another CA{split}",
         )
 
 
-def refuse_other_signer(held: Generation, cluster: ClusterSpec) -> None:
+def refuse_other_signer(generation: Generation, cluster: ClusterSpec) -> None:
     """Refuse CAs that differ from the inventory's: replacing them is a separate task."""
     spec = cluster.pki.external
-    known = [held.authorities]
-    if held.rotation:
-        known.append(held.rotation.other)
+    known = [generation.authorities]
+    if generation.rotation:
+        known.append(generation.rotation.other)
     _refuse_other_peer_ca(known, cluster)
     if all(each.client.outside != bool(spec) for each in known):
-        says, has = ("asks", "does not use") if spec else ("does not ask", "uses")
+        asks = "asks" if spec else "does not ask"
+        uses = "does not use" if spec else "uses"
         raise Refused(
-            f"the inventory {says} for an external CA (`pki.external`), but {cluster.name} {has} one",
+            f"the inventory {asks} for an external CA (`pki.external`), but {cluster.name} {uses} one",
             "undo your change to `pki.external`, or replace the CAs with `rotate-certs --ca`",
         )
     if spec and Authorities(*external_roots.read(spec)) not in known:
         raise Refused(
             f"{spec.trust} does not contain the CA that {cluster.name} trusts, "
-            f"{held.authorities.client.common_name!r}",
+            f"{generation.authorities.client.common_name!r}",
             "restore the previous file, or replace the CAs with `rotate-certs --ca`",
         )
 
 
-def refuse_other_nodes(held: Generation, cluster: ClusterSpec, same: str = IF_MOVING) -> None:
+def refuse_other_nodes(generation: Generation, cluster: ClusterSpec, same: str = IF_MOVING) -> None:
     """Refuse the certificates of a cluster on other nodes: its token and CAs do not belong to this one.
 
     Nodes are added, removed and readdressed, so one peer address in common is enough. The store's addresses
     come from its peer certificates; addresses that are not known yet do not count. `same` is the advice for
     the case that it is the same cluster after all.
     """
-    here = {node.name: node.advertised for node in cluster.nodes if node.advertise or node.address}
-    peers = {node: leaf.names for (node, kind), leaf in held.leaves.items() if kind is Kind.PEER}
+    advertised = {node.name: node.advertised for node in cluster.nodes if node.advertise or node.address}
+    peers = {node: leaf.names for (node, kind), leaf in generation.leaves.items() if kind is Kind.PEER}
     # Every certificate contains its node's name, but the name counts as an address only if it is advertised.
-    known = {node: names if here.get(node) == node else names - {node} for node, names in peers.items()}
-    names, addresses = split_names(here.values())
-    if not known or not here or {*names, *map(str, addresses)} & frozenset().union(*known.values()):
+    known = {node: names if advertised.get(node) == node else names - {node} for node, names in peers.items()}
+    names, addresses = split_names(advertised.values())
+    certified = frozenset().union(*known.values())
+    in_common = {*names, *map(str, addresses)} & certified
+    if not known or not advertised or in_common:
         return
-    there = ", ".join(f"{node} ({', '.join(sorted(names))})" for node, names in sorted(known.items()))
+    stored_nodes = ", ".join(f"{node} ({', '.join(sorted(names))})" for node, names in sorted(known.items()))
     raise Refused(
-        f"certs/{cluster.name} belongs to a cluster on {there}, "
+        f"certs/{cluster.name} belongs to a cluster on {stored_nodes}, "
         f"but {cluster.source} has none of these addresses. "
-        f"It lists {', '.join(f'{node} ({address})' for node, address in here.items())}; nothing was changed",
+        f"It lists {', '.join(f'{node} ({address})' for node, address in advertised.items())}; nothing was changed",
         f"{same}. For a different cluster, "
         "use another `cluster:` name or put its inventory in its own folder. "
         f"If the old cluster is gone for good, move certs/{cluster.name} aside",

@@ -28,20 +28,20 @@ PROTECTION = {
 def protection_warnings(store: Store) -> tuple[str, ...]:
     """Warn about CA keys that are not protected as the inventory says, with the command that fixes it."""
     wanted = store.keys.spec.protect
-    named: dict[str, list[str]] = {}
+    by_protection: dict[str, list[str]] = {}
     try:
-        found = wrongly_protected(store)
+        paths = wrongly_protected(store)
     except OSError as error:
         return (f"{error.filename or store.root} cannot be read: {error.strerror}",)
-    for path in found:
+    for path in paths:
         how = " and ".join(PROTECTION[kind] for kind in sorted(_protections(path)))
-        named.setdefault(how, []).append(str(path.relative_to(store.root)))
-    does = "decrypt it permanently" if wanted == "none" else "encrypt it that way"
+        by_protection.setdefault(how, []).append(str(path.relative_to(store.root)))
+    action = "decrypt it permanently" if wanted == "none" else "encrypt it that way"
     warnings = tuple(
         f"the key of {', '.join(names)} is stored {how}, "
         f"but the inventory says `pki.ca_key.protect: {wanted}`; "
-        f"run `certs.init` to {does}"
-        for how, names in named.items()
+        f"run `certs.init` to {action}"
+        for how, names in by_protection.items()
     )
     return warnings or plain_copy_warnings(store)
 
@@ -56,7 +56,7 @@ def plain_copies(store: Store) -> tuple[Path, ...]:
 
 
 def plain_copy_warnings(store: Store) -> tuple[str, ...]:
-    """Warn of each moved store that has such files."""
+    """Warn of each store that was moved aside with unencrypted CA keys or passwords."""
     folders = {path.relative_to(store.root.parent).parts[0] for path in plain_copies(store)}
     return tuple(
         f"certs/{folder} has unencrypted CA keys or passwords: run `certs.init` to encrypt them"
@@ -67,19 +67,19 @@ def plain_copy_warnings(store: Store) -> tuple[str, ...]:
 def wrongly_protected(store: Store) -> tuple[Path, ...]:
     """Return the CA certificates whose keys are not protected as the inventory says, and likewise the passwords."""
     folders = [store.root / "ca" / name for name in reading.numbered(store.root / "ca")]
-    found = [path for folder in folders for path in sorted(folder.glob("*ca.crt"))]
-    found.append(store.root / passwords.FILE)
-    return tuple(path for path in found if _protections(path) not in ({store.keys.spec.protect}, set()))
+    paths = [path for folder in folders for path in sorted(folder.glob("*ca.crt"))]
+    paths.append(store.root / passwords.FILE)
+    return tuple(path for path in paths if _protections(path) not in ({store.keys.spec.protect}, set()))
 
 
 def _protections(path: Path) -> set[str]:
     """Return how a key is stored: in one way, in none (external or lost), or in two (after a killed run)."""
     plain = path.with_suffix(".key")
     sealed = path.with_suffix(f".{reading.SEALED}")
-    found = {"none"} if plain.exists() else set()
+    protections = {"none"} if plain.exists() else set()
     if sealed.exists():
-        found.add("passphrase" if by_passphrase(sealed.read_bytes()) else "age")
-    return found
+        protections.add("passphrase" if by_passphrase(sealed.read_bytes()) else "age")
+    return protections
 
 
 def reseal(store: Store, paths: tuple[Path, ...]) -> None:
@@ -95,13 +95,13 @@ def reseal(store: Store, paths: tuple[Path, ...]) -> None:
 def _reseal_key(store: Store, path: Path) -> None:
     plain = path.with_suffix(".key")
     sealed = path.with_suffix(f".{reading.SEALED}")
-    opened = passwords.content(store) if path.name == passwords.FILE else None
-    opened = opened or reading.authority(path, store.keys.open).opened
+    key = passwords.content(store) if path.name == passwords.FILE else None
+    key = key or reading.authority(path, store.keys.open).opened
     if store.keys.spec.protect == "none":
-        disk.put(plain, opened.reveal)
+        disk.put(plain, key.reveal)
         disk.forget(sealed)
     else:
-        _encrypt(store, plain, opened)
+        _encrypt(store, plain, key)
 
 
 def _encrypt(store: Store, plain: Path, key: Secret) -> None:

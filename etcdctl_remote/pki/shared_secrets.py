@@ -31,14 +31,22 @@ def needed(cluster: ClusterSpec, leaves: Mapping[tuple[str, Kind], Leaf]) -> tup
         kind is Kind.CLIENT and leaf.subject != common_name("etcdctl", node)
         for (node, kind), leaf in leaves.items()
     )
-    return (Layout.TOKEN_KEY, *([Layout.LOGIN] if adopted or not cluster.knows_certificates else []))
+    if adopted or not cluster.knows_certificates:
+        return (Layout.TOKEN_KEY, Layout.LOGIN)
+    return (Layout.TOKEN_KEY,)
 
 
 def new(name: str, after: Login | None = None) -> Secret:
-    """Create the content of one of the files. A new password has a new user: the old one works until all hosts have it."""
+    """Create the shared secret with this file name.
+
+    A new password comes with a new user, so that the old login works until every host has the new one.
+    """
     if name == Layout.TOKEN_KEY:
         return key_pem(new_key("ecdsa-p256"))
-    user = f"{USER}@{int(after.user.partition('@')[2] or 1) + 1}" if after else USER
+    user = USER
+    if after:
+        _, _, number = after.user.partition("@")
+        user = f"{USER}@{int(number or 1) + 1}"
     return Secret(b"%s:%s\n" % (user.encode(), password().reveal))
 
 

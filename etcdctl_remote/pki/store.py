@@ -70,7 +70,7 @@ class Store:
         return cls(reading.root_of(cluster), keys=keys or Keyring(cluster.pki.ca_key))
 
     def load(self) -> Generation | None:
-        """Read what is there; None if there is nothing. UsageError names a damaged file."""
+        """Read the current generation; None if the store is empty. UsageError names a damaged file."""
         return reading.load(self.root, self.keys.open)
 
     def prepare(
@@ -88,49 +88,55 @@ class Store:
         (`ClusterSpec.with_addresses`). CAs that differ from the inventory's are refused, unless the caller is
         `replacing` them.
         """
-        held = self.load()
-        if held is None:
-            held = replace(begin(cluster, now), seen=reading.seen(self.root))
+        current = self.load()
+        if current is None:
+            current = replace(begin(cluster, now), seen=reading.seen(self.root))
         if not replacing:
-            refuse_other_signer(held, cluster)
-        found = renewed(held, cluster, now, due, moving=moving)
-        return found.with_shared(*shared_secrets.needed(cluster, found.leaves))
+            refuse_other_signer(current, cluster)
+        prepared = renewed(current, cluster, now, due, moving=moving)
+        return prepared.with_shared(*shared_secrets.needed(cluster, prepared.leaves))
 
     def former(self) -> Generation:
         """Return the previous state, to be saved as the next one; Refused if this cluster has none."""
-        held = self.load()
-        found = reading.former(self.root, self.keys.open)
-        if held is None or found is None:
+        current = self.load()
+        earlier = reading.former(self.root, self.keys.open)
+        if current is None or earlier is None:
             raise Refused(
                 f"{self.root / 'generations'} has no earlier certificates",
                 "there is nothing to roll back to; `rotate-certs --force` issues new certificates",
             )
-        name, former = found
-        if former.token != held.token:
+        name, former = earlier
+        if former.token != current.token:
             raise Refused(
                 f"generation {name} belongs to a cluster that has been destroyed (its cluster token differs)",
                 "there is nothing to roll back to",
             )
-        if revoked := held.revocations.serials & {leaf.serial for leaf in former.leaves.values()}:
+        if revoked := current.revocations.serials & {leaf.serial for leaf in former.leaves.values()}:
             raise Refused(
                 f"generation {name} contains certificates that are now revoked: {', '.join(sorted(revoked))}",
                 "there is nothing to roll back to; `rotate-certs --force` issues new certificates",
             )
         # Keep the lists: a member that was started with one refuses every connection without it.
-        return replace(former, revocations=held.revocations, issued=(Reversal(name),))
+        return replace(former, revocations=current.revocations, issued=(Reversal(name),))
 
-    def before_destroy(self, held: Generation, cluster_id: int) -> Generation:
+    def before_destroy(self, current: Generation, cluster_id: int) -> Generation:
         """Return the last state of a destroyed cluster, to be saved as the next one.
 
         A restore changes the cluster's id, so the last state with leaves is taken if none has this one. Any state
         can run the data; the right one also has its CAs and its login for etcd's auth.
         """
-        found = reading.with_leaves(self.root, self.keys.open)
-        same = [pair for pair in found if pair[1].formed and pair[1].formed.cluster_id == cluster_id]
-        name, former = next(iter(same or found), ("", held))
-        if former.token == held.token:
-            return held
-        lists = held.revocations if former.ca_bundle == held.ca_bundle else former.revocations
+        newest_first = reading.with_leaves(self.root, self.keys.open)
+        if not newest_first:
+            return current
+        with_this_id = (
+            (name, state)
+            for name, state in newest_first
+            if state.formed and state.formed.cluster_id == cluster_id
+        )
+        name, former = next(with_this_id, newest_first[0])
+        if former.token == current.token:
+            return current
+        lists = current.revocations if former.ca_bundle == current.ca_bundle else former.revocations
         return replace(former, revocations=lists, issued=(Reversal(name),))
 
     def signed(self, generation: Generation, cluster: ClusterSpec, now: datetime) -> Generation:
@@ -138,13 +144,19 @@ class Store:
 
         Returns the same generation if it has no placeholders. Refused while requests wait in a folder.
         """
-        theirs = {slot: request for slot, request in generation.pending.items() if request.authority.outside}
-        ours = {slot: request for slot, request in generation.pending.items() if slot not in theirs}
-        done = {slot: request.authority.issue(request.profile, now) for slot, request in ours.items()}
-        if theirs:
-            answers = self.requested(cluster, list(theirs.values()), now)
-            done |= {slot: answers[request.label] for slot, request in theirs.items()}
-        return completed(generation, done) if done else generation
+        for_external_ca = {
+            slot: request for slot, request in generation.pending.items() if request.authority.outside
+        }
+        for_own_ca = {
+            slot: request for slot, request in generation.pending.items() if slot not in for_external_ca
+        }
+        credentials = {
+            slot: request.authority.issue(request.profile, now) for slot, request in for_own_ca.items()
+        }
+        if for_external_ca:
+            answers = self.requested(cluster, list(for_external_ca.values()), now)
+            credentials |= {slot: answers[request.label] for slot, request in for_external_ca.items()}
+        return completed(generation, credentials) if credentials else generation
 
     def requested(
         self, cluster: ClusterSpec, requests: Sequence[Request], now: datetime
@@ -160,8 +172,8 @@ class Store:
         if spec.command or spec.folder is None:
             return external.by_command(spec, requests, cluster.source.absolute().parent, now)
         # A killed run may have saved an answer but left its request, which would be mistaken for a renewal.
-        if held := self.load():
-            self.tidy(cluster, tuple(held.credentials.values()))
+        if current := self.load():
+            self.tidy(cluster, tuple(current.credentials.values()))
         return external.RequestFolder(spec.folder, self.root).sign(requests, now)
 
     def tidy(self, cluster: ClusterSpec, saved: Collection[Credential]) -> None:
@@ -202,9 +214,9 @@ class Store:
 
         Refused if the store `needs_certificates` and has none: restoring them also restores the previous key.
         """
-        found = backup_key.read(self.root)
-        if found.keys:
-            return found
+        signer = backup_key.read(self.root)
+        if signer.keys:
+            return signer
         if needs_certificates and self.load() is None:
             raise Refused(
                 f"{self.root} contains no certificates and no signing key",
@@ -238,16 +250,16 @@ class Store:
             meta: dict[str, object] = {
                 "format": reading.FORMAT,
                 "token": generation.token,
-                "signs": self._authorities(generation.authorities),
+                "signs": self._save_authorities(generation.authorities),
             }
             if generation.rotation:
-                other = self._authorities(generation.rotation.other)
+                other = self._save_authorities(generation.rotation.other)
                 meta |= {"rotation": {"state": generation.rotation.state, "other": other}}
             if generation.revocations.entries:
                 meta["revoked"] = generation.revocations.document()
             files[reading.META] = json.dumps(meta, indent=1).encode() + b"\n"
             name = self._add("generations", files)
-            self._point(name)
+            self._make_current(name)
             self._prune()
 
     def _save_shared(self, generation: Generation) -> None:
@@ -259,7 +271,7 @@ class Store:
                 disk.directory(place)
                 disk.put(place / name, content.reveal)
 
-    def _authorities(self, authorities: Authorities) -> str:
+    def _save_authorities(self, authorities: Authorities) -> str:
         """Write the CAs unless they are on the disk; return the name of their directory."""
         if authorities.place:
             return authorities.place
@@ -293,17 +305,18 @@ class Store:
     def _add(self, folder: str, files: dict[str, bytes]) -> str:
         """Write `files` as the next numbered directory; return its name."""
         disk.directory(self.root / folder)
-        name = f"{int((reading.numbered(self.root / folder) or ('0',))[-1]) + 1:04d}"
+        last = max(map(int, reading.numbered(self.root / folder)), default=0)
+        name = f"{last + 1:04d}"
         disk.tree(self.root / folder / name, files)
         return name
 
-    def _point(self, name: str) -> None:
+    def _make_current(self, name: str) -> None:
         disk.link(self.root / "current", f"generations/{name}")
 
     def _restore_link(self) -> None:
         with exclusive(self.root / ".lock"):
-            if found := reading.current(self.root):
-                self._point(found.name)
+            if directory := reading.current(self.root):
+                self._make_current(directory.name)
 
     def _prune(self) -> None:
         for name in reading.numbered(self.root / "generations")[:-KEPT]:

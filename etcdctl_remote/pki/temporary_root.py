@@ -14,12 +14,22 @@ from .profiles import Profile
 
 
 def temporary_root() -> str:
-    """Create it, as one argument of a script. It is valid whatever a host's clock says; no cluster trusts it."""
+    """Create a certificate and key for the user root, encoded as one argument of a script.
+
+    The certificate is valid whatever a host's clock says. No cluster trusts it.
+    """
     key = new_key("ecdsa-p256")
-    profile = Profile("root", ("localhost",), (), ("server", "client"), 0)
+    profile = Profile("root", dns=("localhost",), addresses=(), usages=("server", "client"), days=0)
     start = datetime(1970, 1, 1, tzinfo=UTC)
     end = datetime(9999, 1, 1, tzinfo=UTC)
-    builder = x509.CertificateBuilder(named("root"), named("root"), key.public_key(), 1, start, end)
+    builder = x509.CertificateBuilder(
+        named("root"),
+        named("root"),
+        key.public_key(),
+        serial_number=1,
+        not_valid_before=start,
+        not_valid_after=end,
+    )
     for extension, critical in requested_extensions(profile, key.public_key()):
         builder = builder.add_extension(extension, critical)
     files = chain.pem([builder.sign(key, hashes.SHA256())]), key_pem(key).reveal

@@ -16,35 +16,37 @@ OPERATOR = "operator"
 """The default name for `certs.export`: the person who runs it."""
 
 
-def deliver(store: Store, given: Bundle, one: Issued, ca_bundle: bytes) -> tuple[str, ...]:
+def deliver(store: Store, destination: Bundle, entry: Issued, ca_bundle: bytes) -> tuple[str, ...]:
     """Write the files and record that in the store; return notes for the operator."""
-    name = stem(one.name, one.kind)
-    key = {f"{name}.key": one.key_pem.reveal} if one.key_pem else {}
-    before = given.write({**key, f"{name}.crt": one.certificate_pem, CA: ca_bundle})
-    record(store, one, given.folder, ca_bundle)
+    name = stem(entry.name, entry.kind)
+    key = {f"{name}.key": entry.key_pem.reveal} if entry.key_pem else {}
+    replaced = destination.write({**key, f"{name}.crt": entry.certificate_pem, CA: ca_bundle})
+    record(store, entry, destination.folder, ca_bundle)
     notes = []
-    if CA in before and before[CA].content != ca_bundle:
+    if CA in replaced and replaced[CA].content != ca_bundle:
         notes.append(
-            f"the CAs in {given.folder / CA} have changed: "
+            f"the CAs in {destination.folder / CA} have changed: "
             "restart programs that read this file only at startup "
             "(such as kube-apiserver), one host at a time"
         )
-    return (*notes, *_unreadable(given, before, one))
+    return (*notes, *_key_access_notes(destination, replaced, entry))
 
 
-def _unreadable(given: Bundle, before: Mapping[str, ExistingFile], one: Issued) -> Iterator[str]:
+def _key_access_notes(
+    destination: Bundle, replaced: Mapping[str, ExistingFile], entry: Issued
+) -> Iterator[str]:
     """Say what to do with a key that only its writer can read: the application runs as another user."""
-    key = f"{stem(one.name, one.kind)}.key"
-    user = KINDS[one.kind].user
+    key = f"{stem(entry.name, entry.kind)}.key"
+    user = KINDS[entry.kind].user
     if (
-        not one.key_pem
-        or one.name == OPERATOR
+        not entry.key_pem
+        or entry.name == OPERATOR
         or user == "root"
-        or (key in before and not before[key].private)
+        or (key in replaced and not replaced[key].private)
     ):
         return
     reader = f"the user {user}" if user else "the application's user"
     yield Fact(
-        f"only you can read {given.folder / key}. Copy the files to each host where {one.name} runs, into a folder "
+        f"only you can read {destination.folder / key}. Copy the files to each host where {entry.name} runs, into a folder "
         f"that belongs to {reader}"
     )

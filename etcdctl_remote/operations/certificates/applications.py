@@ -15,6 +15,7 @@ from pathlib import Path
 
 from ...errors import Refused
 from ...pki import rotation
+from ...pki.authority import Authority
 from ...pki.clients.bundle import CA
 from ...pki.clients.delivery import Holder, holders
 from ...pki.clients.issued import issued
@@ -37,10 +38,10 @@ class Lockout:
     applications: tuple[str, ...]
     hint: str
 
-    def message(self, here: Generation) -> str:
-        """Say that the replacement stays in the state `here` because of these applications."""
+    def message(self, current: Generation) -> str:
+        """Say that the replacement stays in the state `current` because of these applications."""
         return (
-            f"paused after {rotation.reached(here)}; the cluster keeps working. "
+            f"paused after {rotation.reached(current)}; the cluster keeps working. "
             f"The next state would lock out {', '.join(self.applications)}"
         )
 
@@ -70,54 +71,59 @@ class Applications:
 
     def route(self, asked: tuple[Generation, ...]) -> Transition:
         """Keep the states up to the first one that cannot be left without cutting off an application."""
-        cutoffs = {number: found for number, here in enumerate(asked[:-1], 1) if (found := self.cutoff(here))}
+        cutoffs = {}
+        for number, current in enumerate(asked[:-1], 1):
+            if lockout := self.cutoff(current):
+                cutoffs[number] = lockout
         if cutoffs and not self.overruled:
             states = asked[: min(cutoffs)]
             stops = (
                 f"to protect your applications, this run stops with exit code 4 after {rotation.reached(states[-1])}. "
                 "It then shows how to update them"
             )
-            return Transition(states, True, (), (*self._notes(asked[0]), stops))
-        names = dict.fromkeys(name for each in cutoffs.values() for name in each.applications)
+            return Transition(states, waits=True, left_behind=(), notes=(*self._notes(asked[0]), stops))
+        names = dict.fromkeys(name for lockout in cutoffs.values() for name in lockout.applications)
         left_behind = tuple(Coded("locks-out", f"will be locked out: {name}") for name in names)
-        return Transition(asked, False, left_behind, (*self._notes(asked[0]), *left_behind))
+        return Transition(
+            asked, waits=False, left_behind=left_behind, notes=(*self._notes(asked[0]), *left_behind)
+        )
 
-    def cutoff(self, here: Generation) -> Lockout | None:
-        """Say what the state after `here` would cut off; None if nothing. A peer CA concerns no application."""
-        state = rotation.of(here).state
-        if "client" not in rotation.under_way(here) or state is State.TRUST_NEW:
+    def cutoff(self, current: Generation) -> Lockout | None:
+        """Say what the state after `current` would cut off; None if nothing. A peer CA concerns no application."""
+        state = rotation.of(current).state
+        if "client" not in rotation.under_way(current) or state is State.TRUST_NEW:
             return None
-        old, new = (each.client for each in rotation.old_and_new(here))
+        old, new = _old_and_new_client_ca(current)
         registered = [entry.leaf for entry in issued(self.store) if not entry.carried_over]
         if old.key_lost and not any(old.signed(leaf.certificate, leaf.carried) for leaf in registered):
-            return self._unregistered(here)
-        known = holders(self.store, here, self.now)
+            return self._unregistered(current)
+        known = holders(self.store, current, self.now)
         if state is State.TRUST_BOTH:
-            found = [each for each in known if not each.trusts_all(new.trust)]
+            affected = [holder for holder in known if not holder.trusts_all(new.trust)]
             why = f"does not trust the CA {new.common_name!r}, which will sign the members' certificates"
-            lines = [f"{each.one.name} ({why})" for each in found]
+            lines = [f"{holder.entry.name} ({why})" for holder in affected]
         else:
-            found = [each for each in known if not each.one.leaf.trusted_by(new.trust)]
+            affected = [holder for holder in known if not holder.entry.leaf.trusted_by(new.trust)]
             lines = [
-                f"{each.one.name} (has a certificate from {each.one.leaf.issuer!r}, "
+                f"{holder.entry.name} (has a certificate from {holder.entry.leaf.issuer!r}, "
                 "which will no longer be trusted)"
-                for each in found
+                for holder in affected
             ]
-        if not found:
+        if not affected:
             return None
         then = f"Then continue with `rotate-certs --ca`. To continue now and lock them out, add --confirm {self.cluster}"
-        return Lockout(tuple(lines), f"{_advice(found, state)}. {then}")
+        return Lockout(tuple(lines), f"{_advice(affected, state)}. {then}")
 
-    def refuse_lockout(self, here: Generation) -> None:
-        """Refuse to leave the state `here` while that would cut off an application, unless that is overruled."""
-        if not self.overruled and (found := self.cutoff(here)):
-            raise Refused(found.message(here), found.hint)
+    def refuse_lockout(self, current: Generation) -> None:
+        """Refuse to leave the state `current` while that would cut off an application, unless that is overruled."""
+        if not self.overruled and (lockout := self.cutoff(current)):
+            raise Refused(lockout.message(current), lockout.hint)
 
     def _notes(self, first: Generation) -> Iterator[str]:
         """Say what clients need, and by when: the register may not know all of them."""
         if "client" not in rotation.under_way(first):
             return
-        old = rotation.old_and_new(first)[0].client
+        old, _ = _old_and_new_client_ca(first)
         if rotation.of(first).state is State.TRUST_BOTH:
             yield (
                 f"clients must trust both the new CA and {old.common_name!r} before the members get new "
@@ -132,19 +138,20 @@ class Applications:
             f"clients with certificates from {old.common_name!r} are refused in the last state{pause}, "
             f"and in any case after {old.not_after:%Y-%m-%d}"
         )
+        entries = [holder.entry for holder in holders(self.store, first, self.now)]
         concerned = dict.fromkeys(
-            f"{one.name} (serial {one.leaf.serial}, valid until {one.leaf.not_after:%Y-%m-%d})"
-            for one in (each.one for each in holders(self.store, first, self.now))
-            if old.signed(one.leaf.certificate, one.leaf.carried)
+            f"{entry.name} (serial {entry.leaf.serial}, valid until {entry.leaf.not_after:%Y-%m-%d})"
+            for entry in entries
+            if old.signed(entry.leaf.certificate, entry.leaf.carried)
         )
         if concerned:
             yield f"after state 2 and before the last state, issue new certificates for: {', '.join(concerned)}"
 
-    def _unregistered(self, here: Generation) -> Lockout:
+    def _unregistered(self, current: Generation) -> Lockout:
         """Say what every application needs before the next state, and how to confirm that all have it."""
-        old, new = (each.client.common_name for each in rotation.old_and_new(here))
+        old, new = (ca.common_name for ca in _old_and_new_client_ca(current))
         lost = "the certificate store does not know who uses the old CA, so you must"
-        if rotation.of(here).state is State.TRUST_BOTH:
+        if rotation.of(current).state is State.TRUST_BOTH:
             return Lockout(
                 (f"every application that does not trust the CA {new!r}",),
                 f"{lost} replace the CA file of every application outside `clients` with {self.store / 'current' / CA} "
@@ -159,20 +166,23 @@ class Applications:
         )
 
 
-def _advice(found: Sequence[Holder], state: State) -> str:
+def _old_and_new_client_ca(generation: Generation) -> tuple[Authority, Authority]:
+    old, new = rotation.old_and_new(generation)
+    return old.client, new.client
+
+
+def _advice(affected: Sequence[Holder], state: State) -> str:
     """Name the commands that give applications what the next state needs, and what their owners do."""
-    commands = dict.fromkeys(f"`{_command(each, state)}`" for each in found)
-    reads = dict.fromkeys(READS.get(each.one.kind, OTHERS) for each in found)
+    commands = dict.fromkeys(f"`{_command(holder, state)}`" for holder in affected)
+    reads = dict.fromkeys(READS.get(holder.entry.kind, OTHERS) for holder in affected)
     copy = f"If the application reads its files from another place, copy them there ({'; '.join(reads)})"
-    away = dict.fromkeys(each.folder for each in found if each.unwritable)
-    other = (
-        f". You cannot write to {', '.join(away)}: use another folder, and copy the files from there as root"
-    )
-    return f"run {', '.join(commands)}. {copy}{other if away else ''}"
+    unwritable = dict.fromkeys(holder.folder for holder in affected if holder.unwritable)
+    other = f". You cannot write to {', '.join(unwritable)}: use another folder, and copy the files from there as root"
+    return f"run {', '.join(commands)}. {copy}{other if unwritable else ''}"
 
 
 def _command(holder: Holder, state: State) -> str:
     folder = "FOLDER" if holder.unwritable or not holder.folder else holder.folder
-    if state is State.TRUST_BOTH and "client" in holder.one.leaf.usages:
-        return shlex.join(["certs.export", "--name", holder.one.name, "--out", folder])
-    return holder.one.reissue_command(folder)
+    if state is State.TRUST_BOTH and "client" in holder.entry.leaf.usages:
+        return shlex.join(["certs.export", "--name", holder.entry.name, "--out", folder])
+    return holder.entry.reissue_command(folder)

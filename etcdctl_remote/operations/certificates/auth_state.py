@@ -20,29 +20,39 @@ from .issue import Issuance
 
 
 def with_auth_state(
-    cluster: ClusterSpec, handed: Issuance, connect: Callable[[], AbstractContextManager[Session]]
+    cluster: ClusterSpec, issuance: Issuance, connect: Callable[[], AbstractContextManager[Session]]
 ) -> Issuance:
-    """Add the state to Patroni's certificate. It stays unknown before the first deploy, or if no member responds."""
-    held = Store.beside(cluster).load() if handed.certificate.kind == "patroni" else None
-    if held is None or held.formed is None:
-        return handed
+    """Record in an issuance for Patroni whether etcd's auth is on.
+
+    That stays unknown before the first deploy, or if no member responds.
+    """
+    generation = Store.beside(cluster).load() if issuance.certificate.kind == "patroni" else None
+    if generation is None or generation.formed is None:
+        return issuance
     try:
         with connect() as session:
-            auth = _enabled(session)
+            auth = _ask_auth_enabled(session)
     except Problem:
         auth = None
+    if auth is not None:
+        return replace(issuance, auth=auth)
     unknown = "no member could be asked whether etcd's auth is on (`status` shows why): see the comment in the section"
-    return replace(handed, auth=auth, notes=(*handed.notes, *([unknown] if auth is None else [])))
+    return replace(issuance, auth=None, notes=(*issuance.notes, unknown))
 
 
-def _enabled(session: Session) -> bool | None:
+def _ask_auth_enabled(session: Session) -> bool | None:
     """Ask the JSON gateway, which Patroni uses. With auth it refuses a node's certificate, even without a quorum."""
-    held = session.certs.held()
+    generation = session.certs.held()
     cluster = session.cluster
     for name, host in session.fleet.hosts.items():
-        mine = own(held, (name, Kind.CLIENT))
+        credential = own(generation, (name, Kind.CLIENT))
         served, text = shown(
-            host, cluster.node(name).bind, cluster.ports.client, mine, STATUS, plain=cluster.tls.plain_clients
+            host,
+            cluster.node(name).bind,
+            cluster.ports.client,
+            credential,
+            STATUS,
+            plain=cluster.tls.plain_clients,
         )
         if served.accepted:
             return NO_USER in text

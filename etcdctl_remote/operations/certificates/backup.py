@@ -44,12 +44,12 @@ def backup(
             "choose a file in a folder that you can write to",
         )
     with exclusive(store.root / ".lock"):
-        found = StoreArchive(cluster.name, tree(store.root))
+        archive = StoreArchive(cluster.name, tree(store.root))
     to = recipients or passphrase.get(f"for {out.name}", new=True)
-    content = encrypt(pack(found), to)
+    content = encrypt(pack(archive), to)
     with writing("the backup", out, _DISK_HINT):
         disk.put(out, content)
-    return found
+    return archive
 
 
 def restore(
@@ -60,18 +60,18 @@ def restore(
     If the backup has no key for signing backups, the existing one is kept: newer backups cannot be verified
     without it. A backup for other hosts is refused, unless the cluster is `moving`.
     """
-    found = unpack(keys.open(_read(source), str(source)), str(source))
-    if found.cluster != cluster.name:
+    archive = unpack(keys.open(_read(source), str(source)), str(source))
+    if archive.cluster != cluster.name:
         raise UsageError(
-            f"{source} is a backup of {found.cluster!r}, but the inventory is for {cluster.name!r}; "
+            f"{source} is a backup of {archive.cluster!r}, but the inventory is for {cluster.name!r}; "
             "nothing was changed",
             "use that cluster's inventory, or another backup",
         )
-    found = replace(found, tree={**signing_key_file(store.root), **found.tree})
-    if store.root.exists() and tree(store.root) == found.tree:
+    archive = replace(archive, tree={**signing_key_file(store.root), **archive.tree})
+    if store.root.exists() and tree(store.root) == archive.tree:
         return ""
     with staged(store) as restored:
-        write(found, restored.root)
+        write(archive, restored.root)
         _refuse_unfit(cluster, restored, source, moving=moving)
         return swap_in(store, restored.root, now)
 
@@ -110,24 +110,24 @@ def _read(source: Path) -> bytes:
 def _refuse_unfit(cluster: ClusterSpec, restored: Store, source: Path, *, moving: bool) -> None:
     """Check that the unpacked store is complete and belongs to this inventory's nodes."""
     try:
-        held = restored.load()
+        generation = restored.load()
     except UsageError as error:
         raise UsageError(
             f"{source} contains a damaged certificate store: {error.message}; nothing was changed", error.hint
         ) from error
-    if held is None:
+    if generation is None:
         raise UsageError(f"{source} contains no certificates; nothing was changed")
     if not moving:
-        refuse_other_nodes(held, cluster)
+        refuse_other_nodes(generation, cluster)
 
 
 def swap_in(store: Store, partial: Path, now: datetime) -> str:
     """Replace the store, and keep its issued certificates. Return what was done; empty if both are the same."""
-    kept = carry_over(store.root, replace(store, root=partial), now)
-    if kept and store.root.exists() and tree(store.root) == tree(partial):
+    carried_over = carry_over(store.root, replace(store, root=partial), now)
+    if carried_over and store.root.exists() and tree(store.root) == tree(partial):
         return ""
-    done = _rename(store, partial, now)
-    return ". ".join((done, *kept, *plain_copy_warnings(store)))
+    summary = _rename(store, partial, now)
+    return ". ".join((summary, *carried_over, *plain_copy_warnings(store)))
 
 
 def _rename(store: Store, partial: Path, now: datetime) -> str:

@@ -39,42 +39,45 @@ SECRETS_STAY = (
 )
 
 
-def replace_expired_ca(session: Session, consent: Consent, held: Generation) -> Plan:
+def replace_expired_ca(session: Session, consent: Consent, generation: Generation) -> Plan:
     """Replace expired CAs, or finish an interrupted replacement; return the plan that was carried out."""
     cluster = session.cluster
-    clock = datetime.now(UTC)
-    if rotation.expired(held.authorities, clock):
-        held = renewed(rotation.at_once(held, cluster, clock), cluster, clock)
-    desired = DesiredState(cluster, held)
+    now = datetime.now(UTC)
+    if rotation.expired(generation.authorities, now):
+        generation = renewed(rotation.at_once(generation, cluster, now), cluster, now)
+    desired = DesiredState(cluster, generation)
     state = apply.observe(session, desired)
     refuse_wrong_clock(state)
-    todo = with_unsigned(plan(desired, state), desired)
-    if not (consent.dry_run or held.pending):
+    planned = with_unsigned(plan(desired, state), desired)
+    if not (consent.dry_run or generation.pending):
         refuse_invalid_leaves(desired, state)
 
     def run(session: Session) -> None:
-        nonlocal desired, todo
-        if held.pending:
+        nonlocal desired, planned
+        if generation.pending:
             desired = apply.signed(session, desired)
-            todo = plan(desired, state)
+            planned = plan(desired, state)
             refuse_invalid_leaves(desired, state)
-        apply.execute(session, desired, state, todo)
+        apply.execute(session, desired, state, planned)
 
-    if not todo or not carry_out(session, consent, todo, state, run, canary=False):
-        return todo
+    if not planned or not carry_out(session, consent, planned, state, run, canary=False):
+        return planned
     if left := plan(desired, apply.observe(session, desired)):
         raise Failed("the CA was replaced, but some steps are still left", "run the task again", left.by_host)
-    done = session.certs.held()
-    if done and done.rotation and not state.unreachable:
-        session.certs.save(rotation.advanced(done))
-    return todo
+    saved = session.certs.held()
+    if saved and saved.rotation and not state.unreachable:
+        session.certs.save(rotation.advanced(saved))
+    return planned
 
 
 def interrupted(desired: DesiredState, state: ClusterState) -> bool:
-    """Whether such a replacement was interrupted: only the new CA is wanted, and there is no quorum without it."""
+    """Whether the replacement of an expired CA was interrupted.
+
+    Then only the new CA is wanted, members still run with the old one, and there is no quorum.
+    """
     under_way = desired.generation.rotation
-    last = under_way is not None and under_way.state is State.TRUST_NEW
-    return last and not state.has_quorum and bool(running_with_other_cas(desired, state))
+    in_last_state = under_way is not None and under_way.state is State.TRUST_NEW
+    return in_last_state and not state.has_quorum and bool(running_with_other_cas(desired, state))
 
 
 def plan(desired: DesiredState, state: ClusterState) -> Plan:
@@ -84,19 +87,21 @@ def plan(desired: DesiredState, state: ClusterState) -> Plan:
         name: desired.spec(desired.cluster.node(name), host, formed=True)
         for name, host in state.hosts.items()
     }
-    write = [step for name, spec in specs.items() for step in files(spec, state.hosts[name], ["the new CAs"])]
-    begin: list[Step] = []
+    writes = [
+        step for name, spec in specs.items() for step in files(spec, state.hosts[name], ["the new CAs"])
+    ]
+    starts: list[Step] = []
     for name, spec in specs.items():
         host = state.hosts[name]
         if not host.unit.running:
-            begin.append(StartEtcd(name))
+            starts.append(StartEtcd(name))
         elif stale(spec, host.unit):
-            begin.append(RestartEtcd(name))
+            starts.append(RestartEtcd(name))
     stages = (
-        Stage("Write files", tuple(write)),
+        Stage("Write files", tuple(writes)),
         Stage(
             "Restart all members together",
-            tuple(begin),
+            tuple(starts),
             gate=permit(
                 *(Intent(Act.RESTART, name) for name in state.hosts),
                 accepted=(Risk.OUTAGE,),
@@ -106,14 +111,14 @@ def plan(desired: DesiredState, state: ClusterState) -> Plan:
             deadline=RESTART_DEADLINE,
         ),
     )
-    kept = [SECRETS_STAY] if desired.generation.shared else []
+    secrets_note = [SECRETS_STAY] if desired.generation.shared else []
     return Plan(
         f"replace the expired CA of {desired.cluster.name}",
         tuple(stage for stage in stages if stage.steps),
         (
             *desired.generation.news,
             COST,
-            *kept,
+            *secrets_note,
             *(_left_out(name, why) for name, why in state.unreachable.items()),
         ),
         left_out=tuple(state.unreachable),

@@ -15,13 +15,15 @@ from .application_files import OPERATOR, deliver
 from .issue import Issuance, issue, load_existing
 
 
-def export(cluster: ClusterSpec, asked: IssueOptions, now: datetime, keys: Keyring | None = None) -> Issuance:
-    """Write the newest certificate of `asked.name` that members accept, into `asked.out`."""
-    name = asked.name or OPERATOR
-    out = asked.out
+def export(
+    cluster: ClusterSpec, options: IssueOptions, now: datetime, keys: Keyring | None = None
+) -> Issuance:
+    """Write the newest certificate of `options.name` that members accept, into `options.out`."""
+    name = options.name or OPERATOR
+    out = options.out
     if not out:
         raise UsageError("--out is missing: give the folder for the files", "for example --out ./client")
-    held = load_existing(cluster, keys)
+    generation = load_existing(cluster, keys)
     root = Store.beside(cluster).root
     register = issued.issued(root)
     known = list(dict.fromkeys(one.name for one in register))
@@ -31,28 +33,31 @@ def export(cluster: ClusterSpec, asked: IssueOptions, now: datetime, keys: Keyri
             "issue one with `certs.issue --name NAME --out FOLDER`",
         )
     clients = [one for one in issued.named(register, name) if "client" in one.leaf.usages]
-    found = next((one for one in reversed(clients) if one.accepted(held, now)), None)
-    old = found and not held.authorities.client.signed(found.leaf.certificate, found.leaf.carried)
-    if name == OPERATOR and (found is None or old):
+    entry = next((one for one in reversed(clients) if one.accepted(generation, now)), None)
+    from_old_ca = entry and not generation.authorities.client.signed(
+        entry.leaf.certificate, entry.leaf.carried
+    )
+    if name == OPERATOR and (entry is None or from_old_ca):
         return issue(cluster, IssueOptions(OPERATOR, out=out), now, keys)
-    if found is None:
+    if entry is None:
         raise Refused(
             f"{name} has no certificate that members accept: each one is expired, revoked, "
             "from a replaced CA, or not a client certificate",
             f"issue a new one with `{issued.named(register, name)[-1].reissue_command()}`",
         )
-    given = bundle(out, root, found, with_key=found.key_pem is not None)
-    notes = [*deliver(Store.beside(cluster), given, found, held.ca_bundle)]
-    again = found.reissue_command(str(given.folder))
-    notes += [] if found.key_pem else ["no key was written: only the certificate's owner has it"]
-    if old:
+    destination = bundle(out, root, entry, with_key=entry.key_pem is not None)
+    notes = [*deliver(Store.beside(cluster), destination, entry, generation.ca_bundle)]
+    reissue = entry.reissue_command(str(destination.folder))
+    if not entry.key_pem:
+        notes.append("no key was written: only the certificate's owner has it")
+    if from_old_ca:
         notes.append(
-            f"the CA {found.leaf.issuer!r} is being replaced: `{again}` issues a certificate from the new CA"
+            f"the CA {entry.leaf.issuer!r} is being replaced: `{reissue}` issues a certificate from the new CA"
         )
-    if KINDS[found.kind].nameless and found.leaf.subject:
+    if KINDS[entry.kind].nameless and entry.leaf.subject:
         notes.append(
-            f"this certificate has the common name {found.leaf.subject!r}, "
+            f"this certificate has the common name {entry.leaf.subject!r}, "
             "so etcd's JSON gateway refuses it after `auth enable`; "
-            f"`{again}` issues one without a common name"
+            f"`{reissue}` issues one without a common name"
         )
-    return Issuance(found, root / issued.FOLDER / found.number, given, tuple(notes))
+    return Issuance(entry, root / issued.FOLDER / entry.number, destination, tuple(notes))

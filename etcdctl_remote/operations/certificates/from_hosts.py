@@ -44,7 +44,7 @@ UNKNOWN = (
 
 @dataclass(frozen=True)
 class Recovered:
-    """What was done."""
+    """The result of a restore from the hosts."""
 
     done: str = ""
     """Empty: there was nothing to do."""
@@ -60,15 +60,15 @@ def restore_from_hosts(session: Session, now: datetime) -> Recovered:
         cluster.paths.identity,
         *(f"{cluster.paths.certificates}/{name}" for name in shared_secrets.TITLES),
     )
-    seen = session.observe({node.name: paths for node in cluster.nodes})
+    state = session.observe({node.name: paths for node in cluster.nodes})
     hosts = {
-        name: host for name, host in seen.hosts.items() if has_our_name(cluster, host) and host.installed
+        name: host for name, host in state.hosts.items() if has_our_name(cluster, host) and host.installed
     }
-    token = _token(session, hosts)
+    token = _require_one_token(session, hosts)
     old = _signing_store(session, token)
     if old and not session.access.behind:
-        return _with_shared_secrets(session, replace(seen, hosts=hosts))
-    files, without = _read(session, hosts)
+        return _restore_shared_secrets(session, replace(state, hosts=hosts))
+    files, unread = _read(session, hosts)
     generation = from_nodes.generation_of(cluster, token, files)
     with staged(store) as restored:
         if old and (same_cas := from_nodes.with_keys_of(old, generation)):
@@ -81,12 +81,12 @@ def restore_from_hosts(session: Session, now: datetime) -> Recovered:
             restored.save(generation)
         if (last := session.records.last) and last.store:
             history.extend(restored.root, [last.store.stamp], [last.shared.name] if last.shared else [])
-        done = swap_in(store, restored.root, now)
-    session.certs.remember(generation, seen)
-    return Recovered(
-        f"{done} (certificates read from {' '.join(files)})",
-        (*_notes(cluster, generation, files, {**seen.unreachable, **without}), *([UNKNOWN] if old else [])),
-    )
+        summary = swap_in(store, restored.root, now)
+    session.certs.remember(generation, state)
+    notes = _notes(cluster, generation, files, {**state.unreachable, **unread})
+    if old:
+        notes.append(UNKNOWN)
+    return Recovered(f"{summary} (certificates read from {' '.join(files)})", tuple(notes))
 
 
 def _update_copy(session: Session, copy: Store, generation: Generation, now: datetime) -> None:
@@ -94,50 +94,52 @@ def _update_copy(session: Session, copy: Store, generation: Generation, now: dat
     cluster = session.cluster
     behind = session.access.behind
     if history.CLIENTS in behind or None in behind.values():
-        # Not in the copy: requests to an external CA must outlast this run.
+        # Issue in the real store, not in the copy: requests to an external CA must outlast this run.
         client_certificates.issue(session.certs.store(), cluster, generation, cluster.clients, now)
     stale = (passwords.FILE, passwords.SEALED) if history.PASSWORDS in behind else ()
     files = {
-        name: each
-        for name, each in tree(session.certs.store().root).items()
+        name: content
+        for name, content in tree(session.certs.store().root).items()
         if name not in (*stale, history.FILE)
     }
     write(StoreArchive(cluster.name, files), copy.root)
     copy.save(generation)
 
 
-def _with_shared_secrets(session: Session, seen: ClusterState) -> Recovered:
-    """Add the secrets for etcd's auth to a store that is older than they are."""
-    held = lost_certificates.require_certificates(session)
-    if not other_secrets(session.cluster, held, seen):
+def _restore_shared_secrets(session: Session, state: ClusterState) -> Recovered:
+    """Add the nodes' secrets for etcd's auth to a store that lacks them or has older ones."""
+    generation = lost_certificates.require_certificates(session)
+    if not other_secrets(session.cluster, generation, state):
         return Recovered()
-    shared = read_generation(session, seen.hosts).shared
+    shared = read_generation(session, state.hosts).shared
     session.certs.save(
-        replace(held, shared={**held.shared, **shared}, issued=("the nodes' secrets for etcd's auth",))
+        replace(
+            generation, shared={**generation.shared, **shared}, issued=("the nodes' secrets for etcd's auth",)
+        )
     )
     return Recovered(f"{session.certs.store().root} now has the nodes' secrets for etcd's auth")
 
 
 def read_generation(session: Session, hosts: Mapping[str, HostState]) -> Generation:
     """Rebuild the certificates in memory, from all of these hosts."""
-    token = _token(session, hosts)
-    files, without = _read(session, hosts)
-    if without:
+    token = _require_one_token(session, hosts)
+    files, unread = _read(session, hosts)
+    if unread:
         raise Failed(
-            "the certificates cannot be read from every host", "fix that, then run the task again", without
+            "the certificates cannot be read from every host", "fix that, then run the task again", unread
         )
     return from_nodes.generation_of(session.cluster, token, files)
 
 
 def refuse_logged_output(host: Host) -> None:
     """Refuse to read private keys on a host where sudo logs what commands print."""
-    kept = recording(host.run(LOOK).text.splitlines())
-    if kept and kept.printed:
-        said = "sudo logs the output of commands on this host, so the private keys would end up in its log"
-        raise Refused(f"{host.name}: {said}", kept.fix)
+    sudo_log = recording(host.run(LOOK).text.splitlines())
+    if sudo_log and sudo_log.printed:
+        problem = "sudo logs the output of commands on this host, so the private keys would end up in its log"
+        raise Refused(f"{host.name}: {problem}", sudo_log.fix)
 
 
-def _token(session: Session, hosts: Mapping[str, HostState]) -> str:
+def _require_one_token(session: Session, hosts: Mapping[str, HostState]) -> str:
     """Return the token on which all hosts of this cluster agree."""
     tokens = {name: token for name, host in hosts.items() if (token := host.token)}
     if not tokens:
@@ -157,8 +159,12 @@ def _token(session: Session, hosts: Mapping[str, HostState]) -> str:
 
 def _signing_store(session: Session, token: str) -> Generation | None:
     """Return the store's certificates if they are this very cluster's, and it can sign new ones."""
-    held = session.certs.readable()
-    return held if held and held.token == token and not held.authorities.client.key_lost else None
+    generation = session.certs.readable()
+    return (
+        generation
+        if generation and generation.token == token and not generation.authorities.client.key_lost
+        else None
+    )
 
 
 def _read(session: Session, hosts: Mapping[str, HostState]) -> tuple[Mapping[str, Files], Mapping[str, str]]:
@@ -170,14 +176,16 @@ def _read(session: Session, hosts: Mapping[str, HostState]) -> tuple[Mapping[str
         place = (config.paths if config else Layout(config="")).certificates
         about = f"read the certificates in {place}"
         command = Command(scripts.load("observe/read_files"), (place, *NAMES), about=about, writes=False)
-        files = _parsed(host.name, host.run(command).text)
+        files = _parse_files(host.name, host.run(command).text)
         from_nodes.refuse_unreadable(host.name, files)
         return files
 
-    found = session.fleet.spread({name: session.fleet.hosts[name] for name in hosts}, ask)
-    failures = {name: each for name, each in found.items() if isinstance(each, Exception)}
-    files = {name: each for name, each in found.items() if not isinstance(each, Exception)}
-    reasons = {name: _with_hint(name, each) for name, each in failures.items() if isinstance(each, Problem)}
+    answers = session.fleet.spread({name: session.fleet.hosts[name] for name in hosts}, ask)
+    failures = {name: answer for name, answer in answers.items() if isinstance(answer, Exception)}
+    files = {name: answer for name, answer in answers.items() if not isinstance(answer, Exception)}
+    reasons = {
+        name: _with_hint(name, answer) for name, answer in failures.items() if isinstance(answer, Problem)
+    }
     if not files or len(reasons) < len(failures):
         raise gather(failures, "read certificates")
     return files, reasons
@@ -187,7 +195,7 @@ def _with_hint(name: str, problem: Problem) -> str:
     return bare(name, problem) + (f" ({problem.hint})" if problem.hint else "")
 
 
-def _parsed(node: str, text: str) -> Files:
+def _parse_files(node: str, text: str) -> Files:
     try:
         lines = (line.partition("|") for line in text.splitlines())
         return {name: base64.b64decode(coded, validate=True) for name, _, coded in lines if name in NAMES}
@@ -198,18 +206,18 @@ def _parsed(node: str, text: str) -> Files:
 
 
 def _notes(
-    cluster: ClusterSpec, held: Generation, files: Mapping[str, Files], without: Mapping[str, str]
+    cluster: ClusterSpec, generation: Generation, files: Mapping[str, Files], unread: Mapping[str, str]
 ) -> list[str]:
     other = f"it does not identify itself as a node of {cluster.name}"
     left = [node.name for node in cluster.nodes if node.name not in files]
-    notes = [f"{name} was left out: {without.get(name, other)}" for name in left]
+    notes = [f"{name} was left out: {unread.get(name, other)}" for name in left]
     notes += [
         f"the CA {name!r} was left out: among {', '.join(files)}, "
         f"it is trusted only by {', '.join(holders)}. "
         "The next `deploy` removes it there"
         for name, holders in from_nodes.minority_cas(files).items()
     ]
-    if held.authorities.client.key_lost:
+    if generation.authorities.client.key_lost:
         notes += [
             "the existing certificates keep working, but the CA keys are lost, "
             "so no new certificate can be signed. "

@@ -37,7 +37,7 @@ class Imports:
     client: str = ""
     peer: str = ""
     passphrase: Passphrase = field(default_factory=Passphrase)
-    """For their keys, if those are encrypted."""
+    """The passphrase for imported keys that are encrypted."""
 
 
 @dataclass(frozen=True)
@@ -79,15 +79,20 @@ def certs_init(cluster: ClusterSpec, store: Store, imports: Imports, *, dry_run:
     _refuse_conflicting_flags(cluster, imports)
     now = datetime.now(UTC)
     wanted, warnings = imported(cluster, imports, now)
-    if held := store.load():
-        _refuse_other(cluster, held, wanted)
-        return InitResult(tuple(_resealed(cluster, store, dry_run=dry_run)), warnings, held.authorities)
-    made = new_authorities(cluster, now)
-    authorities = Authorities(wanted.get("client", made.client), wanted.get("peer", made.own_peer))
-    done = tuple(_line(cluster, name, ca, taken=name in wanted) for name, ca in authorities.distinct.items())
+    if generation := store.load():
+        _refuse_other(cluster, generation, wanted)
+        return InitResult(
+            tuple(_reseal_keys(cluster, store, dry_run=dry_run)), warnings, generation.authorities
+        )
+    created = new_authorities(cluster, now)
+    authorities = Authorities(wanted.get("client", created.client), wanted.get("peer", created.own_peer))
+    done = tuple(
+        _describe_ca(cluster, name, ca, is_imported=name in wanted)
+        for name, ca in authorities.distinct.items()
+    )
     if not dry_run:
-        begun = replace(from_cas(authorities), issued=done, new_authorities=True, seen=seen(store.root))
-        store.save(begun)
+        first = replace(from_cas(authorities), issued=done, new_authorities=True, seen=seen(store.root))
+        store.save(first)
     return InitResult(done, warnings, authorities)
 
 
@@ -113,26 +118,30 @@ def imported(
         "peer": (imports.peer, "--import-peer"),
     }
     files = {name: importing.pair(text, flag) for name, (text, flag) in given.items() if text}
-    found = {
+    candidates = {
         name: importing.candidate(
             *paths, importing.Use(_profiles(cluster, name), now, imports.passphrase.of_each)
         )
         for name, paths in files.items()
     }
-    wrong = [line for each in found.values() for line in each.wrong]
-    keys = [each.authority.parsed.public_key() for each in found.values() if each.authority]
+    problems = [line for candidate in candidates.values() for line in candidate.wrong]
+    keys = [
+        candidate.authority.parsed.public_key() for candidate in candidates.values() if candidate.authority
+    ]
     if len(keys) == 2 and keys[0] == keys[1]:
-        wrong.append(
+        problems.append(
             "both CAs have the same key, so a client certificate could be used as a peer certificate; "
             "to share one CA, set `peer_ca: same`"
         )
-    if wrong:
+    if problems:
         raise UsageError(
-            "\n".join(("this CA cannot be used; nothing was changed:", *(f"  {line}" for line in wrong))),
+            "\n".join(("this CA cannot be used; nothing was changed:", *(f"  {line}" for line in problems))),
             "fix these problems, or leave out --import so that `certs.init` creates a CA",
         )
-    warnings = tuple(line for each in found.values() for line in each.warnings)
-    return {name: each.authority for name, each in found.items() if each.authority}, warnings
+    warnings = tuple(line for candidate in candidates.values() for line in candidate.warnings)
+    return {
+        name: candidate.authority for name, candidate in candidates.items() if candidate.authority
+    }, warnings
 
 
 def _profiles(cluster: ClusterSpec, name: str) -> list[Profile]:
@@ -147,31 +156,36 @@ def _profiles(cluster: ClusterSpec, name: str) -> list[Profile]:
     ]
 
 
-def _refuse_other(cluster: ClusterSpec, held: Generation, wanted: Mapping[Port, Authority]) -> None:
-    has = held.authorities.by_port
-    if other := [name for name, ca in wanted.items() if has[name].certificate != ca.certificate]:
+def _refuse_other(cluster: ClusterSpec, generation: Generation, wanted: Mapping[Port, Authority]) -> None:
+    stored = generation.authorities.by_port
+    if other := [name for name, ca in wanted.items() if stored[name].certificate != ca.certificate]:
         raise Refused(
-            f"certs/{cluster.name} already has the CA {has[other[0]].common_name!r}; nothing was changed",
+            f"certs/{cluster.name} already has the CA {stored[other[0]].common_name!r}; nothing was changed",
             "to replace the CA, run `rotate-certs --ca`; for a different cluster, use another name",
         )
 
 
-def _resealed(cluster: ClusterSpec, store: Store, *, dry_run: bool) -> list[str]:
+def _reseal_keys(cluster: ClusterSpec, store: Store, *, dry_run: bool) -> list[str]:
     """Encrypt or decrypt the CA keys that are not protected as the inventory says."""
-    found = wrongly_protected(store)
+    paths = wrongly_protected(store)
     copies = plain_copies(store)
-    if (found or copies) and not dry_run:
-        reseal(store, found)
+    if (paths or copies) and not dry_run:
+        reseal(store, paths)
     how = PROTECTION[cluster.pki.ca_key.protect]
-    names = [path.relative_to(store.root) for path in found]
+    names = [path.relative_to(store.root) for path in paths]
     names += [path.relative_to(store.root.parent) for path in copies]
     return [f"{name}: the key is now {how}" for name in names]
 
 
-def _line(cluster: ClusterSpec, name: str, ca: Authority, *, taken: bool) -> str:
-    verb = "imported" if taken else ("external" if ca.outside else "created")
+def _describe_ca(cluster: ClusterSpec, name: str, ca: Authority, *, is_imported: bool) -> str:
+    if is_imported:
+        origin = "imported"
+    elif ca.outside:
+        origin = "external"
+    else:
+        origin = "created"
     whose = "clients and servers" if name == "client" else "peers"
     if cluster.pki.peer_ca == "same":
         whose = "clients, servers and peers"
-    kept = "" if ca.outside else f"; its key is {PROTECTION[cluster.pki.ca_key.protect]}"
-    return f"CA {ca.common_name!r} for {whose} ({verb}, valid until {ca.not_after:%Y-%m-%d}{kept})"
+    protection = "" if ca.outside else f"; its key is {PROTECTION[cluster.pki.ca_key.protect]}"
+    return f"CA {ca.common_name!r} for {whose} ({origin}, valid until {ca.not_after:%Y-%m-%d}{protection})"

@@ -5,7 +5,7 @@ register, with its key if that was created here. So its holder is known when a C
 has to be revoked. Dangers, and what is done about them:
 
 - After `auth enable`, etcd uses a client's common name as its user name: a note warns about `root`.
-- A request can ask for anything: only its key is used (see `pki.incoming_csr`).
+- A request can ask for anything: only its key is used (see `pki.clients.incoming_csr`).
 - An unrelated file is overwritten: refused, before anything is signed.
 """
 
@@ -48,85 +48,107 @@ class Issuance:
     """Whether etcd's auth is on; None if no member was asked, or none responded."""
 
 
-def issue(cluster: ClusterSpec, asked: IssueOptions, now: datetime, keys: Keyring | None = None) -> Issuance:
-    """Check everything, have it signed, enter it in the register, and write the files that were asked for."""
-    wanted = application(cluster, asked)
-    out = asked.out
-    csr = asked.csr
-    key = incoming_csr.requested_key(_read(csr), csr, wanted.profile.usages) if csr else None
-    held = load_existing(cluster, keys)
+def issue(
+    cluster: ClusterSpec, options: IssueOptions, now: datetime, keys: Keyring | None = None
+) -> Issuance:
+    """Check the options, have a certificate signed, enter it in the register, and write the requested files."""
+    app = application(cluster, options)
+    out = options.out
+    csr = options.csr
+    key = incoming_csr.requested_key(_read(csr), csr, app.profile.usages) if csr else None
+    generation = load_existing(cluster, keys)
     store = Store.beside(cluster, keys)
-    refuse_other_signer(held, cluster)
-    signer = held.authorities.client
+    refuse_other_signer(generation, cluster)
+    signer = generation.authorities.client
     if key and signer.outside:
-        _refuse_elsewhere(wanted, signer, csr)
-    given = bundle(out, store.root, wanted, with_key=key is None) if out else None
-    signed = signer.certify(wanted.profile, key, now) if key else _signed(store, cluster, wanted, signer, now)
-    one = _entry(wanted, held, signed)
-    number = store.append(issued.entry_files(one))
-    if one.credential:
-        store.tidy(cluster, [one.credential])
-    said = deliver(store, given, one, held.ca_bundle) if given else ()
-    kept = store.root / issued.FOLDER / number
-    return Issuance(replace(one, number=number), kept, given, (*_notes(wanted, one, held, now), *said))
+        _refuse_csr_for_external_ca(app, signer, csr)
+    destination = bundle(out, store.root, app, with_key=key is None) if out else None
+    signed = signer.certify(app.profile, key, now) if key else _sign(store, cluster, app, signer, now)
+    entry = _entry(app, generation, signed)
+    number = store.append(issued.entry_files(entry))
+    if entry.credential:
+        store.tidy(cluster, [entry.credential])
+    file_notes = deliver(store, destination, entry, generation.ca_bundle) if destination else ()
+    in_store = store.root / issued.FOLDER / number
+    return Issuance(
+        replace(entry, number=number),
+        in_store,
+        destination,
+        (*_notes(app, entry, generation, now), *file_notes),
+    )
 
 
-def _signed(
-    store: Store, cluster: ClusterSpec, wanted: Application, signer: Authority, now: datetime
+def _sign(
+    store: Store, cluster: ClusterSpec, app: Application, signer: Authority, now: datetime
 ) -> Credential:
     """Sign with the CA's key, decrypted if necessary, or have the external CA sign."""
     if not signer.outside:
-        return signer.issue(wanted.profile, now)
-    request = Request(wanted.name, "application", wanted.profile, signer)
-    store.tidy(cluster, [one.credential for one in issued.issued(store.root) if one.credential])
+        return signer.issue(app.profile, now)
+    request = Request(app.name, "application", app.profile, signer)
+    store.tidy(cluster, [entry.credential for entry in issued.issued(store.root) if entry.credential])
     return store.requested(cluster, [request], now)[request.label]
 
 
-def _refuse_elsewhere(wanted: Application, signer: Authority, csr: str) -> None:
+def _refuse_csr_for_external_ca(app: Application, signer: Authority, csr: str) -> None:
     """Refuse `--csr` with an external CA: the request would then decide the certificate's content."""
     raise Refused(
         f"{csr} cannot be signed here: {signer.common_name!r} is an external CA (`pki.external`); "
         "nothing was changed",
         "send the request directly to that CA, "
-        f"and ask for {describe_subject(wanted.profile.common_name)} and the usages "
-        f"{', '.join(f'{usage}Auth' for usage in wanted.profile.usages)}; members accept what that CA signs. "
+        f"and ask for {describe_subject(app.profile.common_name)} and the usages "
+        f"{', '.join(f'{usage}Auth' for usage in app.profile.usages)}; members accept what that CA signs. "
         "Or leave out --csr to create the key here and have that CA sign a new request",
     )
 
 
 def load_existing(cluster: ClusterSpec, keys: Keyring | None = None) -> Generation:
     """Read the certificate store; never create a CA as a side effect."""
-    held = lost_certificates.required(cluster, Store.beside(cluster, keys).load())
-    refuse_other_nodes(held, cluster, "if the addresses of the hosts have changed, run `readdress` first")
-    return held
+    generation = lost_certificates.required(cluster, Store.beside(cluster, keys).load())
+    refuse_other_nodes(
+        generation, cluster, "if the addresses of the hosts have changed, run `readdress` first"
+    )
+    return generation
 
 
-def _entry(wanted: Application, held: Generation, made: Credential | bytes) -> Issued:
-    pem, key = (made, None) if isinstance(made, bytes) else (made.certificate_pem, made.key_pem)
-    leaf = read_leaf(pem, key)
-    return Issued("", wanted.name, wanted.kind, held.authorities.place, pem, key, leaf, wanted.days)
+def _entry(app: Application, generation: Generation, signed: Credential | bytes) -> Issued:
+    pem = signed if isinstance(signed, bytes) else signed.certificate_pem
+    key = None if isinstance(signed, bytes) else signed.key_pem
+    return Issued(
+        number="",
+        name=app.name,
+        kind=app.kind,
+        authority=generation.authorities.place,
+        certificate_pem=pem,
+        key_pem=key,
+        leaf=read_leaf(pem, key),
+        days=app.days,
+    )
 
 
-def _notes(wanted: Application, one: Issued, held: Generation, now: datetime) -> tuple[str, ...]:
-    said = []
-    signer = held.authorities.client
-    if held.rotation and held.rotation.state is State.TRUST_BOTH and "client" in rotation.under_way(held):
-        said.append(
+def _notes(app: Application, entry: Issued, generation: Generation, now: datetime) -> tuple[str, ...]:
+    notes = []
+    signer = generation.authorities.client
+    if (
+        generation.rotation
+        and generation.rotation.state is State.TRUST_BOTH
+        and "client" in rotation.under_way(generation)
+    ):
+        notes.append(
             f"this certificate is from the CA {signer.common_name!r}, which is being replaced. "
             "Members will refuse it once `rotate-certs --ca` reaches its last state, "
             "so issue it again after state 2"
         )
-    if wanted.profile.common_name == "root":
-        said.append(
+    if app.profile.common_name == "root":
+        notes.append(
             "after `auth enable`, etcd uses the common name as the user name, "
             "so this key gives root access to etcd"
         )
-    asked = now + timedelta(days=wanted.profile.days)
-    if one.leaf.not_after >= signer.not_after and asked > signer.not_after:
-        said.append(f"valid only until {one.leaf.not_after:%Y-%m-%d}, when its CA expires")
-    elif signer.outside and one.leaf.not_after < asked - timedelta(days=1):
-        said.append(f"{one.leaf.issuer!r} made it valid only until {one.leaf.not_after:%Y-%m-%d}")
-    return tuple(said)
+    requested_end = now + timedelta(days=app.profile.days)
+    if entry.leaf.not_after >= signer.not_after and requested_end > signer.not_after:
+        notes.append(f"valid only until {entry.leaf.not_after:%Y-%m-%d}, when its CA expires")
+    elif signer.outside and entry.leaf.not_after < requested_end - timedelta(days=1):
+        notes.append(f"{entry.leaf.issuer!r} made it valid only until {entry.leaf.not_after:%Y-%m-%d}")
+    return tuple(notes)
 
 
 def _read(path: str) -> bytes:

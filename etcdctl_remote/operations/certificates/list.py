@@ -29,33 +29,44 @@ def certs(session: Session, within: timedelta | None = None) -> CertReport:
         return _of_attached(session, within)
     cluster = session.cluster
     pki = session.cluster.pki
-    held, damaged = _held(session)
-    applications, unreadable = _applications(session, held)
-    answers = session.fleet.spread(session.fleet.hosts, lambda host: look(cluster, held, host))
+    generation, damaged = _read_store(session)
+    applications, unreadable = _read_register(session, generation)
+    answers = session.fleet.spread(session.fleet.hosts, lambda host: look(cluster, generation, host))
     nodes, silent = answered(answers, "read certificates")
     problems = {**session.unreachable, **silent}
     unreachable = {name: bare(name, problem) for name, problem in problems.items()}
     hints = {name: problem.hint for name, problem in problems.items() if problem.hint}
-    survey = Survey(cluster, held, nodes, unreachable, datetime.now(UTC), within, applications, hints)
+    survey = Survey(
+        cluster,
+        generation,
+        nodes,
+        unreachable,
+        now=datetime.now(UTC),
+        within=within,
+        applications=applications,
+        hints=hints,
+    )
     return CertReport(
         cluster.name,
-        survey.now,
-        (*judge(survey), *report.rows(session, survey)),
-        (*_notes(session, held, damaged, unreadable), *departed(session)),
-        unreachable,
-        damaged or unreadable,
+        taken=survey.now,
+        rows=(*judge(survey), *report.rows(session, survey)),
+        notes=(*_notes(session, generation, damaged, unreadable), *departed(session)),
+        unreachable=unreachable,
+        damaged=damaged or unreadable,
         leaf_days=0 if pki.external else pki.leaf_days,
         ca_days=0 if pki.external else pki.ca_days,
     )
 
 
 def _of_attached(session: Session, within: timedelta | None) -> CertReport:
-    """There is no store to compare them with."""
+    """Report the certificates of an attached cluster, which has no store to compare them with."""
     nodes, silent = answered(
         session.fleet.spread(session.fleet.hosts, session.observer.certificates_of), "read certificates"
     )
     unreachable = {name: bare(name, problem) for name, problem in {**session.unreachable, **silent}.items()}
-    survey = Survey(session.cluster, None, nodes, unreachable, datetime.now(UTC), within)
+    survey = Survey(
+        session.cluster, held=None, nodes=nodes, unreachable=unreachable, now=datetime.now(UTC), within=within
+    )
     rows = tuple(attached.rows(survey))
     notes = _former_addresses(session, nodes)
     return CertReport(session.cluster.name, survey.now, rows, notes, unreachable, from_store=False)
@@ -69,16 +80,16 @@ def _former_addresses(session: Session, nodes: Mapping[str, NodeCertificates]) -
     return tuple(f"to fix after the certificates below: {fault.advice}" for fault in faults)
 
 
-def _applications(session: Session, held: Generation | None) -> tuple[tuple[Issued, ...], str]:
+def _read_register(session: Session, generation: Generation | None) -> tuple[tuple[Issued, ...], str]:
     """Read the certificates of applications; or say why the register cannot be read."""
     try:
-        revoked = held.revocations.serials if held else ()
+        revoked = generation.revocations.serials if generation else ()
         return for_listing(session.certs.store().root, revoked, datetime.now(UTC)), ""
     except Problem as problem:
         return (), f"{problem.message}: {problem.hint}" if problem.hint else problem.message
 
 
-def _held(session: Session) -> tuple[Generation | None, str]:
+def _read_store(session: Session) -> tuple[Generation | None, str]:
     """Read the store. A damaged one is returned as a reason, so that the nodes are still shown."""
     try:
         return session.certs.held(), ""
@@ -86,12 +97,12 @@ def _held(session: Session) -> tuple[Generation | None, str]:
         return None, f"{problem.message}: {problem.hint}" if problem.hint else problem.message
 
 
-def _notes(session: Session, held: Generation | None, damaged: str, unreadable: str) -> Iterator[str]:
+def _notes(session: Session, generation: Generation | None, damaged: str, unreadable: str) -> Iterator[str]:
     if damaged:
         yield f"the certificate store cannot be read, so the nodes are not compared with it: {damaged}"
-    elif held is None:
+    elif generation is None:
         yield f"there is no certs/{session.cluster.name} next to the inventory, so the nodes are not compared with it"
     else:
-        yield from (*waits(held), *protection_warnings(session.certs.store()))
+        yield from (*waits(generation), *protection_warnings(session.certs.store()))
     if unreadable:
         yield f"the register of applications cannot be read: {unreadable}"

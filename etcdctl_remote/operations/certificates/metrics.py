@@ -20,7 +20,7 @@ _HELP = {
 
 
 def write(path: Path, report: CertReport) -> None:
-    """Replace the file."""
+    """Replace the textfile at `path` with the report's metrics."""
     prometheus.write(path, exposition(report))
 
 
@@ -35,12 +35,12 @@ def _samples(report: CertReport) -> Iterator[Sample]:
             continue
         kind = "ca" if row.authority else "certificate"
         if row.leaf:
-            named = {**_where(row), "subject": row.leaf.subject, "serial": row.leaf.serial}
+            named = {**_labels(row), "subject": row.leaf.subject, "serial": row.leaf.serial}
             yield f"{kind}_not_after_timestamp_seconds", named, row.leaf.not_after.timestamp()
-        yield f"{kind}_ok", _where(row), float(row.verdict in MILD)
+        yield f"{kind}_ok", _labels(row), float(row.verdict in MILD)
     yield "certs_last_run_timestamp_seconds", {}, report.taken.timestamp()
     yield "certs_unreachable_hosts", {}, len(report.unreachable)
 
 
-def _where(row: Row) -> dict[str, str]:
+def _labels(row: Row) -> dict[str, str]:
     return {"node": "" if row.node == "-" else row.node, "role": row.role, "place": row.place}

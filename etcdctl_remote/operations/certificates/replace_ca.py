@@ -58,7 +58,7 @@ ONLY_FINISHED = (
 
 @dataclass(frozen=True)
 class CaRequest:
-    """What is asked for."""
+    """Which CAs to replace, and where to pause."""
 
     which: Collection[Which] = rotation.BOTH
     pause: Pause = ""
@@ -69,82 +69,82 @@ class CaRequest:
 def replace_ca(session: Session, consent: Consent, task: CaRequest) -> Plan:
     """Replace the CAs, or continue where an earlier run stopped; return all that was planned."""
     cluster = resolved(session.cluster)
-    held = require_certificates(session)
-    clock = datetime.now(UTC)
-    _refuse_which(cluster, held, task.which)
-    if task.fresh and held.rotation:
+    stored = require_certificates(session)
+    now = datetime.now(UTC)
+    _refuse_which(cluster, stored, task.which)
+    if task.fresh and stored.rotation:
         raise Refused(
             Coded("ca-replacement-unfinished", NOT_FRESH),
             "finish it with `rotate-certs --ca`, then run `rotate-certs --ca --fresh` again",
         )
-    if rotation.expired(held.authorities, clock):
-        return expired_ca.replace_expired_ca(session, consent, held)
-    refuse_lacking(cluster, held)
+    if rotation.expired(stored.authorities, now):
+        return expired_ca.replace_expired_ca(session, consent, stored)
+    refuse_lacking(cluster, stored)
 
     desired = DesiredState(cluster, session.certs.prepare(replacing=True))
     state = apply.observe(session, desired)
     refuse_wrong_clock(state)
     if expired_ca.interrupted(desired, state):
-        return expired_ca.replace_expired_ca(session, consent, held)
-    _refuse(desired, state)
+        return expired_ca.replace_expired_ca(session, consent, stored)
+    _refuse_unready(desired, state)
 
     applications = Applications(
-        cluster.name, session.certs.store().root, clock, overruled=bool(consent.confirm)
+        cluster.name, session.certs.store().root, now, overruled=bool(consent.confirm)
     )
-    route = applications.route(_up_to(task.pause, _remaining(desired, task.which, clock)))
-    new_login = route.states[0].login != held.login
-    user = node_users.missing(session, state, route.states[0], ()) if new_login else Plan("")
-    todo = _plan(cluster, route, state)
-    todo = replace(todo, stages=(*user.stages, *todo.stages))
-    if route.states[0].shared != held.shared:
-        todo = todo.with_notes(
+    route = applications.route(_up_to(task.pause, _remaining_states(desired, task.which, now)))
+    new_login = route.states[0].login != stored.login
+    user_plan = node_users.missing(session, state, route.states[0], ()) if new_login else Plan("")
+    plan = _plan(cluster, route, state)
+    plan = replace(plan, stages=(*user_plan.stages, *plan.stages))
+    if route.states[0].shared != stored.shared:
+        plan = plan.with_notes(
             ["the members' secrets for etcd's auth are replaced too, and `--back` cannot undo that"]
         )
-    if route.waits and not todo:
+    if route.waits and not plan:
         applications.refuse_lockout(route.states[-1])
     if consent.dry_run:
-        return todo
-    reached = held
+        return plan
+    reached = stored
 
     def run(session: Session) -> None:
         nonlocal reached
-        if not (held.rotation or cluster.pki.external):
+        if not (stored.rotation or cluster.pki.external):
             session.guards.before_new_ca()
-        if user:
-            session.execute(user)
+        if user_plan:
+            session.execute(user_plan)
         reached = _enter(session, route.states[0])
         for _ in route.states[1:]:
             applications.refuse_lockout(reached)  # the register may have changed since the plan was made
-            reached = _enter(session, renewed(rotation.advanced(reached), cluster, clock))
+            reached = _enter(session, renewed(rotation.advanced(reached), cluster, now))
 
     asker = _AdvisePause(consent.asker) if route.waits else consent.asker
-    carry_out(session, replace(consent, asker=asker), todo, state, run)
+    carry_out(session, replace(consent, asker=asker), plan, state, run)
     if route.waits:
         applications.refuse_lockout(reached)
     _conclude(session, applications, reached)
-    if held.rotation and rotation.of(reached).state is State.TRUST_NEW:
+    if stored.rotation and rotation.of(reached).state is State.TRUST_NEW:
         session.ui.warn(ONLY_FINISHED)
-    return todo
+    return plan
 
 
-def _enter(session: Session, state: Generation) -> Generation:
+def _enter(session: Session, generation: Generation) -> Generation:
     """Bring the cluster to one state, with a fresh plan; return the saved state."""
-    desired = apply.signed(session, DesiredState(session.cluster, state))
-    now = apply.observe(session, desired)
-    _refuse(desired, now)
-    todo = _plan_state(desired, now)
-    apply.check_leaves(session, desired, now, todo)
-    apply.execute(session, desired, now, todo)
+    desired = apply.signed(session, DesiredState(session.cluster, generation))
+    state = apply.observe(session, desired)
+    _refuse_unready(desired, state)
+    plan = _plan_state(desired, state)
+    apply.check_leaves(session, desired, state, plan)
+    apply.execute(session, desired, state, plan)
     _verify(session, desired)
     reached = require_certificates(session)
     ca_replacement.follow(session, reached)
     return reached
 
 
-def _refuse_which(cluster: ClusterSpec, held: Generation, which: Collection[Which]) -> None:
+def _refuse_which(cluster: ClusterSpec, generation: Generation, which: Collection[Which]) -> None:
     """Refuse `--ca-only` if there is only one CA, or if a replacement of other CAs is unfinished."""
     rotation.refuse_shared(cluster, which)
-    begun = rotation.under_way(held)
+    begun = rotation.under_way(generation)
     if begun and set(which) not in (rotation.BOTH, begun):
         raise Refused(
             f"--ca-only {' '.join(sorted(which))}: "
@@ -154,7 +154,7 @@ def _refuse_which(cluster: ClusterSpec, held: Generation, which: Collection[Whic
         )
 
 
-def _refuse(desired: DesiredState, state: ClusterState) -> None:
+def _refuse_unready(desired: DesiredState, state: ClusterState) -> None:
     """Refuse a host without the wanted etcd version, all that deploy refuses, and a cluster without a quorum."""
     cluster = desired.cluster
     lacking = {
@@ -174,13 +174,15 @@ def _refuse(desired: DesiredState, state: ClusterState) -> None:
         )
 
 
-def _remaining(present: DesiredState, which: Collection[Which], clock: datetime) -> tuple[Generation, ...]:
+def _remaining_states(
+    present: DesiredState, which: Collection[Which], now: datetime
+) -> tuple[Generation, ...]:
     """List the states from the present one, or the first, to the last."""
     cluster = present.cluster
-    held = present.generation
-    states = [held if held.rotation else rotation.trust_both(held, cluster, clock, which)]
+    generation = present.generation
+    states = [generation if generation.rotation else rotation.trust_both(generation, cluster, now, which)]
     while rotation.of(states[-1]).state is not State.TRUST_NEW:
-        states.append(renewed(rotation.advanced(replace(states[-1], issued=())), cluster, clock))
+        states.append(renewed(rotation.advanced(replace(states[-1], issued=())), cluster, now))
     return tuple(states)
 
 
@@ -188,8 +190,8 @@ def _up_to(pause: Pause, states: tuple[Generation, ...]) -> tuple[Generation, ..
     """Keep the states up to a pause; UsageError if the replacement is already past it."""
     if not pause:
         return states
-    for number, state in enumerate(states, 1):
-        if PAUSES.get(rotation.of(state).state) == pause:
+    for number, generation in enumerate(states, 1):
+        if PAUSES.get(rotation.of(generation).state) == pause:
             return states[:number]
     raise UsageError(
         f"--pause-{pause}: the replacement is already past that point, in {rotation.reached(states[0])}",
@@ -199,27 +201,31 @@ def _up_to(pause: Pause, states: tuple[Generation, ...]) -> tuple[Generation, ..
 
 def _plan_state(desired: DesiredState, state: ClusterState) -> Plan:
     """Plan one state, with its name in the title of each stage."""
-    todo = planner.plan(desired, state)
+    plan = planner.plan(desired, state)
     name = rotation.reached(desired.generation).replace("state", "State", 1)
-    return replace(todo, stages=tuple(replace(each, title=f"{name}: {each.title}") for each in todo.stages))
+    return replace(
+        plan, stages=tuple(replace(stage, title=f"{name}: {stage.title}") for stage in plan.stages)
+    )
 
 
-def _plan(cluster: ClusterSpec, route: Transition, now: ClusterState) -> Plan:
+def _plan(cluster: ClusterSpec, route: Transition, state: ClusterState) -> Plan:
     """Plan all states: the first from what is seen, each further one as if those before were done."""
     stages: list[Stage] = []
     notes = [*cluster.warnings]
-    for state in route.states:
-        desired = DesiredState(cluster, state)
-        stages += _plan_state(desired, now).stages
-        notes += map(Detail, state.news)
-        now = as_deployed(desired, now)
+    for generation in route.states:
+        desired = DesiredState(cluster, generation)
+        stages += _plan_state(desired, state).stages
+        notes += map(Detail, generation.news)
+        state = as_deployed(desired, state)
     notes.append("the order of the members may change, because the leader restarts last in each state")
     last = route.states[-1]
     end = "" if rotation.of(last).state is State.TRUST_NEW else f", up to {rotation.reached(last)}"
-    todo = Plan(f"replace the CA of {cluster.name}{end}", tuple(stages), tuple(notes))
-    todo = with_unsigned(todo, DesiredState(cluster, route.states[0]), *route.states[1:])
-    others = Plan("", notes=route.notes, dangers=route.left_behind)
-    return todo.then(others).then(ca_replacement.notes(cluster, route.states[0])) if todo else todo
+    plan = Plan(f"replace the CA of {cluster.name}{end}", tuple(stages), tuple(notes))
+    plan = with_unsigned(plan, DesiredState(cluster, route.states[0]), *route.states[1:])
+    for_applications = Plan("", notes=route.notes, dangers=route.left_behind)
+    if not plan:
+        return plan
+    return plan.then(for_applications).then(ca_replacement.notes(cluster, route.states[0]))
 
 
 @dataclass(frozen=True)

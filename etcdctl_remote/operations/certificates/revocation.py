@@ -31,45 +31,45 @@ class RevokeOptions:
     """Lists to import: from the owner of the CA, or copied from a node."""
 
 
-def refuse_bad_input(source: Path, wanted: RevokeOptions) -> None:
+def refuse_bad_input(source: Path, options: RevokeOptions) -> None:
     """Refuse mistakes that can be found without contacting a host."""
     cluster = reader.load(source)
-    held = load_existing(cluster)
+    generation = load_existing(cluster)
     now = datetime.now(UTC)
-    targets = found(Store.beside(cluster).root, held, wanted, now)
-    if wanted.crl:
-        listed(held, targets, wanted, now)
+    targets = found(Store.beside(cluster).root, generation, options, now)
+    if options.crl:
+        listed(generation, targets, options, now)
     else:
-        _refuse_unsigned(held, _new(held, targets))
+        _refuse_unsigned(generation, _not_yet_revoked(generation, targets))
 
 
-def found(root: Path, held: Generation, wanted: RevokeOptions, now: datetime) -> tuple[ToRevoke, ...]:
+def found(root: Path, generation: Generation, options: RevokeOptions, now: datetime) -> tuple[ToRevoke, ...]:
     """Find what is to be revoked; UsageError if there is no such certificate, Refused if a node needs it."""
-    if bool(wanted.name) == bool(wanted.serial):
+    if bool(options.name) == bool(options.serial):
         raise UsageError(
             "give either --name or --serial", "`certs.list` shows the names; add `-o json` for the serials"
         )
     register = issued.issued(root)
-    if wanted.serial:
-        return (_by_serial(root, held, register, wanted, now),)
-    known = issued.named(register, wanted.name)
+    if options.serial:
+        return (_find_by_serial(root, generation, register, options, now),)
+    known = issued.named(register, options.name)
     if not known:
-        names = ", ".join(dict.fromkeys(one.name for one in register)) or "none"
+        names = ", ".join(dict.fromkeys(entry.name for entry in register)) or "none"
         raise UsageError(
-            f"no certificate was issued to {wanted.name!r}; known names: {names}",
+            f"no certificate was issued to {options.name!r}; known names: {names}",
             "use --serial for a certificate that is not in the register of applications; "
             "to replace a node certificate, run `rotate-certs`",
         )
-    valid = [one for one in known if one.valid(now)]
+    valid = [entry for entry in known if entry.valid(now)]
     if not valid:
-        raise _expired(known[-1])
-    return tuple(_issued(one, held, now) for one in valid)
+        raise _expired_error(known[-1])
+    return tuple(_target_of(entry, generation, now) for entry in valid)
 
 
 def listed(
-    held: Generation,
+    generation: Generation,
     targets: Sequence[ToRevoke],
-    wanted: RevokeOptions,
+    options: RevokeOptions,
     now: datetime,
     *,
     planned: bool = False,
@@ -78,44 +78,45 @@ def listed(
 
     If only `planned`, no encrypted key is decrypted: a placeholder CA signs the list.
     """
-    signers = held.authorities.by_port
-    if wanted.crl:
-        return import_lists(held, targets, wanted.crl, signers, now)
-    new = _new(held, targets)
+    signers = generation.authorities.by_port
+    if options.crl:
+        return import_lists(generation, targets, options.crl, signers, now)
+    new = _not_yet_revoked(generation, targets)
     if not new:
-        return held.revocations
-    _refuse_unsigned(held, new)
+        return generation.revocations
+    _refuse_unsigned(generation, new)
     if planned:
         signers = {
             port: ca.placeholder(now) if ca.signs_after_consent else ca for port, ca in signers.items()
         }
-    return crl.revoke(held.revocations, new, signers, now)
+    return crl.revoke(generation.revocations, new, signers, now)
 
 
 def where_listed(
-    held: Generation, targets: Sequence[ToRevoke], revocations: Revocations, wanted: RevokeOptions
+    generation: Generation, targets: Sequence[ToRevoke], revocations: Revocations, options: RevokeOptions
 ) -> tuple[ToRevoke, ...]:
     """Fill in the ports of unknown serials from the lists. A serial in an imported list counts as known."""
     entries = {entry.serial: entry for entry in revocations.entries}
-    return tuple(
-        target
-        if target.known
-        else replace(
-            target,
-            revoked=entries[target.revoked.serial],
-            known=bool(wanted.crl) or target.revoked.serial in held.revocations.serials,
-        )
-        for target in targets
-    )
+
+    def completed(target: ToRevoke) -> ToRevoke:
+        if target.known:
+            return target
+        serial = target.revoked.serial
+        known = bool(options.crl) or serial in generation.revocations.serials
+        return replace(target, revoked=entries[serial], known=known)
+
+    return tuple(map(completed, targets))
 
 
-def _new(held: Generation, targets: Sequence[ToRevoke]) -> list[Revoked]:
-    return [target.revoked for target in targets if target.revoked.serial not in held.revocations.serials]
+def _not_yet_revoked(generation: Generation, targets: Sequence[ToRevoke]) -> list[Revoked]:
+    return [
+        target.revoked for target in targets if target.revoked.serial not in generation.revocations.serials
+    ]
 
 
-def _refuse_unsigned(held: Generation, new: Sequence[Revoked]) -> None:
+def _refuse_unsigned(generation: Generation, new: Sequence[Revoked]) -> None:
     """Refuse to revoke without `--crl` if the key that would sign a list is not here."""
-    signers = held.authorities.by_port
+    signers = generation.authorities.by_port
     lacking = {port: signers[port] for one in new for port in one.ports if signers[port].key is None}
     if not lacking:
         return
@@ -129,11 +130,11 @@ def _refuse_unsigned(held: Generation, new: Sequence[Revoked]) -> None:
     )
 
 
-def _by_serial(
-    root: Path, held: Generation, register: Sequence[Issued], wanted: RevokeOptions, now: datetime
+def _find_by_serial(
+    root: Path, generation: Generation, register: Sequence[Issued], options: RevokeOptions, now: datetime
 ) -> ToRevoke:
-    serial = _hex(wanted.serial)
-    if in_use := [slot for slot, leaf in held.leaves.items() if leaf.serial == serial]:
+    serial = _parse_serial(options.serial)
+    if in_use := [slot for slot, leaf in generation.leaves.items() if leaf.serial == serial]:
         node, kind = in_use[0]
         raise Refused(
             f"{serial} is the {kind.value} certificate that {node} uses now, "
@@ -141,42 +142,48 @@ def _by_serial(
             "nothing was changed",
             f"replace it first with `rotate-certs --node {node} --force`, then revoke it",
         )
-    if serial in {f"{ca.parsed.serial_number:x}" for ca in (held.authorities.client, held.authorities.peer)}:
+    if serial in {
+        f"{ca.parsed.serial_number:x}" for ca in (generation.authorities.client, generation.authorities.peer)
+    }:
         raise Refused(
             f"{serial} is a CA and cannot be revoked; nothing was changed",
             "replace it with `rotate-certs --ca`",
         )
-    if one := next((one for one in register if one.leaf.serial == serial), None):
-        if not (one.valid(now) or wanted.crl):
-            raise _expired(one)
-        return _issued(one, held, now)
+    if entry := next((entry for entry in register if entry.leaf.serial == serial), None):
+        if not (entry.valid(now) or options.crl):
+            raise _expired_error(entry)
+        return _target_of(entry, generation, now)
     former = former_leaf(root, serial)
     if former is None:
-        return ToRevoke(
-            Revoked(serial, "", now, None, ("client", "peer")), None, accounted=False, known=False
-        )
+        unknown = Revoked(serial, name="", when=now, until=None, ports=("client", "peer"))
+        return ToRevoke(unknown, credential=None, accounted=False, known=False)
     (node, kind), credential, leaf = former
     name = f"the former {kind.value} certificate of {node}"
     return ToRevoke(
-        Revoked(serial, name, now, leaf.not_after, _ports(kind, held)), credential, accounted=False
+        Revoked(serial, name, now, leaf.not_after, _ports(kind, generation)), credential, accounted=False
     )
 
 
-def _issued(one: Issued, held: Generation, now: datetime) -> ToRevoke:
-    """Build the target. A certificate without client usage cannot connect, so it is tested with a twin."""
-    credential = one.credential if "client" in one.leaf.usages else None
-    revoked = Revoked(one.leaf.serial, one.name, now, one.leaf.not_after, _ports(Kind.CLIENT, held))
+def _target_of(entry: Issued, generation: Generation, now: datetime) -> ToRevoke:
+    """Describe an entry of the register as a certificate to revoke.
+
+    A certificate without client usage cannot connect, so the test signs another one with the same serial.
+    """
+    credential = entry.credential if "client" in entry.leaf.usages else None
+    revoked = Revoked(
+        entry.leaf.serial, entry.name, now, entry.leaf.not_after, _ports(Kind.CLIENT, generation)
+    )
     return ToRevoke(revoked, credential)
 
 
-def _ports(kind: Kind, held: Generation) -> tuple[Port, ...]:
+def _ports(kind: Kind, generation: Generation) -> tuple[Port, ...]:
     """Return the ports that accept a certificate; with a shared CA, both."""
-    if held.authorities.own_peer is None:
+    if generation.authorities.own_peer is None:
         return ("client", "peer")
     return ("peer",) if kind is Kind.PEER else ("client",)
 
 
-def _hex(text: str) -> str:
+def _parse_serial(text: str) -> str:
     """Parse a serial as openssl and browsers write it: hex, with optional colons and `serial=` prefix."""
     digits = text.strip().lower().removeprefix("serial=").removeprefix("0x").replace(":", "")
     try:
@@ -191,9 +198,9 @@ def _hex(text: str) -> str:
     return f"{number:x}"
 
 
-def _expired(one: Issued) -> UsageError:
+def _expired_error(entry: Issued) -> UsageError:
     return UsageError(
-        f"the certificate of {one.name} (serial {one.leaf.serial}) expired on {one.leaf.not_after:%Y-%m-%d}, "
+        f"the certificate of {entry.name} (serial {entry.leaf.serial}) expired on {entry.leaf.not_after:%Y-%m-%d}, "
         "so every member already refuses it",
         "nothing to do",
     )

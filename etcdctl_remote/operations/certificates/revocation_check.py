@@ -20,28 +20,30 @@ PROTOCOLS: Mapping[Port, tuple[Protocol, ...]] = {"client": ("h2", "http/1.1"), 
 _WORDS: Mapping[Protocol, str] = {"h2": "gRPC", "http/1.1": "HTTP"}
 
 
-def prove(session: Session, held: Generation, targets: Sequence[ToRevoke]) -> None:
+def prove(session: Session, generation: Generation, targets: Sequence[ToRevoke]) -> None:
     """Connect to every member with each revoked certificate, then with a valid one; Failed names wrong results."""
-    shown = {target.revoked.serial: _shown(session, held, target) for target in targets}
+    credentials = {
+        target.revoked.serial: _choose_credentials(session, generation, target) for target in targets
+    }
 
     def ask(host: Host) -> list[str]:
-        wrong: list[str] = []
+        failures: list[str] = []
         for target in targets:
-            for port, own in shown[target.revoked.serial].items():
-                wrong += _wrong(session, held, host, port, own)
-        return wrong
+            for port, credential in credentials[target.revoked.serial].items():
+                failures += _test_port(session, generation, host, port, credential)
+        return failures
 
-    found = {
-        name: wrong
-        for name, wrong in session.fleet.each(ask, doing="connect to every member").items()
-        if wrong
+    by_node = {
+        name: failures
+        for name, failures in session.fleet.each(ask, doing="connect to every member").items()
+        if failures
     }
-    if found:
+    if by_node:
         raise Failed(
             "the revocation list is on the nodes, but the connection test failed on some members",
             "check `logs` on those nodes and fix the cause, then run the task again; "
             "it will only repeat the test",
-            {name: "; ".join(dict.fromkeys(wrong)) for name, wrong in sorted(found.items())},
+            {name: "; ".join(dict.fromkeys(failures)) for name, failures in sorted(by_node.items())},
         )
     names = ", ".join(node.name for node in session.cluster.nodes)
     session.ui.tell(
@@ -50,43 +52,49 @@ def prove(session: Session, held: Generation, targets: Sequence[ToRevoke]) -> No
     )
 
 
-def _wrong(session: Session, held: Generation, host: Host, port: Port, revoked: Credential) -> list[str]:
+def _test_port(
+    session: Session, generation: Generation, host: Host, port: Port, revoked: Credential
+) -> list[str]:
     """Report what one port does wrong. The valid certificate goes last, to show that the link still worked."""
     cluster = session.observer.running(host.name)
     node = session.cluster.node(host.name)
     number = cluster.ports.client if port == "client" else cluster.ports.peer
-    good = held.credential(node.name, Kind.CLIENT if port == "client" else Kind.PEER)
-    if cluster.tls.plain_clients if port == "client" else cluster.tls.plain_peers:
+    valid = generation.credential(node.name, Kind.CLIENT if port == "client" else Kind.PEER)
+    plain = cluster.tls.plain_clients if port == "client" else cluster.tls.plain_peers
+    if plain:
         return [f"port {number} serves http, where no certificate is asked for: see `tls` in the inventory"]
-    wrong = []
+    failures = []
     for protocol in PROTOCOLS[port]:
         where = f"port {number} ({_WORDS[protocol]})"
-        bad, fine = (_probed(host, node.bind, number, own, protocol) for own in (revoked, good))
-        if bad.accepted is not False:
-            wrong.append(f"{where} {_said(bad)}")
-        if fine.accepted is not True:
-            wrong.append(f"{where} does not accept a valid certificate: {fine.seen}")
-    return wrong
+        with_revoked = _probe_until_sure(host, node.bind, number, revoked, protocol)
+        with_valid = _probe_until_sure(host, node.bind, number, valid, protocol)
+        if with_revoked.accepted is not False:
+            failures.append(f"{where} {_describe_acceptance(with_revoked)}")
+        if with_valid.accepted is not True:
+            failures.append(f"{where} does not accept a valid certificate: {with_valid.seen}")
+    return failures
 
 
-def _probed(host: Host, address: str, port: int, own: Credential, protocol: Protocol) -> Acceptance:
+def _probe_until_sure(
+    host: Host, address: str, port: int, credential: Credential, protocol: Protocol
+) -> Acceptance:
     """Connect until the result is conclusive: the member may be busy."""
     return look_again(
-        lambda: probe(host, address, port, own, protocol), lambda answer: answer.accepted is None
+        lambda: probe(host, address, port, credential, protocol), lambda answer: answer.accepted is None
     )
 
 
-def _said(bad: Acceptance) -> str:
-    if bad.accepted:
+def _describe_acceptance(with_revoked: Acceptance) -> str:
+    if with_revoked.accepted:
         return "accepts the revoked certificate"
-    return f"may still accept the revoked certificate: {bad.seen}"
+    return f"may still accept the revoked certificate: {with_revoked.seen}"
 
 
-def _shown(session: Session, held: Generation, target: ToRevoke) -> dict[Port, Credential]:
-    """Choose what to present to each port: the certificate itself, or a twin."""
+def _choose_credentials(session: Session, generation: Generation, target: ToRevoke) -> dict[Port, Credential]:
+    """Choose what to present to each port: the certificate itself, or a temporary one with its serial."""
     if target.credential:
         return dict.fromkeys(target.revoked.ports, target.credential)
-    signers = held.authorities.by_port
+    signers = generation.authorities.by_port
     if any(signers[port].key is None for port in target.revoked.ports):
         raise Failed(
             f"the revocation list is on the nodes, but it is not verified that members refuse {target}: "
@@ -98,10 +106,10 @@ def _shown(session: Session, held: Generation, target: ToRevoke) -> dict[Port, C
         "so the test uses a temporary certificate with the same serial, "
         "signed by this cluster's CA. Its key is discarded afterwards"
     )
-    return {port: _same_serial(signers[port], target.revoked.serial) for port in target.revoked.ports}
+    return {port: _sign_with_serial(signers[port], target.revoked.serial) for port in target.revoked.ports}
 
 
-def _same_serial(signer: Authority, serial: str) -> Credential:
+def _sign_with_serial(signer: Authority, serial: str) -> Credential:
     """A certificate like the revoked one: etcd compares serials only."""
     key = new_key("ecdsa-p256")
     profile = Profile("revoked", (), (), ("client",), 1, uris=("urn:etcdctl-remote:revoked",))

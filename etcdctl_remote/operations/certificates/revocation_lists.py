@@ -18,7 +18,7 @@ from ...pki.generation import Generation
 
 
 def import_lists(
-    held: Generation,
+    generation: Generation,
     targets: Sequence[ToRevoke],
     paths: str,
     signers: Mapping[Port, Authority],
@@ -28,21 +28,22 @@ def import_lists(
 
     The lists decide on which port a certificate is refused: each CA has its own list.
     """
-    carried = {one for leaf in held.leaves.values() for one in leaf.carried}
+    carried = {one for leaf in generation.leaves.values() for one in leaf.carried}
     for target in targets:
         carried |= set(target.credential.carried if target.credential else ())
-    lists = _by_port(paths, signers, tuple(carried))
-    holds = {port: crl.serials(der) for port, der in lists.items()}
-    if wrong := list(_wrong(held, targets, holds, now)):
+    lists = _read_lists(paths, signers, tuple(carried))
+    serials_by_port = {port: crl.serials(der) for port, der in lists.items()}
+    if omissions := list(_omissions(generation, targets, serials_by_port, now)):
         raise UsageError(
-            f"{paths}: {'; '.join(wrong)}; nothing was changed", "ask the owner of the CA for a complete list"
+            f"{paths}: {'; '.join(omissions)}; nothing was changed",
+            "ask the owner of the CA for a complete list",
         )
     ports = {
-        serial: tuple(port for port in crl.FILES if serial in holds.get(port, ()))
-        for serial in sorted(frozenset().union(*holds.values()))
+        serial: tuple(port for port in crl.FILES if serial in serials_by_port.get(port, ()))
+        for serial in sorted(frozenset().union(*serials_by_port.values()))
     }
     used = sorted(
-        f"{slot[1].value} of {slot[0]}" for slot, leaf in held.leaves.items() if leaf.serial in ports
+        f"{kind.value} of {node}" for (node, kind), leaf in generation.leaves.items() if leaf.serial in ports
     )
     if used:
         raise Refused(
@@ -50,38 +51,43 @@ def import_lists(
             "replace them first with `rotate-certs --force`",
         )
     files = {crl.FILES[port]: der for port, der in lists.items()}
-    return Revocations(_entries(held.revocations, targets, ports, now), {**held.revocations.files, **files})
+    return Revocations(
+        _entries(generation.revocations, targets, ports, now), {**generation.revocations.files, **files}
+    )
 
 
-def _by_port(
+def _read_lists(
     paths: str, signers: Mapping[Port, Authority], carried: Sequence[x509.Certificate]
 ) -> dict[Port, bytes]:
     """Read each list; its signer decides which ports it is for."""
-    found: dict[Port, bytes] = {}
+    lists: dict[Port, bytes] = {}
     for path in paths.split(","):
         ports, der = crl.imported(_read(path), path, signers, carried)
         for port in ports:
-            if port in found and crl.serials(found[port]) != crl.serials(der):
+            if port in lists and crl.serials(lists[port]) != crl.serials(der):
                 raise UsageError(
                     f"--crl {paths}: two different lists are from the same CA", "give only the newer one"
                 )
-            found[port] = der
-    return found
+            lists[port] = der
+    return lists
 
 
-def _wrong(
-    held: Generation, targets: Sequence[ToRevoke], holds: Mapping[Port, frozenset[str]], now: datetime
+def _omissions(
+    generation: Generation,
+    targets: Sequence[ToRevoke],
+    serials_by_port: Mapping[Port, frozenset[str]],
+    now: datetime,
 ) -> Iterator[str]:
     """Say what the lists lack."""
     for target in targets:
         serial = target.revoked.serial
-        lacking = [port for port in target.revoked.ports if serial not in holds.get(port, ())]
-        if not any(serial in each for each in holds.values()):
+        lacking = [port for port in target.revoked.ports if serial not in serials_by_port.get(port, ())]
+        if not any(serial in each for each in serials_by_port.values()):
             yield f"{target} is not in the list"
         elif target.revoked.name and lacking:
             yield f"{target} would still be accepted on the {' and '.join(lacking)} port"
-    for port, serials in holds.items():
-        for serial in held.revocations.listed(port, now):
+    for port, serials in serials_by_port.items():
+        for serial in generation.revocations.listed(port, now):
             if serial not in serials:
                 yield f"{serial} was revoked earlier, but is not in the list"
 
@@ -91,16 +97,15 @@ def _entries(
 ) -> tuple[Revoked, ...]:
     """Add the new entries. Earlier ones also get every port whose list now contains them."""
     known = {target.revoked.serial: target.revoked for target in targets}
-    old = tuple(
-        replace(entry, ports=tuple(p for p in crl.FILES if p in (*entry.ports, *ports.get(entry.serial, ()))))
-        for entry in before.entries
-    )
-    new = (
-        replace(known.get(serial, Revoked(serial, "", now, None, where)), ports=where)
-        for serial, where in ports.items()
-        if serial not in before.serials
-    )
-    return (*old, *new)
+    entries = []
+    for entry in before.entries:
+        listed_on = (*entry.ports, *ports.get(entry.serial, ()))
+        entries.append(replace(entry, ports=tuple(port for port in crl.FILES if port in listed_on)))
+    for serial, listed_on in ports.items():
+        if serial not in before.serials:
+            unknown = Revoked(serial, name="", when=now, until=None, ports=listed_on)
+            entries.append(replace(known.get(serial, unknown), ports=listed_on))
+    return tuple(entries)
 
 
 def _read(path: str) -> bytes:

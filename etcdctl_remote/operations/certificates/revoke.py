@@ -57,47 +57,49 @@ KNOWN_THERE = "every node already has this list: it is only imported into the ce
 def revoke(session: Session, consent: Consent, wanted: RevokeOptions) -> Plan:
     """Revoke, distribute the list, and verify; return the plan that was carried out (or would be)."""
     cluster = resolved(session.cluster)
-    held = session.certs.prepare()
-    clock = datetime.now(UTC)
-    targets = found(session.certs.store().root, held, wanted, clock)
-    revocations = listed(held, targets, wanted, clock, planned=True)
-    targets = where_listed(held, targets, revocations, wanted)
-    later = replace(held, revocations=revocations, issued=(*held.issued, *_lines(held, revocations)))
-    desired = DesiredState(cluster, later)
-    state = apply.observe(session, desired, DesiredState(cluster, held))
+    before = session.certs.prepare()
+    now = datetime.now(UTC)
+    targets = found(session.certs.store().root, before, wanted, now)
+    revocations = listed(before, targets, wanted, now, planned=True)
+    targets = where_listed(before, targets, revocations, wanted)
+    after = replace(
+        before, revocations=revocations, issued=(*before.issued, *_describe_revocations(before, revocations))
+    )
+    desired = DesiredState(cluster, after)
+    state = apply.observe(session, desired, DesiredState(cluster, before))
     apply.refuse(desired, state)
     moving.refuse_pending(session)
 
     desired = apply.with_archives(session, desired, state, dry_run=consent.dry_run)
-    todo = with_unsigned(plan(desired, state, held, targets), desired)
-    sealed = not wanted.crl and any(isinstance(ca.key, Sealed) for ca in held.authorities.by_port.values())
-    if todo and sealed:
-        todo = replace(todo, notes=tuple(dict.fromkeys((*todo.notes, SEALED))))
+    planned = with_unsigned(plan(desired, state, before, targets), desired)
+    sealed = not wanted.crl and any(isinstance(ca.key, Sealed) for ca in before.authorities.by_port.values())
+    if planned and sealed:
+        planned = replace(planned, notes=tuple(dict.fromkeys((*planned.notes, SEALED))))
     coverage = [_coverage(session, wanted.name, targets)] if wanted.name else []
     if consent.dry_run:
-        return todo.with_notes(coverage)
+        return planned.with_notes(coverage)
 
     def run(session: Session) -> None:
-        nonlocal desired, todo
+        nonlocal desired, planned
         if sealed:
             desired = replace(
-                desired, generation=replace(later, revocations=listed(held, targets, wanted, clock))
+                desired, generation=replace(after, revocations=listed(before, targets, wanted, now))
             )
-        if sealed or later.pending:
+        if sealed or after.pending:
             desired = apply.signed(session, desired)
-            todo = plan(desired, state, held, targets)
-            apply.check_leaves(session, desired, state, todo)
-        apply.execute_and_verify(session, desired, state, todo)
+            planned = plan(desired, state, before, targets)
+            apply.check_leaves(session, desired, state, planned)
+        apply.execute_and_verify(session, desired, state, planned)
 
-    if todo:
-        apply.check(session, desired, state, todo)
-        carry_out(session, consent, todo, state, run)
+    if planned:
+        apply.check(session, desired, state, planned)
+        carry_out(session, consent, planned, state, run)
     elif wanted.crl:
-        session.certs.save(later)
-    prove(session, session.certs.held() or later, targets)
-    if todo and coverage:  # the notes of an empty plan are shown with its result
+        session.certs.save(after)
+    prove(session, session.certs.held() or after, targets)
+    if planned and coverage:  # the notes of an empty plan are shown with its result
         session.ui.warn(coverage[0])
-    return todo.with_notes(coverage)
+    return planned.with_notes(coverage)
 
 
 def _coverage(session: Session, name: str, targets: Sequence[ToRevoke]) -> str:
@@ -110,38 +112,38 @@ def _coverage(session: Session, name: str, targets: Sequence[ToRevoke]) -> str:
     )
 
 
-def plan(desired: DesiredState, state: ClusterState, held: Generation, targets: Sequence[ToRevoke]) -> Plan:
-    """Plan as deploy does, one node after the other. `held` is the store before this revocation."""
+def plan(desired: DesiredState, state: ClusterState, before: Generation, targets: Sequence[ToRevoke]) -> Plan:
+    """Plan as deploy does, one node after the other. `before` is the store before this revocation."""
     if not state.formed:
         raise Refused(f"{desired.cluster.name} is not running yet; nothing was changed", "run `deploy` first")
     if not state.has_quorum:
         raise lost_quorum(desired, state)
-    drift = planner.plan(replace(desired, generation=held), state)
+    drift = planner.plan(replace(desired, generation=before), state)
     unaccounted = [target.revoked.serial for target in targets if not target.accounted]
     if drift and any(_newly_refused(desired, state, serial) for serial in unaccounted):
-        switch_certificates.refuse_lost_revocations(replace(desired, generation=held), state)
+        switch_certificates.refuse_lost_revocations(replace(desired, generation=before), state)
         raise Refused(
             "the nodes do not match the inventory and may still use the certificate, "
             "which is not in the register of applications; nothing was changed",
             "run `deploy`, then run the task again",
         )
     title = f"revoke {', '.join(map(str, targets))} in {desired.cluster.name}"
-    todo = replace(planner.plan(desired, state), title=title)
-    if not todo:
-        taken_in = desired.generation.revocations != held.revocations
-        return todo.with_notes([KNOWN_THERE]) if taken_in else todo
-    todo = replace(todo, dangers=_unknown(desired, state, targets))
-    notes = (*todo.dangers, *todo.notes, RESTARTS, OPEN, *_declared(desired, targets))
+    planned = replace(planner.plan(desired, state), title=title)
+    if not planned:
+        imports_list = desired.generation.revocations != before.revocations
+        return planned.with_notes([KNOWN_THERE]) if imports_list else planned
+    planned = replace(planned, dangers=_unknown_serial_dangers(desired, state, targets))
+    notes = (*planned.dangers, *planned.notes, RESTARTS, OPEN, *_client_warnings(desired, targets))
     if drift:
-        return replace(todo, notes=(*notes, DRIFT))
-    return replace(switch_certificates.titled_for_lists(todo), notes=notes)
+        return replace(planned, notes=(*notes, DRIFT))
+    return replace(switch_certificates.titled_for_lists(planned), notes=notes)
 
 
-def _declared(desired: DesiredState, targets: Sequence[ToRevoke]) -> Iterator[str]:
-    """Say that a client of the inventory does not stay out."""
-    for name in sorted(
-        {each.name for each in desired.cluster.clients} & {one.revoked.name for one in targets}
-    ):
+def _client_warnings(desired: DesiredState, targets: Sequence[ToRevoke]) -> Iterator[str]:
+    """Warn that a revoked client of the inventory gets a new certificate with the next deploy."""
+    clients = {client.name for client in desired.cluster.clients}
+    revoked = {target.revoked.name for target in targets}
+    for name in sorted(clients & revoked):
         yield (
             f"{name} is a client in the inventory, so the next `rotate-certs` or `deploy`, also from cron, LETS IT IN "
             "AGAIN with a new certificate. If only its key has leaked, run `rotate-certs` now. To keep it out, remove "
@@ -149,16 +151,18 @@ def _declared(desired: DesiredState, targets: Sequence[ToRevoke]) -> Iterator[st
         )
 
 
-def _unknown(desired: DesiredState, state: ClusterState, targets: Sequence[ToRevoke]) -> tuple[Coded, ...]:
+def _unknown_serial_dangers(
+    desired: DesiredState, state: ClusterState, targets: Sequence[ToRevoke]
+) -> tuple[Coded, ...]:
     """Warn of a serial that neither the store nor a node knows."""
-    there = {
+    on_nodes = {
         serial
         for host in state.hosts.values()
         for file in crl.FILES.values()
         for serial in switch_certificates.refused(desired, host, file)
     }
-    lost = [one for one in targets if not one.known and one.revoked.serial not in there]
-    return (Coded("unknown-serial", UNKNOWN),) if lost else ()
+    unknown = [target for target in targets if not target.known and target.revoked.serial not in on_nodes]
+    return (Coded("unknown-serial", UNKNOWN),) if unknown else ()
 
 
 def _newly_refused(desired: DesiredState, state: ClusterState, serial: str) -> bool:
@@ -171,8 +175,8 @@ def _newly_refused(desired: DesiredState, state: ClusterState, serial: str) -> b
     )
 
 
-def _lines(held: Generation, revocations: Revocations) -> tuple[str, ...]:
-    if revocations == held.revocations:
+def _describe_revocations(before: Generation, revocations: Revocations) -> tuple[str, ...]:
+    if revocations == before.revocations:
         return ()
-    new = [entry for entry in revocations.entries if entry.serial not in held.revocations.serials]
+    new = [entry for entry in revocations.entries if entry.serial not in before.revocations.serials]
     return tuple(f"revoked: {entry.name} {entry.serial}" for entry in new) or ("revocation list (new)",)

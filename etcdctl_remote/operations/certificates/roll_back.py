@@ -33,46 +33,47 @@ from . import expired_ca, rotate
 def roll_back(session: Session, consent: Consent) -> Plan:
     """Install the generation before the current one; return the plan that was carried out (or would be)."""
     cluster = resolved(session.cluster)
-    clock = datetime.now(UTC)
+    now = datetime.now(UTC)
     session.require_a_host()
-    held = require_certificates(session)
+    current = require_certificates(session)
     desired = DesiredState(cluster, session.certs.store().former())
     state = apply.observe(session, desired)
     refuse_wrong_clock(state)
     if expired_ca.interrupted(desired, state):
-        return expired_ca.replace_expired_ca(session, consent, held)
+        return expired_ca.replace_expired_ca(session, consent, current)
 
     restarts = bool(running_with_other_cas(desired, state))
-    todo = with_unsigned(
-        planner.plan(desired, state) if restarts else rotate.plan(desired, state, clock), desired
+    plan = with_unsigned(
+        planner.plan(desired, state) if restarts else rotate.plan(desired, state, now), desired
     )
     title = f"roll back to the previous certificates of {cluster.name}"
-    todo = replace(todo, title=title, notes=(*todo.notes, *_trust_changes(held, desired.generation)))
+    plan = replace(plan, title=title, notes=(*plan.notes, *_trust_changes(current, desired.generation)))
     if not consent.dry_run:
-        refuse_rejected_leaves(session, desired, state, tuple(todo.hosts))
+        refuse_rejected_leaves(session, desired, state, tuple(plan.hosts))
 
     def run(session: Session) -> None:
-        apply.execute(session, desired, state, todo)
+        apply.execute(session, desired, state, plan)
         if restarts:
             apply.verify(session, desired)
         else:
-            rotate.verify(session, desired, clock)
+            rotate.verify(session, desired, now)
 
-    if todo:
-        carry_out(session, consent, todo, state, run)
-    return todo
+    if plan:
+        carry_out(session, consent, plan, state, run)
+    return plan
 
 
-def _trust_changes(held: Generation, former: Generation) -> Iterator[str]:
+def _trust_changes(current: Generation, former: Generation) -> Iterator[str]:
     """Name the CAs that a rollback trusts again (perhaps dropped for a reason), and those that it drops."""
-    for now, then in ((held.ca_bundle, former.ca_bundle), (held.peer_ca_bundle, former.peer_ca_bundle)):
-        for ca in set(chain.load(then)) - set(chain.load(now)):
+    bundles = ((current.ca_bundle, former.ca_bundle), (current.peer_ca_bundle, former.peer_ca_bundle))
+    for current_bundle, former_bundle in bundles:
+        for ca in set(chain.load(former_bundle)) - set(chain.load(current_bundle)):
             yield (
                 f"the removed CA {plain_name(ca.subject)!r} will be trusted again, "
                 "and every member restarts. "
                 "Do not roll back if its key may have leaked"
             )
-        for ca in set(chain.load(now)) - set(chain.load(then)):
+        for ca in set(chain.load(current_bundle)) - set(chain.load(former_bundle)):
             yield (
                 f"the CA {plain_name(ca.subject)!r} will no longer be trusted, and every member restarts. "
                 "Clients with a certificate from that CA will be refused"

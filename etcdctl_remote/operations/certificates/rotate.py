@@ -49,72 +49,72 @@ from . import expired_ca
 def rotate(session: Session, consent: Consent, due: Due) -> Plan:
     """Renew the leaves that are due; return the plan that was carried out (or would be)."""
     cluster = resolved(session.cluster)
-    clock = datetime.now(UTC)
+    now = datetime.now(UTC)
     refuse_unknown(due.only or (), cluster)
     session.require_a_host()
-    held = require_certificates(session)
-    if rotation.expired(held.authorities, clock):
-        return expired_ca.replace_expired_ca(session, consent, held)
+    stored = require_certificates(session)
+    if rotation.expired(stored.authorities, now):
+        return expired_ca.replace_expired_ca(session, consent, stored)
     desired = DesiredState(cluster, session.certs.prepare(due))
     state = apply.observe(session, desired)
     refuse_wrong_clock(state)
     if expired_ca.interrupted(desired, state):
-        return expired_ca.replace_expired_ca(session, consent, held)
+        return expired_ca.replace_expired_ca(session, consent, stored)
 
-    todo = with_unsigned(plan(desired, state, clock), desired)
+    planned = with_unsigned(plan(desired, state, now), desired)
     if not (consent.dry_run or desired.generation.pending):
-        unrecorded = started(refuse_recorded, session.fleet, todo)
-        refuse_rejected_leaves(session, desired, state, tuple(todo.hosts))
-        unrecorded.result()
+        sudo_log_check = started(refuse_recorded, session.fleet, planned)
+        refuse_rejected_leaves(session, desired, state, tuple(planned.hosts))
+        sudo_log_check.result()
 
     def run(session: Session) -> None:
-        nonlocal desired, todo
+        nonlocal desired, planned
         if desired.generation.pending:  # the real leaves exist only after consent, so test them now
             desired = apply.signed(session, desired)
-            todo = replace(todo, stages=plan(desired, state, clock).stages)
-            refuse_rejected_leaves(session, desired, state, tuple(todo.hosts))
-        apply.execute(session, desired, state, todo)
-        verify(session, desired, clock)
+            planned = replace(planned, stages=plan(desired, state, now).stages)
+            refuse_rejected_leaves(session, desired, state, tuple(planned.hosts))
+        apply.execute(session, desired, state, planned)
+        verify(session, desired, now)
 
-    if todo:
-        carry_out(session, consent, todo, state, run)
-    elif not (todo.incomplete or todo.notes):
-        first = min(held.leaves.values(), key=lambda leaf: leaf.not_after)
-        said = f"no node's certificate is due; the first expires on {first.not_after:%Y-%m-%d}"
-        todo = todo.with_notes(
-            [Fact(f"{said}, and is due in the last third of its life. --force renews them now")]
+    if planned:
+        carry_out(session, consent, planned, state, run)
+    elif not (planned.incomplete or planned.notes):
+        first = min(stored.leaves.values(), key=lambda leaf: leaf.not_after)
+        text = f"no node's certificate is due; the first expires on {first.not_after:%Y-%m-%d}"
+        planned = planned.with_notes(
+            [Fact(f"{text}, and is due in the last third of its life. --force renews them now")]
         )
-    return todo
+    return planned
 
 
-def plan(desired: DesiredState, state: ClusterState, clock: datetime) -> Plan:
+def plan(desired: DesiredState, state: ClusterState, now: datetime) -> Plan:
     """Plan which members get which certificates, in which order; or refuse and say what was seen."""
     refuse_non_members(desired, state)
     switch_certificates.refuse_lost_revocations(desired, state)
     if behind := switch_certificates.running_with_other_cas(desired, state):
         raise _other_cas(desired, behind)
     writes = _writes(desired, state)
-    seen = [node.name for node in desired.cluster.nodes if node.name in state.hosts]
-    serving = [name for name in seen if state.hosts[name].health.ok]
+    reachable = [node.name for node in desired.cluster.nodes if node.name in state.hosts]
+    serving = [name for name in reachable if state.hosts[name].health.ok]
     broken = [name for name in writes if name not in serving]
     awaited = [*serving, *(name for name in broken if not _stopped(state.hosts[name]))]
-    _refuse_down(desired, state, [name for name in seen if name not in awaited], writes)
+    _refuse_down(desired, state, [name for name in reachable if name not in awaited], writes)
 
     crashed = _crashed(state, writes)
     repaired = broken if state.has_quorum else [*broken, *crashed]
     leader_last = sorted(serving, key=lambda name: (name == state.leader, name))
-    stages = [
-        *_repair(desired, state, {name: writes.get(name, ()) for name in repaired}),
-        *(
-            switch_certificates.switch(desired, desired.cluster.node(name), writes[name], awaited)
-            for name in leader_last
-            if name in writes
-        ),
-    ]
+    stages = list(_repair_stages(desired, state, {name: writes.get(name, ()) for name in repaired}))
+    for name in leader_last:
+        if name in writes:
+            node = desired.cluster.node(name)
+            stages.append(switch_certificates.switch(desired, node, writes[name], awaited))
+    notes = list(_notes(desired, state, broken, now))
+    if state.has_quorum:
+        notes += map(_left_down, crashed)
     return Plan(
         f"rotate the certificates of {desired.cluster.name}",
         tuple(stage for stage in stages if stage.steps),
-        (*_notes(desired, state, broken, clock), *(_left_down(name) for name in crashed if state.has_quorum)),
+        tuple(notes),
         left_out=tuple(state.unreachable),
         incomplete=bool(state.unreachable),
     )
@@ -122,12 +122,12 @@ def plan(desired: DesiredState, state: ClusterState, clock: datetime) -> Plan:
 
 def _writes(desired: DesiredState, state: ClusterState) -> dict[str, tuple[WriteFiles, ...]]:
     """Return the steps that install the wanted certificates, for each host that lacks some."""
-    found = {
+    by_node = {
         node.name: switch_certificates.write_steps(desired, desired.spec(node, host, formed=True), host)
         for node in desired.cluster.nodes
         if (host := state.hosts.get(node.name))
     }
-    return {name: steps for name, steps in found.items() if steps}
+    return {name: steps for name, steps in by_node.items() if steps}
 
 
 def _other_cas(desired: DesiredState, behind: Collection[str]) -> Refused:
@@ -149,7 +149,7 @@ def _other_cas(desired: DesiredState, behind: Collection[str]) -> Refused:
 
 
 def _refuse_down(
-    desired: DesiredState, state: ClusterState, others: list[str], todo: Collection[str]
+    desired: DesiredState, state: ClusterState, others: list[str], to_update: Collection[str]
 ) -> None:
     """Refuse to touch members while another one is unhealthy for a reason other than its certificates.
 
@@ -159,7 +159,7 @@ def _refuse_down(
     unhealthy = {
         name: conditions.why_unhealthy(state, name) for name in others if state.hosts[name].unit.running
     }
-    if unhealthy and state.has_quorum and todo and not expired:
+    if unhealthy and state.has_quorum and to_update and not expired:
         raise Refused(
             f"{', '.join(unhealthy)}: running but unhealthy, although the certificates are correct. "
             "No other member is touched until that is fixed; nothing was changed",
@@ -168,17 +168,18 @@ def _refuse_down(
         )
 
 
-def _repair(
-    desired: DesiredState, state: ClusterState, todo: Mapping[str, tuple[WriteFiles, ...]]
+def _repair_stages(
+    desired: DesiredState, state: ClusterState, writes: Mapping[str, tuple[WriteFiles, ...]]
 ) -> tuple[Stage, ...]:
     """Give unhealthy members their certificates, and start those that crashed."""
-    awaited = [name for name in todo if not _stopped(state.hosts[name])]
+    awaited = [name for name in writes if not _stopped(state.hosts[name])]
     dead = [name for name in awaited if not state.hosts[name].unit.running]
     ready = conditions.every(
         *(switch_certificates.shows(desired, name) for name in awaited), conditions.all_serve(awaited)
     )
     write = Stage(
-        "Install certificates on unhealthy members", tuple(step for steps in todo.values() for step in steps)
+        "Install certificates on unhealthy members",
+        tuple(step for steps in writes.values() for step in steps),
     )
     start = Stage(
         "Start the members that are down",
@@ -193,47 +194,45 @@ def _repair(
     return (replace(write, until=ready, deadline=RESTART_DEADLINE, dials=tuple(awaited)),)
 
 
-def _crashed(state: ClusterState, todo: Collection[str]) -> tuple[str, ...]:
+def _crashed(state: ClusterState, to_update: Collection[str]) -> tuple[str, ...]:
     """Name the crashed members whose certificates are correct: a rescue was interrupted before starting them."""
     return tuple(
         name
         for name, host in state.hosts.items()
-        if not (host.unit.running or _stopped(host) or name in todo)
+        if not (host.unit.running or _stopped(host) or name in to_update)
     )
 
 
 def _stopped(host: HostState) -> bool:
     """Whether this member was stopped on purpose, or has lost its data. It gets its certificates but is not started."""
-    meant = host.unit.active == "inactive" and host.unit.result in ("", "success")
-    return not host.unit.running and (meant or (host.marker is not None and host.data is not Data.MEMBER))
+    on_purpose = host.unit.active == "inactive" and host.unit.result in ("", "success")
+    lost_data = host.marker is not None and host.data is not Data.MEMBER
+    return not host.unit.running and (on_purpose or lost_data)
 
 
-def _notes(desired: DesiredState, state: ClusterState, broken: list[str], clock: datetime) -> Iterator[str]:
+def _notes(desired: DesiredState, state: ClusterState, broken: list[str], now: datetime) -> Iterator[str]:
     """Say why each certificate is renewed or repaired, and what differs from a normal run."""
     yield from map(Fact, desired.generation.news)
     back = any(isinstance(change, Reversal) for change in desired.generation.issued)
     for name, host in state.hosts.items():
         spec = desired.spec(desired.cluster.node(name), host, formed=True)
         issued = back or any(renewal.node == name for renewal in renewals(desired.generation.issued))
-        if bad := list(switch_certificates.damaged(desired, spec, host)):
-            yield f"{name}: {', '.join(bad)}"
+        if damaged := list(switch_certificates.damaged(desired, spec, host)):
+            yield f"{name}: {', '.join(damaged)}"
         elif not issued and not switch_certificates.linked_to(desired, spec, host):
             yield (
                 f"the certificates on {name} differ from the certificate store: "
                 "an earlier run was interrupted, or they were changed on the host"
             )
     if broken:
-        one = len(broken) == 1
-        yield (
-            f"{', '.join(broken)} {'is unhealthy and gets its' if one else 'are unhealthy and get their'} "
-            "certificates first, before the other members"
-        )
+        verbs = "is unhealthy and gets its" if len(broken) == 1 else "are unhealthy and get their"
+        yield f"{', '.join(broken)} {verbs} certificates first, before the other members"
     for name in broken:
         if _stopped(state.hosts[name]):
             yield f"{name} was stopped: it gets its certificates, but is not started"
     for name, why in state.unreachable.items():
         yield f"{name} is left out: {why}"
-    yield from _ca_notes(desired.generation, clock)
+    yield from _ca_notes(desired.generation, now)
 
 
 def _left_down(name: str) -> str:
@@ -243,7 +242,7 @@ def _left_down(name: str) -> str:
     )
 
 
-def _ca_notes(generation: Generation, clock: datetime) -> Iterator[str]:
+def _ca_notes(generation: Generation, now: datetime) -> Iterator[str]:
     """Warn about CAs in the last third of their lifetime, and about an unfinished replacement."""
     if generation.rotation:
         state = rotation.title(generation.rotation.state)
@@ -251,11 +250,11 @@ def _ca_notes(generation: Generation, clock: datetime) -> Iterator[str]:
         return
     for ca in dict.fromkeys((generation.authorities.client, generation.authorities.peer)):
         lifetime = ca.not_after - ca.parsed.not_valid_before_utc
-        if ca.not_after - clock < lifetime / 3:
+        if ca.not_after - now < lifetime / 3:
             yield f"the CA {ca.common_name!r} expires on {ca.not_after:%Y-%m-%d}: replace it with `rotate-certs --ca`"
 
 
-def verify(session: Session, desired: DesiredState, clock: datetime) -> None:
+def verify(session: Session, desired: DesiredState, now: datetime) -> None:
     """Observe again: nothing may be left to do, and every member that runs shows what it was given."""
 
     def not_shown(state: ClusterState) -> dict[str, str]:
@@ -263,7 +262,7 @@ def verify(session: Session, desired: DesiredState, clock: datetime) -> None:
         return {name: why for name in running if (why := switch_certificates.not_shown(desired, state, name))}
 
     state = look_again(lambda: settled(session, paths(desired), tuple(session.fleet.hosts)), not_shown)
-    left = plan(replace(desired, generation=session.certs.prepare()), state, clock)
+    left = plan(replace(desired, generation=session.certs.prepare()), state, now)
     wrong = not_shown(state)
     if left or wrong:
         raise Failed(

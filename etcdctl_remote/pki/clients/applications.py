@@ -84,74 +84,75 @@ def stem(name: str, kind: str) -> str:
     return KINDS[kind].stem or name
 
 
-def application(cluster: ClusterSpec, asked: IssueOptions) -> Application:
+def application(cluster: ClusterSpec, options: IssueOptions) -> Application:
     """Validate the flags; UsageError lists every mistake."""
-    kind = asked.kind
-    wrong = []
+    kind = options.kind
+    mistakes = []
     if kind not in KINDS:
         known = [word for word in KINDS if word]
-        wrong.append(f"--kind {kind}: {meant(kind, known, ', '.join(known))}")
+        mistakes.append(f"--kind {kind}: {meant(kind, known, ', '.join(known))}")
         kind = ""
-    name = asked.name or kind
+    name = options.name or kind
     if not NAME.fullmatch(name):
-        wrong.append(
+        mistakes.append(
             f"--name {name}: use 1 to 64 letters, digits and . _ @ -, "
             "starting with a letter or digit (the name ca is reserved)"
             if name
             else "--name is missing: give the name of the application"
         )
     elif owner := _node_of(cluster, name):
-        wrong.append(f"--name {name}: this name is used by the node {owner} or its certificates")
-    usages = _usages(asked.usage, wrong)
-    names = _names(asked.names, wrong)
+        mistakes.append(f"--name {name}: this name is used by the node {owner} or its certificates")
+    usages = _usages(options.usage, mistakes)
+    names = _names(options.names, mistakes)
     if names and not KINDS[kind].named:
-        wrong.append(
+        mistakes.append(
             f"--names: not allowed with --kind {kind}, "
             "because etcd's https metrics port would refuse the certificate"
         )
     if "server" in usages and not names:
-        wrong.append("--usage server: needs --names, the names and addresses that clients connect to")
-    if wrong:
+        mistakes.append("--usage server: needs --names, the names and addresses that clients connect to")
+    if mistakes:
         raise UsageError(
-            "no certificate was issued: " + "; ".join(wrong),
+            "no certificate was issued: " + "; ".join(mistakes),
             "for example: `certs.issue --name billing --out billing`",
         )
     dns, addresses = split_names(names)
     uris = () if names else (f"urn:etcdctl-remote:{quote(cluster.name, safe='')}:application:{quote(name)}",)
-    common = "" if KINDS[kind].nameless else KINDS[kind].common_name or name
-    days = min(asked.days or cluster.pki.leaf_days, LONGEST)
-    profile = Profile(common, dns, addresses, usages, days, cluster.pki.key, uris)
-    return Application(name, kind, profile, min(asked.days, LONGEST))
+    common_name = "" if KINDS[kind].nameless else KINDS[kind].common_name or name
+    days = min(options.days or cluster.pki.leaf_days, LONGEST)
+    profile = Profile(common_name, dns, addresses, usages, days=days, key=cluster.pki.key, uris=uris)
+    return Application(name, kind, profile, min(options.days, LONGEST))
 
 
 def _node_of(cluster: ClusterSpec, name: str) -> str:
     """Return the node that has this name, or whose certificates have it; empty if there is none."""
-    taken = ("{}", "etcd-server-{}", "etcd-peer-{}", "etcdctl-{}")
-    return next(
-        (node.name for node in cluster.nodes if name in [form.format(node.name) for form in taken]), ""
-    )
+    prefixes = ("", "etcd-server-", "etcd-peer-", "etcdctl-")
+    for node in cluster.nodes:
+        if any(name == prefix + node.name for prefix in prefixes):
+            return node.name
+    return ""
 
 
-def _usages(text: str, wrong: list[str]) -> tuple[Usage, ...]:
+def _usages(text: str, mistakes: list[str]) -> tuple[Usage, ...]:
     words = [word.strip() for word in text.split(",")]
     if set(words) - USAGES.keys():
-        wrong.append(f"--usage {text}: expected client, server or client,server")
+        mistakes.append(f"--usage {text}: expected client, server or client,server")
     return tuple(usage for usage in USAGES if usage in words)
 
 
-def _names(text: str, wrong: list[str]) -> Sequence[str]:
+def _names(text: str, mistakes: list[str]) -> Sequence[str]:
     """Split at commas, and report each item that is not a host name or an address."""
     words = [word.strip() for word in text.split(",")] if text else []
-    good = []
+    names = []
     for word in words:
         try:
-            kept = any(split_names((word,)))
+            usable = any(split_names((word,)))
         except UsageError:
-            kept = False
-        if kept:
-            good.append(word)
+            usable = False
+        if usable:
+            names.append(word)
         else:
-            wrong.append(
+            mistakes.append(
                 f"--names {word or '(empty)'}: not a host name or an address that clients can connect to"
             )
-    return good
+    return names

@@ -9,7 +9,7 @@ import os
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
-from os.path import exists  # Path raises where it may not look
+from os.path import exists  # Path.exists raises if permission is denied
 from pathlib import Path
 
 from cryptography import x509
@@ -49,13 +49,13 @@ class Bundle:
                 f"--out {self.folder}: {nearest} {what}", "choose a folder that you can write to"
             )
         with suppress(FileNotFoundError), self._opened() as folder:
-            self._present(folder)
+            self._require_replaceable(folder)
 
     def write(self, files: Mapping[str, bytes]) -> Mapping[str, ExistingFile]:
         """Write all files with the permissions of those that they replace; return the replaced files."""
         hint = "the certificate is in the certificate store; fix the disk problem, then write the files with `certs.export`"
         with writing("the files", self.folder, hint), self._opened(make=True) as folder:
-            before = self._present(folder)
+            before = self._require_replaceable(folder)
             if any(name.endswith(".key") for name in files):
                 gitignore.ignore(self.folder, ("*.key",))
             safe_write.put(folder, files, before)
@@ -71,46 +71,46 @@ class Bundle:
                 f"--out {self.folder}: {error.filename} is {error.strerror}", "give the real path of a folder"
             ) from error
 
-    def _present(self, folder: int) -> Mapping[str, ExistingFile]:
+    def _require_replaceable(self, folder: int) -> Mapping[str, ExistingFile]:
         """Read the files that will be replaced; Refused if one is unrelated, or its owner cannot be kept."""
-        unknown = []
-        others = []
-        found = {}
+        unrelated = []
+        of_other_users = []
+        files = {}
         for name in self.former:
             try:
-                was = safe_write.existing(folder, name)
+                file = safe_write.existing(folder, name)
             except PermissionError:
-                others.append(name)
+                of_other_users.append(name)
                 continue
             except OSError:
-                unknown.append(name)
+                unrelated.append(name)
                 continue
-            if was is None:
+            if file is None:
                 continue
-            found[name] = was
-            if not self._predecessor(name, was.content):
-                unknown.append(name)
-            elif not was.can_be_kept:
-                others.append(name)
-        if unknown:
+            files[name] = file
+            if not self._is_earlier_version(name, file.content):
+                unrelated.append(name)
+            elif not file.can_be_kept:
+                of_other_users.append(name)
+        if unrelated:
             raise Refused(
-                f"{self._paths(unknown)}: already exists and was not issued here for this application; "
+                f"{self._paths(unrelated)}: already exists and was not issued here for this application; "
                 "nothing was changed",
                 "move it aside, or choose another folder with --out",
             )
-        if others:
+        if of_other_users:
             raise Refused(
-                f"{self._paths(others)}: belongs to another user, "
+                f"{self._paths(of_other_users)}: belongs to another user, "
                 "and that user could not read the new files; nothing was changed",
                 f"use --out with a folder of your own, then copy the files to {self.folder} with `sudo cp`, "
                 "which keeps the owner and mode of existing files",
             )
-        return found
+        return files
 
     def _paths(self, names: Iterable[str]) -> str:
         return ", ".join(str(self.folder / name) for name in names)
 
-    def _predecessor(self, name: str, content: bytes) -> bool:
+    def _is_earlier_version(self, name: str, content: bytes) -> bool:
         """Whether a file was issued here under this name; for the CA file, whether it holds only our CAs."""
         try:
             return (
@@ -123,13 +123,13 @@ class Bundle:
 def bundle(folder: str, root: Path, application: Application | Issued, *, with_key: bool) -> Bundle:
     """Describe an application's files in a folder; Refused if unrelated files are there. `root` is the store."""
     name = stem(application.name, application.kind)
-    before = named(issued(root), application.name)
+    entries = named(issued(root), application.name)
     former = (
-        {f"{name}.key": frozenset(one.key_pem.reveal for one in before if one.key_pem)} if with_key else {}
+        {f"{name}.key": frozenset(one.key_pem.reveal for one in entries if one.key_pem)} if with_key else {}
     )
-    former |= {f"{name}.crt": frozenset(one.certificate_pem for one in before), CA: frozenset()}
+    former |= {f"{name}.crt": frozenset(one.certificate_pem for one in entries), CA: frozenset()}
     places = (*root.glob(f"ca/[0-9]*/{CA}"), *root.glob(f"current/{CA}"))
     authorities = frozenset(ca for place in places for ca in chain.load(place.read_bytes()))
-    found = Bundle(Path(folder).expanduser().absolute(), former, authorities)
-    found.refuse_others()
-    return found
+    destination = Bundle(Path(folder).expanduser().absolute(), former, authorities)
+    destination.refuse_others()
+    return destination

@@ -20,22 +20,25 @@ def carry_over(old: Path, new: Store, now: datetime) -> list[str]:
 
     Stores that were moved aside are searched too: a killed run may have left nothing at `old`.
     """
-    held = new.load()
-    if held is None:
+    generation = new.load()
+    if generation is None:
         return []
     serials = {entry.leaf.serial for entry in issued.issued(new.root)}
     notes = []
     for root in (old, *moved_aside(old)):
         for entry in _readable_entries(root, serials):
-            if entry.accepted(held, now):
+            if entry.accepted(generation, now):
                 _copy(entry, root, new)
                 serials.add(entry.leaf.serial)
-                notes.append(_describe(entry, held))
+                notes.append(_describe(entry, generation))
     return notes
 
 
 def _readable_entries(root: Path, known: set[str]) -> Iterator[Issued]:
-    """A damaged store must not prevent its own replacement."""
+    """Yield the entries whose serials are not `known`, as far as they can be read.
+
+    A damaged store must not prevent its own replacement.
+    """
     with suppress(OSError):
         yield from issued.other_than(root, known)
 
@@ -43,15 +46,15 @@ def _readable_entries(root: Path, known: set[str]) -> Iterator[Issued]:
 def _copy(entry: Issued, root: Path, new: Store) -> None:
     new.append(issued.entry_files(replace(entry, carried_over=True)))
     with suppress(UsageError):
-        for given in delivery.deliveries(root):
-            if given.serial == entry.leaf.serial:
-                delivery.enter(new, given)
+        for record in delivery.deliveries(root):
+            if record.serial == entry.leaf.serial:
+                delivery.enter(new, record)
 
 
-def _describe(entry: Issued, held: Generation) -> str:
+def _describe(entry: Issued, generation: Generation) -> str:
     serial = entry.leaf.serial
     note = f"Only this folder knows the certificate {serial} of {entry.name}, which stays on record"
-    if all(revoked.name != entry.name for revoked in held.revocations.entries):
+    if all(revoked.name != entry.name for revoked in generation.revocations.entries):
         return note
     return (
         f"{note}. It STILL WORKS, although another one of {entry.name} is revoked: to revoke it too, "

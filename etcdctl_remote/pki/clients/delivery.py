@@ -9,7 +9,7 @@ whether the files got from that folder to the application.
 from __future__ import annotations
 
 import json
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from datetime import datetime
 from os.path import isdir
@@ -44,7 +44,7 @@ class Delivery:
 class Holder:
     """What is known of an application: its certificate, the folder of its files, and the CAs it trusts."""
 
-    one: Issued
+    entry: Issued
     folder: str = ""
     """Empty if unknown: no files were written, or an older version wrote them without a record."""
     trusts: frozenset[str] = frozenset()
@@ -56,20 +56,20 @@ class Holder:
     @property
     def folder_exists(self) -> bool:
         """Whether its folder still exists. If not, the files were moved, and only its name identifies it."""
-        return isdir(self.folder)  # noqa: PTH112 (Path raises where it may not look)
+        return isdir(self.folder)  # noqa: PTH112 (Path.is_dir raises if permission is denied)
 
     @property
     def unwritable(self) -> bool:
         """Whether its folder exists but cannot be updated, for example because another user owns it now."""
-        name = stem(self.one.name, self.one.kind)
+        name = stem(self.entry.name, self.entry.kind)
         return self.folder_exists and not safe_write.replaceable(
             Path(self.folder), (f"{name}.crt", f"{name}.key", "ca.crt")
         )
 
 
-def record(store: Store, one: Issued, folder: Path, bundle: bytes) -> None:
+def record(store: Store, entry: Issued, folder: Path, bundle: bytes) -> None:
     """Record that a certificate's files were written."""
-    enter(store, Delivery(one.leaf.serial, str(folder), _fingerprints(bundle)))
+    enter(store, Delivery(entry.leaf.serial, str(folder), _fingerprints(bundle)))
 
 
 def enter(store: Store, new: Delivery) -> None:
@@ -77,9 +77,9 @@ def enter(store: Store, new: Delivery) -> None:
     before = [
         each for each in deliveries(store.root) if (each.serial, each.folder) == (new.serial, new.folder)
     ]
-    if before[-1:] != [new]:
-        about = {"format": FORMAT, "serial": new.serial, "folder": new.folder, "trusts": sorted(new.trusts)}
-        store.append({META: json.dumps(about, indent=1).encode() + b"\n"}, FOLDER)
+    if not before or before[-1] != new:
+        fields = {"format": FORMAT, "serial": new.serial, "folder": new.folder, "trusts": sorted(new.trusts)}
+        store.append({META: json.dumps(fields, indent=1).encode() + b"\n"}, FOLDER)
 
 
 def deliveries(root: Path) -> tuple[Delivery, ...]:
@@ -87,36 +87,47 @@ def deliveries(root: Path) -> tuple[Delivery, ...]:
     return tuple(_read(root / FOLDER / number / META) for number in reading.numbered(root / FOLDER))
 
 
-def holders(root: Path, here: Generation, now: datetime) -> tuple[Holder, ...]:
+def holders(root: Path, generation: Generation, now: datetime) -> tuple[Holder, ...]:
     """List the applications from `certs.issue` whose certificates members accept at the moment.
 
     The newest certificate of a name replaces the older ones, except in folders that still exist: several
     applications may share a name. A folder that another user took over counts until newer files are written
     elsewhere, because that user copies them from there.
     """
-    register = [one for one in issued(root) if one.accepted(here, now)]
-    order = {one.leaf.serial: number for number, one in enumerate(register)}
-    noted = [each for each in deliveries(root) if each.serial in order]
-    placed: dict[tuple[str, str], Holder] = {}
-    for each in noted:
-        one = register[order[each.serial]]
-        placed.pop((one.name, each.folder), None)  # the last that was written comes last
-        placed[one.name, each.folder] = Holder(one, each.folder, each.trusts)
-    kept = {each.serial for each in noted}
-    found = [*(Holder(one) for one in register if one.leaf.serial not in kept), *placed.values()]
-    newest = {each.one.name: each for each in sorted(found, key=lambda each: order[each.one.leaf.serial])}
-    return tuple(
-        each
-        for number, each in enumerate(found, 1)
-        if not each.one.declared
-        and (newest[each.one.name] is each or (each.folder_exists and not _superseded(each, found[number:])))
-    )
+    register = [entry for entry in issued(root) if entry.accepted(generation, now)]
+    position = {entry.leaf.serial: number for number, entry in enumerate(register)}
+    candidates = _all_holders(register, deliveries(root))
+    oldest_first = sorted(candidates, key=lambda holder: position[holder.entry.leaf.serial])
+    newest = {holder.entry.name: holder for holder in oldest_first}
+    current = []
+    for number, holder in enumerate(candidates, 1):
+        if holder.entry.declared:
+            continue
+        is_newest = newest[holder.entry.name] is holder
+        if is_newest or (holder.folder_exists and not _superseded(holder, later=candidates[number:])):
+            current.append(holder)
+    return tuple(current)
 
 
-def _superseded(one: Holder, later: Iterable[Holder]) -> bool:
-    """Whether a folder is no longer writable, and newer files of that name were written to another one."""
-    return one.unwritable and any(
-        each.one.name == one.one.name and each.folder_exists and not each.unwritable for each in later
+def _all_holders(register: Sequence[Issued], records: Sequence[Delivery]) -> list[Holder]:
+    """List the entries without a recorded folder, then the last delivery for each name and folder, oldest first."""
+    by_serial = {entry.leaf.serial: entry for entry in register}
+    with_folder: dict[tuple[str, str], Holder] = {}
+    for delivery in records:
+        if entry := by_serial.get(delivery.serial):
+            place = (entry.name, delivery.folder)
+            with_folder.pop(place, None)  # a later delivery moves its place to the end
+            with_folder[place] = Holder(entry, delivery.folder, delivery.trusts)
+    delivered = {delivery.serial for delivery in records}
+    without_folder = [Holder(entry) for entry in register if entry.leaf.serial not in delivered]
+    return [*without_folder, *with_folder.values()]
+
+
+def _superseded(holder: Holder, later: Iterable[Holder]) -> bool:
+    """Whether a holder's folder is no longer writable, and newer files of its name were written to another folder."""
+    return holder.unwritable and any(
+        other.entry.name == holder.entry.name and other.folder_exists and not other.unwritable
+        for other in later
     )
 
 
@@ -126,10 +137,10 @@ def _fingerprints(bundle: bytes) -> frozenset[str]:
 
 def _read(path: Path) -> Delivery:
     try:
-        about = json.loads(path.read_bytes())
-        if about["format"] != FORMAT:
-            raise ValueError(f"format {about['format']!r}")
-        return Delivery(str(about["serial"]), str(about["folder"]), frozenset(map(str, about["trusts"])))
+        fields = json.loads(path.read_bytes())
+        if fields["format"] != FORMAT:
+            raise ValueError(f"format {fields['format']!r}")
+        return Delivery(str(fields["serial"]), str(fields["folder"]), frozenset(map(str, fields["trusts"])))
     except (OSError, ValueError, KeyError, TypeError) as error:
         raise UsageError(
             f"{path} cannot be read: {error!r}",

@@ -22,29 +22,29 @@ LIMIT = 1 << 16
 _SMALLEST_RSA = 2048
 _LARGEST_RSA = 8192  # Go's crypto/tls verifies no larger one
 _CURVES = ("secp256r1", "secp384r1")
-_WANTED = "RSA with 2048 to 8192 bits, ECDSA P-256 or P-384, or (for clients only) Ed25519"
+_SUPPORTED_KEYS = "RSA with 2048 to 8192 bits, ECDSA P-256 or P-384, or (for clients only) Ed25519"
 
 
 def requested_key(content: bytes, source: str, usages: tuple[Usage, ...]) -> PublicKey:
     """Return the public key of a request, PEM or DER; UsageError if it must not be signed."""
-    request = _parsed(content, source)
+    request = _parse(content, source)
     try:
         request.public_key()  # raises for a type that the library does not know
         proven = request.is_signature_valid
     except (InvalidSignature, UnsupportedAlgorithm, ValueError, TypeError) as error:
         raise UsageError(
             f"{source}: the type of its key or signature is not supported",
-            f"create a new request with one of these keys: {_WANTED}",
+            f"create a new request with one of these keys: {_SUPPORTED_KEYS}",
         ) from error
     if not proven:
         raise UsageError(
             f"{source}: its signature does not match its key, so the request was changed or damaged",
             "ask its owner for a new request",
         )
-    return _fit(request, source, usages)
+    return _require_supported_key(request, source, usages)
 
 
-def _parsed(content: bytes, source: str) -> x509.CertificateSigningRequest:
+def _parse(content: bytes, source: str) -> x509.CertificateSigningRequest:
     content = as_ascii(content)
     read = x509.load_pem_x509_csr if b"-----BEGIN" in content else x509.load_der_x509_csr
     try:
@@ -57,7 +57,9 @@ def _parsed(content: bytes, source: str) -> x509.CertificateSigningRequest:
         ) from error
 
 
-def _fit(request: x509.CertificateSigningRequest, source: str, usages: tuple[Usage, ...]) -> PublicKey:
+def _require_supported_key(
+    request: x509.CertificateSigningRequest, source: str, usages: tuple[Usage, ...]
+) -> PublicKey:
     """Refuse weak keys, and keys that one side of a handshake may not support.
 
     Go, and so etcd, accepts an Ed25519 client, but many clients refuse an Ed25519 server.
@@ -71,5 +73,5 @@ def _fit(request: x509.CertificateSigningRequest, source: str, usages: tuple[Usa
         return key
     raise UsageError(
         f"{source}: its key is {key_type(request)}, which is not supported here",
-        f"create a new request with one of these keys: {_WANTED}",
+        f"create a new request with one of these keys: {_SUPPORTED_KEYS}",
     )

@@ -57,29 +57,35 @@ class Issued:
         """Whether it has not expired."""
         return now < self.leaf.not_after
 
-    def accepted(self, held: Generation, now: datetime) -> bool:
+    def accepted(self, generation: Generation, now: datetime) -> bool:
         """Whether members accept it: not expired, not revoked, and signed by a CA that they trust."""
-        revoked = self.leaf.serial in held.revocations.serials
-        return self.valid(now) and not revoked and self.leaf.trusted_by(held.ca_bundle)
+        revoked = self.leaf.serial in generation.revocations.serials
+        return self.valid(now) and not revoked and self.leaf.trusted_by(generation.ca_bundle)
 
     def reissue_command(self, folder: str = "") -> str:
         """The command that issues a certificate like this one, into `folder` if one is given."""
         if self.declared:
             return "rotate-certs"
-        words = ["certs.issue", "--name", self.name, *(("--kind", self.kind) if self.kind else ())]
+        words = ["certs.issue", "--name", self.name]
+        if self.kind:
+            words += ["--kind", self.kind]
         if self.leaf.usages and self.leaf.usages != ("client",):
             words += ["--usage", ",".join(self.leaf.usages)]
         if names := sorted(name for name in self.leaf.names if not name.startswith("urn:")):
             words += ["--names", ",".join(names)]
-        words += ["--days", str(self.days)] if self.days else []
-        words += ["--out", folder] if folder else []
-        return shlex.join([*words, *(() if self.key_pem else ("--csr", "FILE"))])
+        if self.days:
+            words += ["--days", str(self.days)]
+        if folder:
+            words += ["--out", folder]
+        if not self.key_pem:
+            words += ["--csr", "FILE"]
+        return shlex.join(words)
 
 
 def issued(root: Path) -> tuple[Issued, ...]:
     """Read the register of a store, oldest first; UsageError names what is damaged."""
     try:
-        return tuple(_entry(root / FOLDER / number) for number in reading.numbered(root / FOLDER))
+        return tuple(_read_entry(root / FOLDER / number) for number in reading.numbered(root / FOLDER))
     except OSError as error:
         raise UsageError(
             f"{error.filename or root} cannot be read: {error.strerror}",
@@ -91,58 +97,61 @@ def other_than(root: Path, serials: Collection[str]) -> Iterator[Issued]:
     """Read the entries with other serials, oldest first. Damaged ones are skipped."""
     for number in reading.numbered(root / FOLDER):
         folder = root / FOLDER / number
-        with suppress(UsageError, OSError), reading.record(folder / META) as about:
-            if about["serial"] not in serials:
-                yield _entry(folder)
+        with suppress(UsageError, OSError), reading.record(folder / META) as fields:
+            if fields["serial"] not in serials:
+                yield _read_entry(folder)
 
 
-def entry_files(one: Issued) -> Mapping[str, bytes]:
+def entry_files(entry: Issued) -> Mapping[str, bytes]:
     """The files of an entry, by name."""
-    leaf = one.leaf
-    # Entries with `declared` are part of the store's state, which must stay that of the hosts.
-    declared = "was_declared" if one.carried_over else "declared"
-    about = {
+    leaf = entry.leaf
+    marks = {}
+    if entry.declared:
+        # `history` hashes the entries that say `declared`. Carrying one over must not change that hash.
+        marks["was_declared" if entry.carried_over else "declared"] = True
+    if entry.carried_over:
+        marks["carried_over"] = True
+    fields = {
         "format": reading.FORMAT,
-        "name": one.name,
-        "kind": one.kind,
+        "name": entry.name,
+        "kind": entry.kind,
         "usages": list(leaf.usages),
         "serial": leaf.serial,
         "fingerprint": leaf.fingerprint,
         "issuer": leaf.issuer,
-        "authority": one.authority,
-        "days": one.days,
-        **({declared: True} if one.declared else {}),
-        **({"carried_over": True} if one.carried_over else {}),
+        "authority": entry.authority,
+        "days": entry.days,
+        **marks,
         "not_before": leaf.not_before.isoformat(),
         "not_after": leaf.not_after.isoformat(),
     }
-    files = {META: json.dumps(about, indent=1).encode() + b"\n", f"{one.name}.crt": one.certificate_pem}
-    return files if one.key_pem is None else files | {f"{one.name}.key": one.key_pem.reveal}
+    files = {META: json.dumps(fields, indent=1).encode() + b"\n", f"{entry.name}.crt": entry.certificate_pem}
+    return files if entry.key_pem is None else files | {f"{entry.name}.key": entry.key_pem.reveal}
 
 
 def for_listing(root: Path, revoked: Collection[str], now: datetime) -> tuple[Issued, ...]:
     """Return each application's newest unrevoked certificate, and revoked ones until they expire; by name."""
     register = issued(root)
-    in_use = [one for one in register if not (one.declared and one.carried_over)]
-    newest = {one.name: one for one in in_use if one.leaf.serial not in revoked}
-    gone = [one for one in register if one.leaf.serial in revoked and one.valid(now)]
-    return tuple(sorted([*newest.values(), *gone], key=lambda one: one.name))
+    in_use = [entry for entry in register if not (entry.declared and entry.carried_over)]
+    newest = {entry.name: entry for entry in in_use if entry.leaf.serial not in revoked}
+    revoked_entries = [entry for entry in register if entry.leaf.serial in revoked and entry.valid(now)]
+    return tuple(sorted([*newest.values(), *revoked_entries], key=lambda entry: entry.name))
 
 
-def named(found: Iterable[Issued], name: str) -> tuple[Issued, ...]:
+def named(register: Iterable[Issued], name: str) -> tuple[Issued, ...]:
     """All certificates that were issued under a name, oldest first."""
-    return tuple(one for one in found if one.name == name)
+    return tuple(entry for entry in register if entry.name == name)
 
 
-def _entry(folder: Path) -> Issued:
-    with reading.record(folder / META) as about:
-        name = str(about["name"])
-        kind = str(about["kind"])
-        authority = str(about["authority"])
-        serial = str(about["serial"])
-        days = int(about.get("days", 0))
-        declared = about.get("declared") is True or about.get("was_declared") is True
-        carried_over = about.get("carried_over") is True
+def _read_entry(folder: Path) -> Issued:
+    with reading.record(folder / META) as fields:
+        name = str(fields["name"])
+        kind = str(fields["kind"])
+        authority = str(fields["authority"])
+        serial = str(fields["serial"])
+        days = int(fields.get("days", 0))
+        declared = fields.get("declared") is True or fields.get("was_declared") is True
+        carried_over = fields.get("carried_over") is True
         if not NAME.fullmatch(name):
             raise ValueError(f"{name!r} is not a valid name")
     if kind not in KINDS:
@@ -160,5 +169,14 @@ def _entry(folder: Path) -> Issued:
     if leaf.serial != serial or leaf.key_matches is False:
         raise UsageError(f"{path}, {META} and the key do not belong together", RESTORE)
     return Issued(
-        folder.name, name, kind, authority, pem, key, leaf, days, declared, carried_over=carried_over
+        number=folder.name,
+        name=name,
+        kind=kind,
+        authority=authority,
+        certificate_pem=pem,
+        key_pem=key,
+        leaf=leaf,
+        days=days,
+        declared=declared,
+        carried_over=carried_over,
     )

@@ -26,20 +26,22 @@ def content(store: Store) -> Secret | None:
 
 def read(store: Store) -> dict[str, Login]:
     """Return the login of each client that has one; UsageError if the file is damaged."""
-    found = content(store)
+    text = content(store)
     try:
-        entries = json.loads(found.reveal) if found else {}
+        entries = json.loads(text.reveal) if text else {}
         return {
-            name: Login(str(one["user"]), Secret(one["password"].encode())) for name, one in entries.items()
+            name: Login(str(entry["user"]), Secret(entry["password"].encode()))
+            for name, entry in entries.items()
         }
-    except (ValueError, LookupError, TypeError, AttributeError):  # its text could contain a password
+    except (ValueError, LookupError, TypeError, AttributeError):  # the error's text could contain a password
         raise UsageError(f"the passwords in {store.root} are damaged", RESTORE) from None
 
 
 def write(store: Store, logins: Mapping[str, Login]) -> None:
     """Replace the file, durably."""
     entries = {
-        name: {"user": one.user, "password": one.password.reveal.decode()} for name, one in logins.items()
+        name: {"user": login.user, "password": login.password.reveal.decode()}
+        for name, login in logins.items()
     }
     text = Secret(json.dumps(entries, indent=1).encode() + b"\n")
     plain = store.keys.spec.protect == "none"

@@ -129,7 +129,7 @@ def test_no_wait_for_a_peer_ca_or_expired_or_revoked_certificates(
     assert ca_state(deployment) is None
     (held,) = holders(deployment.store.root, deployment.held, now)
     assert holders(deployment.store.root, deployment.held, now + timedelta(days=2)) == ()
-    gone = Revoked(held.one.leaf.serial, "patroni", now, None, ("client",))
+    gone = Revoked(held.entry.leaf.serial, "patroni", now, None, ("client",))
     lists = revoke(deployment.held.revocations, [gone], {"client": deployment.held.authorities.client}, now)
     assert holders(deployment.store.root, replace(deployment.held, revocations=lists), now) == ()
 

@@ -52,7 +52,7 @@ def deployed(want: DesiredState) -> ClusterWorld:
 
 
 def planner(before: Generation, chosen: Any) -> Any:
-    return partial(plan_revocation, held=before, targets=chosen)
+    return partial(plan_revocation, before=before, targets=chosen)
 
 
 def revoking(want: DesiredState, wanted: RevokeOptions) -> tuple[DesiredState, Any]:

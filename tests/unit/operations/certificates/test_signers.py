@@ -381,5 +381,7 @@ def test_applications_of_old_cas_are_named(plain: ClusterSpec) -> None:
     lists = revoking(spec, None)
     Store.beside(spec).save(replace(held(spec), revocations=lists, issued=("revoked",)))
     assert gone.leaf.serial in lists.serials
-    assert [each.one.leaf for each in holders(root(spec), held(spec), now + timedelta(days=2))] == [one.leaf]
-    assert [each.one.name for each in holders(root(spec), held(spec), now)] == ["old", "short"]
+    assert [each.entry.leaf for each in holders(root(spec), held(spec), now + timedelta(days=2))] == [
+        one.leaf
+    ]
+    assert [each.entry.name for each in holders(root(spec), held(spec), now)] == ["old", "short"]

@@ -111,7 +111,7 @@ def test_catching_up_keeps_an_issued_certificate_and_the_next_change_shares_it(f
     second.deploy()
     certs = first.session().certs
     (holder,) = holders(certs.store().root, certs.held(), datetime.now(UTC))
-    assert (holder.one.name, holder.folder) == ("app", str(tmp_path / "app"))
+    assert (holder.entry.name, holder.folder) == ("app", str(tmp_path / "app"))
 
 
 def test_a_clients_certificate_is_kept_but_is_no_part_of_the_state(first, second, recipients):
