@@ -45,28 +45,28 @@ def probe(host: Host, address: str, port: int, own: Credential, protocol: Protoc
         return Acceptance(None, f"cannot connect: {worded(failure)}")
     try:
         stream = Stream(tunnel, offering(own, protocol), address, DIAL_SECONDS)
-        return _received(stream, protocol)
+        return _try_request(stream, protocol)
     finally:
         with suppress(OSError, EOFError):
             tunnel.close()
 
 
-def _received(stream: Stream, protocol: Protocol) -> Acceptance:
-    shown = False
+def _try_request(stream: Stream, protocol: Protocol) -> Acceptance:
+    handshake_done = False
     try:
         stream.handshake()
-        shown = True
+        handshake_done = True
         stream.send(_PREFACE + _SETTINGS if protocol == "h2" else _GET)
-        text = stream.receive()
+        response = stream.receive()
     except TimeoutError:
         return Acceptance(None, "it did not respond in time")
     except ssl.SSLError as failure:
         alert = "ALERT" in (failure.reason or "")
-        return Acceptance(False if alert or shown else None, worded(failure))
+        return Acceptance(False if alert or handshake_done else None, worded(failure))
     except (OSError, EOFError) as failure:
-        return Acceptance(False if shown else None, worded(failure))
-    if not text:
+        return Acceptance(False if handshake_done else None, worded(failure))
+    if not response:
         return Acceptance(False, "the connection was closed without a response")
-    if text.startswith(b"HTTP/1.") or (protocol == "h2" and text[3:4] == b"\x04"):
+    if response.startswith(b"HTTP/1.") or (protocol == "h2" and response[3:4] == b"\x04"):
         return Acceptance(True, "answered")
     return Acceptance(None, "its response was not understood")

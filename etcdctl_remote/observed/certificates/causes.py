@@ -23,21 +23,23 @@ _EFFECT = "so new connections fail. Do not restart any member"
 
 def certificate_causes(survey: Survey) -> dict[str, Coded]:
     """Return the advice for each affected node. Nodes with the same cause share one sentence."""
-    nodes = {name: seen for name, seen in survey.nodes.items() if seen.files}
-    if not survey.held or not any(_in_use(survey)):
+    nodes = {name: on_node for name, on_node in survey.nodes.items() if on_node.files}
+    if not survey.held or not any(_kinds_in_use(survey)):
         return {}
     if rotation.expired(survey.held.authorities, survey.now):
         end = min(ca.not_after for ca in survey.held.authorities.by_port.values())
-        said = (
+        text = (
             f"the CA has expired ({end:%Y-%m-%d %H:%M} UTC), {_EFFECT}: run "
             f"`rotate-certs --confirm {survey.cluster.name}`, which creates a new CA and restarts all members together"
         )
-        trusting = [name for name, seen in nodes.items() if _ca_expired(survey, seen)]
-        return dict.fromkeys(trusting, Coded("certificate-expired", said))
-    wrong = {name: what for name, seen in nodes.items() if (what := next(_not_its_own(survey, seen), ""))}
-    seen = " and ".join(f"{name} has {what}" for name, what in sorted(wrong.items()))
+        trusting = [name for name, on_node in nodes.items() if _ca_expired(survey, on_node)]
+        return dict.fromkeys(trusting, Coded("certificate-expired", text))
+    wrong = {
+        name: what for name, on_node in nodes.items() if (what := next(_foreign_leaves(survey, on_node), ""))
+    }
+    problems = " and ".join(f"{name} has {what}" for name, what in sorted(wrong.items()))
     fix = "run `rotate-certs`, which gives each node its own again"
-    return dict.fromkeys(wrong, Coded("wrong-certificate", f"{seen}, {_EFFECT}: {fix}"))
+    return dict.fromkeys(wrong, Coded("wrong-certificate", f"{problems}, {_EFFECT}: {fix}"))
 
 
 def uncertified_addresses(
@@ -50,40 +52,45 @@ def uncertified_addresses(
         if not (leaves and endpoint.startswith("https://")):
             continue
         for address in addresses_in([endpoint]) - leaves[0].names:
-            seen = f"{name} listens on {address}, but {on_disk[name].place}/server.crt lacks that address"
+            problem = f"{name} listens on {address}, but {on_disk[name].place}/server.crt lacks that address"
             fix = "run `rotate-certs`, and then `readdress` for the stored peer URL"
             if cluster.node(name).address != address:
                 fix = f"if that is its new address, write it into `nodes.{name}`, {fix}"
-            yield name, Coded("wrong-certificate", f"{seen}, so clients reject it: {fix}")
+            yield name, Coded("wrong-certificate", f"{problem}, so clients reject it: {fix}")
 
 
-def _in_use(survey: Survey) -> Iterator[Kind]:
+def _kinds_in_use(survey: Survey) -> Iterator[Kind]:
     if not survey.cluster.tls.plain_peers:
         yield Kind.PEER
     if not survey.cluster.tls.plain_clients:
         yield Kind.SERVER
 
 
-def _ca_expired(survey: Survey, seen: NodeCertificates) -> bool:
-    """By the host's own bundles and clock: this computer may have an old store, or a wrong clock."""
-    there = survey.now + seen.ahead if seen.ahead else survey.now
-    bundles = filter(None, (bundle(seen.pem(name)) for name in BUNDLES.values()))
-    return any(all(ca.not_after <= there for ca in cas) for cas in bundles)
+def _ca_expired(survey: Survey, on_node: NodeCertificates) -> bool:
+    """Whether all CAs in one of a host's bundles have expired, by the host's clock.
+
+    The host decides, because this computer may have an old store or a wrong clock.
+    """
+    host_time = survey.now + on_node.ahead if on_node.ahead else survey.now
+    bundles = filter(None, (bundle(on_node.pem(name)) for name in BUNDLES.values()))
+    return any(all(ca.not_after <= host_time for ca in cas) for cas in bundles)
 
 
-def _not_its_own(survey: Survey, seen: NodeCertificates) -> Iterator[str]:
+def _foreign_leaves(survey: Survey, on_node: NodeCertificates) -> Iterator[str]:
     """Describe leaves that differ from the store's, and are for another node or from a CA that the host does not trust."""
-    for kind in _in_use(survey):
-        own = fitness.held(survey, seen.node, kind)
-        leaves = bundle(seen.pem(f"{kind.stem}.crt"))
-        if not (own and leaves) or leaves[0].fingerprint == own.fingerprint:
+    for kind in _kinds_in_use(survey):
+        stored = fitness.held(survey, on_node.node, kind)
+        leaves = bundle(on_node.pem(f"{kind.stem}.crt"))
+        if not (stored and leaves):
+            continue
+        leaf, *intermediates = leaves
+        if leaf.fingerprint == stored.fingerprint:
             continue
         for node in survey.cluster.nodes:
             other = fitness.held(survey, node.name, kind)
-            if other and leaves[0].names == other.names != own.names:
+            if other and leaf.names == other.names and leaf.names != stored.names:
                 yield f"{node.name}'s certificates"
-        cas = [
-            ca.certificate for ca in bundle(seen.pem(BUNDLES[PEER_CA if kind is Kind.PEER else CLIENT_CA]))
-        ]
-        if cas and not chain.leads_to(leaves[0].certificate, [each.certificate for each in leaves[1:]], cas):
+        role = PEER_CA if kind is Kind.PEER else CLIENT_CA
+        cas = [ca.certificate for ca in bundle(on_node.pem(BUNDLES[role]))]
+        if cas and not chain.leads_to(leaf.certificate, [ca.certificate for ca in intermediates], cas):
             yield "a certificate from another CA"

@@ -58,16 +58,18 @@ def signing(survey: Survey, role: str) -> str:
         return ""
     authorities = survey.held.authorities
     signer = authorities.client if role in (CLIENT_CA, CLIENT_INTERMEDIATE) else authorities.peer
-    return read_leaf(chain.pem(signer.chain[-1:] if signer.outside else signer.chain[:1])).fingerprint
+    root = signer.chain[-1]
+    certificate = root if signer.outside else signer.parsed
+    return read_leaf(chain.pem([certificate])).fingerprint
 
 
 def bundle(pem: bytes | None) -> tuple[Leaf, ...]:
     """Read every certificate of a file; unreadable ones are skipped."""
-    found = []
+    certificates = []
     for block in _PEM.findall(pem or b""):
         with suppress(*_UNREADABLE):
-            found.append(read_leaf(block))
-    return tuple(found)
+            certificates.append(read_leaf(block))
+    return tuple(certificates)
 
 
 def faults(
@@ -78,8 +80,8 @@ def faults(
     renew = ROTATE_CA if fix == ROTATE and signer and leaf.not_after >= signer.not_after else fix
     if renew == ROTATE and survey.within and survey.within > leaf.last_third:
         renew = f"`rotate-certs --within {duration(survey.within)}`"
-    yield from dates(survey, node, leaf, ahead, survey.within or leaf.last_third, renew)
-    yield from _issuer(survey, node, kind, leaf, fix)
+    yield from dates(survey, node, leaf, ahead=ahead, window=survey.within or leaf.last_third, fix=renew)
+    yield from _issuer_flaws(survey, node, kind, leaf, fix)
     profile = _profile(survey, node, kind)
     lacks = lacking_names(leaf, profile) if profile else []
     if lacks:
@@ -93,49 +95,53 @@ def dates(
     survey: Survey, node: str, leaf: Leaf, ahead: timedelta | None, window: timedelta, fix: str
 ) -> Iterator[Flaw]:
     """Judge a certificate's dates. `ahead`: how far the clock of `node` is ahead of this one."""
-    there = survey.now + (ahead or timedelta())
-    clock = f"by the clock of {node}, which shows {there:%Y-%m-%d %H:%M} UTC"
+    host_time = survey.now + (ahead or timedelta())
+    clock = f"by the clock of {node}, which shows {host_time:%Y-%m-%d %H:%M} UTC"
     if leaf.not_after <= survey.now:
         yield Flaw(Validity.EXPIRED, f"expired on {leaf.not_after:%Y-%m-%d %H:%M} UTC", fix)
-    elif leaf.not_after <= there:
+    elif leaf.not_after <= host_time:
         yield Flaw(Validity.EXPIRED, f"expired {clock}", f"correct the clock of {node}")
-    elif there + SLACK < leaf.not_before:
-        theirs = leaf.not_before <= survey.now
+    elif host_time + SLACK < leaf.not_before:
         begins = f"valid from {leaf.not_before:%Y-%m-%d %H:%M} UTC"
-        seen = f"{begins}, still in the future {clock}" if theirs else begins
-        do = f"correct the clock of {node}" if theirs else f"check the clocks; {fix}"
-        yield Flaw(Validity.NOT_YET_VALID, seen, do)
+        if leaf.not_before <= survey.now:
+            yield Flaw(
+                Validity.NOT_YET_VALID,
+                f"{begins}, still in the future {clock}",
+                f"correct the clock of {node}",
+            )
+        else:
+            yield Flaw(Validity.NOT_YET_VALID, begins, f"check the clocks; {fix}")
     elif leaf.not_after - survey.now <= window:
         left = leaf.days_left(survey.now)
         yield Flaw(Validity.EXPIRING, f"expires on {leaf.not_after:%Y-%m-%d}, in {left} days", fix)
 
 
-def _issuer(survey: Survey, node: str, kind: Kind, leaf: Leaf, fix: str) -> Iterator[Flaw]:
-    """Report the bundles that lack its issuer, or that its issuer is no longer the signing CA."""
+def _issuer_flaws(survey: Survey, node: str, kind: Kind, leaf: Leaf, fix: str) -> Iterator[Flaw]:
+    """Report the bundles that lack a leaf's issuer, or that the issuer is no longer the signing CA."""
     role = PEER_CA if kind is Kind.PEER else CLIENT_CA
-    seen = survey.nodes.get(node)
+    on_node = survey.nodes.get(node)
     trusting = {
         "the certificate store": held_bundle(survey, role),
-        f"{BUNDLES[role]} of {node}": bundle(seen.pem(BUNDLES[role])) if seen else (),
+        f"{BUNDLES[role]} of {node}": bundle(on_node.pem(BUNDLES[role])) if on_node else (),
     }
-    between = [*leaf.carried, *(one.certificate for one in _intermediates(survey, node, kind))]
+    intermediates = [*leaf.carried, *(one.certificate for one in _intermediates(survey, node, kind))]
     unknown = [
         where
         for where, cas in trusting.items()
-        if cas and not chain.leads_to(leaf.certificate, between, [ca.certificate for ca in cas])
+        if cas and not chain.leads_to(leaf.certificate, intermediates, [ca.certificate for ca in cas])
     ]
     if unknown:
         yield Flaw(Validity.WRONG_ISSUER, f"{leaf.issuer} is not in {' or in '.join(unknown)}", fix)
-    elif survey.held and not survey.held.authorities.signer(kind).signed(leaf.certificate, between):
-        now = survey.held.authorities.signer(kind).common_name
-        yield Flaw(Validity.WRONG_ISSUER, f"signed by {leaf.issuer}, but the current CA is {now}", fix)
+    elif survey.held and not survey.held.authorities.signer(kind).signed(leaf.certificate, intermediates):
+        current_ca = survey.held.authorities.signer(kind).common_name
+        yield Flaw(Validity.WRONG_ISSUER, f"signed by {leaf.issuer}, but the current CA is {current_ca}", fix)
 
 
 def _intermediates(survey: Survey, node: str, kind: Kind) -> tuple[Leaf, ...]:
     """Return the intermediates in this leaf's files. A leaf read from the wire comes without them."""
-    held = survey.held.credentials.get((node, kind)) if survey.held else None
-    seen = survey.nodes.get(node)
-    files = (held.certificate_pem if held else None, seen.pem(f"{kind.stem}.crt") if seen else None)
+    stored = survey.held.credentials.get((node, kind)) if survey.held else None
+    on_node = survey.nodes.get(node)
+    files = (stored.certificate_pem if stored else None, on_node.pem(f"{kind.stem}.crt") if on_node else None)
     return tuple(one for pem in files for one in bundle(pem)[1:])
 
 
@@ -147,10 +153,10 @@ def _profile(survey: Survey, node: str, kind: Kind) -> Profile | None:
 
 def remedy(survey: Survey, node: str, kind: Kind, leaf: Leaf | None) -> str:
     """Advise how to fix a leaf on a node: install the store's if that one is fine, else issue a new one."""
-    own = held(survey, node, kind)
-    if own is None or (leaf and leaf.fingerprint == own.fingerprint):
+    stored = held(survey, node, kind)
+    if stored is None or (leaf and leaf.fingerprint == stored.fingerprint):
         return ROTATE
-    return ROTATE if any(True for _ in faults(survey, node, kind, own, "")) else DEPLOY
+    return ROTATE if any(faults(survey, node, kind, stored, fix="")) else DEPLOY
 
 
 def held(survey: Survey, node: str, kind: Kind) -> Leaf | None:

@@ -23,9 +23,9 @@ def intermediates(survey: Survey) -> Iterator[Row]:
     for kinds in ((Kind.SERVER, Kind.CLIENT), (Kind.PEER,)):
         yield from (_row(survey, "-", kinds[0], LAPTOP, leaf) for leaf in _on_laptop(survey, kinds))
     for node in survey.cluster.nodes:
-        if seen := survey.nodes.get(node.name):
+        if on_node := survey.nodes.get(node.name):
             # The server and the client certificate share an intermediate: show it once.
-            yield from dict.fromkeys(_on_node(survey, seen))
+            yield from dict.fromkeys(_on_node(survey, on_node))
 
 
 def _row(survey: Survey, node: str, kind: Kind, place: str, leaf: Leaf) -> Row:
@@ -38,49 +38,50 @@ def _on_laptop(survey: Survey, kinds: Sequence[Kind]) -> Iterable[Leaf]:
     """Return the store's intermediates: those of the signing CA, and those of its leaves."""
     if survey.held is None:
         return ()
-    found = [*bundle(survey.held.authorities.signer(kinds[0]).intermediates)]
+    cas = [*bundle(survey.held.authorities.signer(kinds[0]).intermediates)]
     for (_, kind), credential in survey.held.credentials.items():
-        found += _carried(credential.certificate_pem) if kind in kinds else ()
-    return dict.fromkeys(found)
+        if kind in kinds:
+            cas += _carried(credential.certificate_pem)
+    return dict.fromkeys(cas)
 
 
-def _on_node(survey: Survey, seen: NodeCertificates) -> Iterator[Row]:
+def _on_node(survey: Survey, on_node: NodeCertificates) -> Iterator[Row]:
     """Compare each chain that a node has or shows with the laptop's copy of the same leaf."""
-    for kind, place, pem, lack in _chains(survey, seen):
-        there = _carried(pem)
-        yield from (_row(survey, seen.node, kind, place, leaf) for leaf in there)
-        for leaf in _wanted(survey, seen.node, kind, pem):
-            if leaf not in there:
-                fault = Flaw(Validity.MISSING, lack, DEPLOY)
-                yield replace(_row(survey, seen.node, kind, place, leaf), faults=(fault,))
+    for kind, place, pem, if_missing in _chains(survey, on_node):
+        carried = _carried(pem)
+        yield from (_row(survey, on_node.node, kind, place, leaf) for leaf in carried)
+        for leaf in _wanted(survey, on_node.node, kind, pem):
+            if leaf not in carried:
+                fault = Flaw(Validity.MISSING, if_missing, DEPLOY)
+                yield replace(_row(survey, on_node.node, kind, place, leaf), faults=(fault,))
 
 
-def _chains(survey: Survey, seen: NodeCertificates) -> Iterator[tuple[Kind, str, bytes | None, str]]:
+def _chains(survey: Survey, on_node: NodeCertificates) -> Iterator[tuple[Kind, str, bytes | None, str]]:
     """List a node's chains: the kind of leaf, the place, the PEM, and what to say if an intermediate is missing."""
     for kind in Kind:
-        lack = f"{kind.stem}.crt lacks this CA, so that certificate cannot be verified"
-        yield kind, DISK, seen.pem(f"{kind.stem}.crt"), lack
+        if_missing = f"{kind.stem}.crt lacks this CA, so that certificate cannot be verified"
+        yield kind, DISK, on_node.pem(f"{kind.stem}.crt"), if_missing
     for kind in (Kind.SERVER, Kind.PEER):
-        served = seen.served(kind)
+        served = on_node.served(kind)
         if served.certificate and served.carried is not None:
-            lack = f"etcd does not send this CA on port {port(survey, kind)}, so its certificate cannot be verified"
-            yield kind, f"{WIRE}:{port(survey, kind)}", served.certificate + served.carried, lack
+            if_missing = f"etcd does not send this CA on port {port(survey, kind)}, so its certificate cannot be verified"
+            yield kind, f"{WIRE}:{port(survey, kind)}", served.certificate + served.carried, if_missing
 
 
 def _carried(pem: bytes | None) -> tuple[Leaf, ...]:
     """Which intermediates lead upwards from the first certificate of a file."""
-    read = bundle(pem)
-    if not read:
+    certificates = bundle(pem)
+    if not certificates:
         return ()
-    first, *rest = read
+    first, *rest = certificates
     path = chain.upwards(first.certificate, [one.certificate for one in rest])[1:]
     return tuple(one for one in rest if one.certificate in path and not chain.is_root(one.certificate))
 
 
 def _wanted(survey: Survey, node: str, kind: Kind, pem: bytes | None) -> tuple[Leaf, ...]:
     """Return the intermediates of the store's copy of this leaf; none if the store has another leaf."""
-    held = survey.held.credentials.get((node, kind)) if survey.held else None
-    own = bundle(held.certificate_pem if held else None)
-    read = bundle(pem)
-    same = own and read and own[0].fingerprint == read[0].fingerprint
-    return _carried(held.certificate_pem) if held and same else ()
+    credential = survey.held.credentials.get((node, kind)) if survey.held else None
+    stored = bundle(credential.certificate_pem if credential else None)
+    certificates = bundle(pem)
+    same = stored and certificates and stored[0].fingerprint == certificates[0].fingerprint
+    return _carried(credential.certificate_pem) if credential and same else ()

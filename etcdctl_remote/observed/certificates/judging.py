@@ -20,8 +20,8 @@ from .intermediates import intermediates
 from .on_node import File, NodeCertificates
 from .verdicts import APPLICATION, DISK, LAPTOP, WIRE, Flaw, Row, Survey, Validity, worst_first
 
-_OPEN = 0o007
-_OWNERS = "ask the owner of the CA for a new intermediate, then run `rotate-certs --force`"
+_OPEN_TO_OTHERS = 0o007
+_ASK_OWNER = "ask the owner of the CA for a new intermediate, then run `rotate-certs --force`"
 """The advice for an intermediate of an external CA."""
 
 
@@ -34,28 +34,32 @@ def judge(survey: Survey) -> tuple[Row, ...]:
     for node in survey.cluster.nodes:
         for kind in Kind:
             rows += _leaves(survey, node.name, kind)
-    rows = _without_deploy(survey, rows)
-    used = (_application(survey, one) for one in survey.applications)
-    return (*rows, *(row for row in used if not (row.gone and row.left and row.left <= timedelta(0))))
+    rows = _without_deploy_advice(survey, rows)
+    for entry in survey.applications:
+        row = _application(survey, entry)
+        expired = row.left and row.left <= timedelta(0)
+        if not (row.gone and expired):
+            rows.append(row)
+    return tuple(rows)
 
 
-def _without_deploy(survey: Survey, rows: list[Row]) -> list[Row]:
+def _without_deploy_advice(survey: Survey, rows: list[Row]) -> list[Row]:
     """If any node has something newer than the store, never advise a plain deploy: it would overwrite that."""
     newer = fitness.newer(survey)
     if not any(fault.do == newer for row in rows for fault in row.faults):
         return rows
-    return [
-        replace(
-            row, faults=tuple(replace(each, do=newer) if each.do is DEPLOY else each for each in row.faults)
-        )
-        for row in rows
-    ]
+
+    def corrected(flaw: Flaw) -> Flaw:
+        return replace(flaw, do=newer) if flaw.do is DEPLOY else flaw
+
+    return [replace(row, faults=tuple(map(corrected, row.faults))) for row in rows]
 
 
-def _judged(survey: Survey, row: Row, *faults: Iterable[Flaw]) -> Row:
-    found = [fault for some in faults for fault in some]
+def _with_flaws(survey: Survey, row: Row, *faults: Iterable[Flaw]) -> Row:
+    """Complete a row with the time that is left and with its flaws, the gravest first."""
+    flaws = [fault for some in faults for fault in some]
     left = row.leaf.not_after - survey.now if row.leaf else None
-    return replace(row, left=left, faults=worst_first(found))
+    return replace(row, left=left, faults=worst_first(flaws))
 
 
 # -- CAs -------------------------------------------------------------------------------------
@@ -69,21 +73,21 @@ def _laptop_authorities(survey: Survey) -> Iterator[Row]:
 
 def _node_authorities(survey: Survey, node: str) -> Iterator[Row]:
     """Yield what a node trusts, and what of the laptop's bundle it lacks."""
-    seen = survey.nodes.get(node)
+    on_node = survey.nodes.get(node)
     for role, name in BUNDLES.items():
-        file = seen.files.get(name) if seen else None
+        file = on_node.files.get(name) if on_node else None
         blank = Row(node, role, DISK, file=file)
-        if seen is None or file is None:
-            yield _judged(survey, blank, (_absent(survey, node, name),))
+        if on_node is None or file is None:
+            yield _with_flaws(survey, blank, (_absent(survey, node, name),))
             continue
-        found = bundle(file.pem)
-        if not found:
+        cas = bundle(file.pem)
+        if not cas:
             unreadable = Flaw(Validity.UNREADABLE, f"{name} contains no certificate", DEPLOY)
-            yield _judged(survey, blank, (unreadable,))
+            yield _with_flaws(survey, blank, (unreadable,))
             continue
-        for leaf in found:
-            yield _authority(survey, replace(blank, leaf=leaf), *_trust(survey, seen, role, leaf))
-        yield from _lacking(survey, blank, {leaf.fingerprint for leaf in found})
+        for leaf in cas:
+            yield _authority(survey, replace(blank, leaf=leaf), *_trust_flaws(survey, on_node, role, leaf))
+        yield from _lacking(survey, blank, {leaf.fingerprint for leaf in cas})
 
 
 def _lacking(survey: Survey, blank: Row, known: set[str]) -> Iterator[Row]:
@@ -91,7 +95,7 @@ def _lacking(survey: Survey, blank: Row, known: set[str]) -> Iterator[Row]:
     for leaf in held_bundle(survey, blank.role):
         if leaf.fingerprint not in known:
             lacks = f"{BUNDLES[blank.role]} lacks this CA, which is in the certificate store"
-            yield _judged(survey, replace(blank, leaf=leaf), (Flaw(Validity.MISSING, lacks, DEPLOY),))
+            yield _with_flaws(survey, replace(blank, leaf=leaf), (Flaw(Validity.MISSING, lacks, DEPLOY),))
 
 
 def _authority(survey: Survey, row: Row, *more: Flaw) -> Row:
@@ -100,19 +104,20 @@ def _authority(survey: Survey, row: Row, *more: Flaw) -> Row:
         return row
     window = survey.within or min(row.leaf.last_third, timedelta(days=survey.cluster.pki.leaf_days))
     ahead = survey.nodes[row.node].ahead if row.node in survey.nodes else None
-    found = fitness.dates(survey, row.node, row.leaf, ahead, window, _OWNERS if row.renew_by else ROTATE_CA)
+    fix = _ASK_OWNER if row.renew_by else ROTATE_CA
+    date_flaws = fitness.dates(survey, row.node, row.leaf, ahead=ahead, window=window, fix=fix)
     fit = is_ca(row.leaf.certificate)
     unfit = () if fit else (Flaw(Validity.WRONG_USAGES, "it is not a CA certificate", DEPLOY),)
     signs = row.leaf.fingerprint == fitness.signing(survey, row.role)
-    return _judged(survey, replace(row, signs=signs), found, more, unfit)
+    return _with_flaws(survey, replace(row, signs=signs), date_flaws, more, unfit)
 
 
-def _trust(survey: Survey, seen: NodeCertificates, role: str, leaf: Leaf) -> Iterator[Flaw]:
+def _trust_flaws(survey: Survey, on_node: NodeCertificates, role: str, leaf: Leaf) -> Iterator[Flaw]:
     """Compare a CA on a node with the store's bundle, and with what the running process may have read."""
     if survey.held and leaf.fingerprint not in {ca.fingerprint for ca in held_bundle(survey, role)}:
         other = "the certificate store does not trust this CA"
         yield Flaw(Validity.DIFFERS_FROM_LAPTOP, other, fitness.newer(survey))
-    if seen.running and seen.stale:
+    if on_node.running and on_node.stale:
         stale = "etcd has not restarted since its configuration changed, so it may still use other CAs"
         yield Flaw(
             Validity.NOT_LOADED, stale, "`plan` shows which members must restart, and `deploy` restarts them"
@@ -127,8 +132,8 @@ def _leaves(survey: Survey, node: str, kind: Kind) -> Iterator[Row]:
     if survey.held:
         yield _on_laptop(survey, node, kind)
     yield _on_disk(survey, node, kind)
-    seen = survey.nodes.get(node)
-    if kind is not Kind.CLIENT and not (seen and seen.served(kind).plain):
+    on_node = survey.nodes.get(node)
+    if kind is not Kind.CLIENT and not (on_node and on_node.served(kind).plain):
         yield _on_wire(survey, node, kind)
 
 
@@ -137,11 +142,11 @@ def _on_laptop(survey: Survey, node: str, kind: Kind) -> Row:
     row = Row(node, kind.value, LAPTOP, leaf)
     if leaf is None:
         missing = Flaw(Validity.MISSING, "it was never issued", "`deploy` issues it")
-        return _judged(survey, row, (missing,))
-    found = [*fitness.faults(survey, node, kind, leaf, ROTATE)]
+        return _with_flaws(survey, row, (missing,))
+    flaws = [*fitness.faults(survey, node, kind, leaf, ROTATE)]
     if leaf.key_matches is False:
-        found.append(Flaw(Validity.WRONG_KEY, "its key belongs to another certificate", ROTATE))
-    return _judged(survey, row, found, _refused(survey, node, kind))
+        flaws.append(Flaw(Validity.WRONG_KEY, "its key belongs to another certificate", ROTATE))
+    return _with_flaws(survey, row, flaws, _refused(survey, node, kind))
 
 
 def _refused(survey: Survey, node: str, kind: Kind) -> Iterator[Flaw]:
@@ -154,121 +159,128 @@ def _refused(survey: Survey, node: str, kind: Kind) -> Iterator[Flaw]:
     port = fitness.port(survey, kind)
     served = survey.nodes[node].served(kind)
     if served.certificate and not served.accepted and ("alert" in served.error or served.closed):
-        do = f"`plan`; `logs --node {node}`" if served.closed else f"`logs --node {node}`"
-        yield Flaw(Validity.REFUSED, f"{node} refuses it on port {port}: {served.error}", do)
+        advice = f"`plan`; `logs --node {node}`" if served.closed else f"`logs --node {node}`"
+        yield Flaw(Validity.REFUSED, f"{node} refuses it on port {port}: {served.error}", advice)
 
 
 def _on_disk(survey: Survey, node: str, kind: Kind) -> Row:
-    seen = survey.nodes.get(node)
+    on_node = survey.nodes.get(node)
     name = f"{kind.stem}.crt"
-    file = seen.files.get(name) if seen else None
-    if seen is None or file is None:
-        return _judged(survey, Row(node, kind.value, DISK), (_absent(survey, node, name),))
-    key = seen.files.get(f"{kind.stem}.key")
+    file = on_node.files.get(name) if on_node else None
+    if on_node is None or file is None:
+        return _with_flaws(survey, Row(node, kind.value, DISK), (_absent(survey, node, name),))
+    key = on_node.files.get(f"{kind.stem}.key")
     row = Row(node, kind.value, DISK, file=key)
-    read = bundle(file.pem)
-    if not read:
+    certificates = bundle(file.pem)
+    if not certificates:
         fix = fitness.remedy(survey, node, kind, None)
-        return _judged(survey, row, (Flaw(Validity.UNREADABLE, f"{name} contains no certificate", fix),))
-    leaf = read[0]
-    return _judged(
+        return _with_flaws(survey, row, (Flaw(Validity.UNREADABLE, f"{name} contains no certificate", fix),))
+    leaf = certificates[0]
+    return _with_flaws(
         survey,
         replace(row, leaf=leaf),
-        fitness.faults(survey, node, kind, leaf, fitness.remedy(survey, node, kind, leaf), seen.ahead),
-        _key(survey, node, kind, leaf, key),
-        _as_held(survey, node, kind, leaf),
+        fitness.faults(
+            survey, node, kind, leaf, fix=fitness.remedy(survey, node, kind, leaf), ahead=on_node.ahead
+        ),
+        _key_flaws(survey, node, kind, leaf, key),
+        _compare_with_store(survey, node, kind, leaf),
     )
 
 
-def _key(survey: Survey, node: str, kind: Kind, leaf: Leaf, key: File | None) -> Iterator[Flaw]:
+def _key_flaws(survey: Survey, node: str, kind: Kind, leaf: Leaf, key: File | None) -> Iterator[Flaw]:
     """Judge the key on disk. Only its digest is known, so it is matched only if the store has the same leaf."""
     name = f"{kind.stem}.key"
     if key is None:
         yield Flaw(Validity.MISSING, f"{name} does not exist", fitness.remedy(survey, node, kind, None))
         return
-    own = fitness.held(survey, node, kind)
-    if survey.held and own and own.fingerprint == leaf.fingerprint:
+    stored = fitness.held(survey, node, kind)
+    if survey.held and stored and stored.fingerprint == leaf.fingerprint:
         secret = survey.held.credential(node, kind).key_pem
         if hashlib.sha256(secret.reveal).hexdigest() != key.sha256:
             yield Flaw(Validity.WRONG_KEY, f"{name} is not the key of this certificate", DEPLOY)
-    if key.mode & _OPEN:
-        seen = f"{name} has mode {key.mode:04o}, so any user on {node} could read it"
+    if key.mode & _OPEN_TO_OTHERS:
+        problem = f"{name} has mode {key.mode:04o}, so any user on {node} could read it"
         yield Flaw(
-            Validity.OPEN_KEY, seen, "`deploy`, then `rotate-certs --force` if the key may have been read"
+            Validity.OPEN_KEY, problem, "`deploy`, then `rotate-certs --force` if the key may have been read"
         )
 
 
-def _as_held(survey: Survey, node: str, kind: Kind, leaf: Leaf) -> Iterator[Flaw]:
-    own = fitness.held(survey, node, kind)
-    if own and own.fingerprint != leaf.fingerprint:
-        do = fitness.newer(survey) if leaf.not_before > own.not_before else DEPLOY
-        seen = f"the certificate store has a different one, which expires on {own.not_after:%Y-%m-%d}"
-        yield Flaw(Validity.DIFFERS_FROM_LAPTOP, seen, do)
+def _compare_with_store(survey: Survey, node: str, kind: Kind, leaf: Leaf) -> Iterator[Flaw]:
+    stored = fitness.held(survey, node, kind)
+    if stored and stored.fingerprint != leaf.fingerprint:
+        advice = fitness.newer(survey) if leaf.not_before > stored.not_before else DEPLOY
+        problem = f"the certificate store has a different one, which expires on {stored.not_after:%Y-%m-%d}"
+        yield Flaw(Validity.DIFFERS_FROM_LAPTOP, problem, advice)
 
 
 def _on_wire(survey: Survey, node: str, kind: Kind) -> Row:
     row = Row(node, kind.value, f"{WIRE}:{fitness.port(survey, kind)}")
-    seen = survey.nodes.get(node)
-    if seen is None:
-        return _judged(survey, row, (_unreached(survey, node),))
-    served = seen.served(kind)
-    read = bundle(served.certificate)
-    if not read:
-        return _judged(survey, row, (_unseen(seen, served, _on_disk(survey, node, kind)),))
-    leaf = read[0]
-    return _judged(
+    on_node = survey.nodes.get(node)
+    if on_node is None:
+        return _with_flaws(survey, row, (_unreached(survey, node),))
+    served = on_node.served(kind)
+    certificates = bundle(served.certificate)
+    if not certificates:
+        return _with_flaws(survey, row, (_unseen(on_node, served, _on_disk(survey, node, kind)),))
+    leaf = certificates[0]
+    return _with_flaws(
         survey,
         replace(row, leaf=leaf),
-        fitness.faults(survey, node, kind, leaf, fitness.remedy(survey, node, kind, leaf), seen.ahead),
-        _as_on_disk(seen, kind, leaf),
-        _as_held(survey, node, kind, leaf),
+        fitness.faults(
+            survey, node, kind, leaf, fix=fitness.remedy(survey, node, kind, leaf), ahead=on_node.ahead
+        ),
+        _compare_with_disk(on_node, kind, leaf),
+        _compare_with_store(survey, node, kind, leaf),
     )
 
 
-def _as_on_disk(seen: NodeCertificates, kind: Kind, leaf: Leaf) -> Iterator[Flaw]:
-    disk = bundle(seen.pem(f"{kind.stem}.crt"))
+def _compare_with_disk(on_node: NodeCertificates, kind: Kind, leaf: Leaf) -> Iterator[Flaw]:
+    disk = bundle(on_node.pem(f"{kind.stem}.crt"))
     if disk and disk[0].fingerprint != leaf.fingerprint:
-        other = f"etcd serves a different certificate than {seen.place}/{kind.stem}.crt"
-        yield Flaw(Validity.DIFFERS_FROM_DISK, other, f"`plan`; `logs --node {seen.node}`")
+        other = f"etcd serves a different certificate than {on_node.place}/{kind.stem}.crt"
+        yield Flaw(Validity.DIFFERS_FROM_DISK, other, f"`plan`; `logs --node {on_node.node}`")
 
 
-def _unseen(seen: NodeCertificates, served: Served, disk: Row) -> Flaw:
+def _unseen(on_node: NodeCertificates, served: Served, disk: Row) -> Flaw:
     """Explain why no certificate was seen on a port. Advice about the files on disk takes priority."""
-    if not seen.running:
-        if not seen.files:
-            return Flaw(Validity.NOT_SEEN, f"etcd is not installed on {seen.node}", "`deploy`")
-        return Flaw(Validity.NOT_SEEN, "etcd is not running", f"`logs --node {seen.node}`, then `start`")
+    if not on_node.running:
+        if not on_node.files:
+            return Flaw(Validity.NOT_SEEN, f"etcd is not installed on {on_node.node}", "`deploy`")
+        return Flaw(Validity.NOT_SEEN, "etcd is not running", f"`logs --node {on_node.node}`, then `start`")
     error = served.error or "etcd sent no certificate"
-    return Flaw(Validity.NOT_SEEN, error, disk.faults[0].do if disk.faults else f"`logs --node {seen.node}`")
+    return Flaw(
+        Validity.NOT_SEEN, error, disk.faults[0].do if disk.faults else f"`logs --node {on_node.node}`"
+    )
 
 
 def _absent(survey: Survey, node: str, name: str) -> Flaw:
     """Say why a file was not seen: an unreachable host, no etcd, or only this file gone."""
-    seen = survey.nodes.get(node)
-    if seen is None:
+    on_node = survey.nodes.get(node)
+    if on_node is None:
         return _unreached(survey, node)
-    if not seen.files and not seen.running:
+    if not on_node.files and not on_node.running:
         return Flaw(Validity.MISSING, f"etcd is not installed on {node}", "`deploy`")
     return Flaw(Validity.MISSING, f"{name} does not exist", DEPLOY if survey.held else "`deploy`")
 
 
 def _unreached(survey: Survey, node: str) -> Flaw:
-    do = survey.hints.get(node) or f"make {node} reachable"
-    return Flaw(Validity.NOT_SEEN, survey.unreachable.get(node, "not observed"), do)
+    advice = survey.hints.get(node) or f"make {node} reachable"
+    return Flaw(Validity.NOT_SEEN, survey.unreachable.get(node, "not observed"), advice)
 
 
 # -- applications ----------------------------------------------------------------------------
 
 
-def _application(survey: Survey, one: Issued) -> Row:
+def _application(survey: Survey, entry: Issued) -> Row:
     """Judge a certificate that was issued to an application; only the laptop's copy is known."""
-    leaf = one.leaf
-    row = Row(one.name, APPLICATION, LAPTOP, leaf, renew_by=one.reissue_command())
+    leaf = entry.leaf
+    row = Row(entry.name, APPLICATION, LAPTOP, leaf, renew_by=entry.reissue_command())
     if survey.held and leaf.serial in survey.held.revocations.serials:
-        return _judged(survey, row, (Flaw(Validity.REVOKED, f"issued by {leaf.issuer}", ""),))
-    fix = f"`{one.reissue_command()}`"
+        return _with_flaws(survey, row, (Flaw(Validity.REVOKED, f"issued by {leaf.issuer}", ""),))
+    fix = f"`{entry.reissue_command()}`"
     if survey.held and not leaf.trusted_by(survey.held.ca_bundle):
-        return _judged(survey, row, (Flaw(Validity.RETIRED, f"{leaf.issuer} was replaced", fix),))
-    return _judged(
-        survey, row, fitness.dates(survey, one.name, leaf, None, survey.within or leaf.last_third, fix)
+        return _with_flaws(survey, row, (Flaw(Validity.RETIRED, f"{leaf.issuer} was replaced", fix),))
+    window = survey.within or leaf.last_third
+    return _with_flaws(
+        survey, row, fitness.dates(survey, entry.name, leaf, ahead=None, window=window, fix=fix)
     )

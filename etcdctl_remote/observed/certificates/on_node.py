@@ -52,7 +52,7 @@ class OwnersCertificate:
     lacks: tuple[str, ...] = ()
     """The addresses that the member advertises, if it was issued for another address."""
     extend: str = ""
-    """The command that adds them, if we know one."""
+    """The command that adds the lacking addresses, if we know one."""
 
 
 @dataclass(frozen=True)
@@ -70,9 +70,9 @@ class NodeCertificates:
     """Whether the running process was started with another configuration than the unit has now."""
     wire: Wire | None = None
     owners: tuple[OwnersCertificate, ...] = ()
-    """Instead of `files`, on a node that we do not manage."""
+    """The member's certificates on a node that we do not manage. `files` is empty there."""
     other_clients: tuple[OwnersCertificate, ...] = ()
-    """Those of the same CA beside the `owners`. The member does not need them, but an application may."""
+    """Other certificates of the member's CA, beside its own. The member does not need them, but an application may."""
 
     def pem(self, name: str) -> bytes | None:
         """The content of a certificate or a bundle; None if it is not there."""
@@ -85,9 +85,9 @@ class NodeCertificates:
         return self.wire.peer if kind is Kind.PEER else self.wire.client
 
 
-def look(cluster: ClusterSpec, held: Generation | None, host: Host) -> NodeCertificates:
+def look(cluster: ClusterSpec, generation: Generation | None, host: Host) -> NodeCertificates:
     """Read a node's disk, and connect to its member's two ports; Problem if the host does not respond."""
-    return replace(read(cluster, host), wire=wire.look(cluster, held, host))
+    return replace(read(cluster, host), wire=wire.look(cluster, generation, host))
 
 
 def read(cluster: ClusterSpec, host: Host) -> NodeCertificates:
@@ -111,25 +111,33 @@ def read(cluster: ClusterSpec, host: Host) -> NodeCertificates:
 
 def parse(node: str, output: str, asked_at: float) -> NodeCertificates:
     """Turn the script's sections into facts. Never raises: anything unreadable counts as absent."""
-    said = sections(output)
-    facts = dict(line.split("=", 1) for line in map(untrusted.clean, said.get("facts", [])) if "=" in line)
+    by_section = sections(output)
+    facts = dict(
+        line.split("=", 1) for line in map(untrusted.clean, by_section.get("facts", [])) if "=" in line
+    )
     clock = untrusted.seconds(facts.get("clock", ""))
     started = facts.get("started", "")
     wanted = facts.get("wanted", "")
     return NodeCertificates(
         node=node,
         place=Layout(config=facts.get("config", "")).certificates,
-        files=dict(_files(said)),
+        files=dict(_files(by_section)),
         ahead=None if clock is None else timedelta(seconds=clock - asked_at),
         running=facts.get("MainPID", "0") not in ("", "0"),
         stale=bool(started and wanted and started != wanted),
     )
 
 
-def _files(said: Mapping[str, list[str]]) -> Iterator[tuple[str, File]]:
-    sums = {name: digest for digest, _, name in (line.partition("  ") for line in said.get("sums", []))}
-    contents = {name: coded for name, _, coded in (s.partition("|") for s in said.get("certificates", []))}
-    for line in said.get("stat", []):
+def _files(by_section: Mapping[str, list[str]]) -> Iterator[tuple[str, File]]:
+    sums = {}
+    for line in by_section.get("sums", []):
+        digest, _, name = line.partition("  ")
+        sums[name] = digest
+    contents = {}
+    for line in by_section.get("certificates", []):
+        name, _, encoded = line.partition("|")
+        contents[name] = encoded
+    for line in by_section.get("stat", []):
         fields = line.rsplit("|", 3)
         if len(fields) == 4 and re.fullmatch(r"[0-7]{1,5}", fields[1], re.ASCII):
             name, mode, owner, group = map(untrusted.clean, fields)

@@ -89,10 +89,8 @@ def _contexts(generation: Generation, node: str) -> Contexts:
     Placeholders are trusted too, because this tests the network. A running member does not trust them,
     so a node connects with its current certificate, if it has one.
     """
-    clients, peers = (
-        _trusted(generation, each + generation.placeholder_trust)
-        for each in (generation.ca_bundle, generation.peer_ca_bundle)
-    )
+    clients = _trusted(generation, generation.ca_bundle + generation.placeholder_trust)
+    peers = _trusted(generation, generation.peer_ca_bundle + generation.placeholder_trust)
 
     def serving(bundle: bytes, kind: Kind) -> ssl.SSLContext:
         return _context(ssl.PROTOCOL_TLS_SERVER, bundle, generation.credential(node, kind))
@@ -112,13 +110,12 @@ def _context(protocol: int, bundle: bytes, own: Credential, speaks: str = HTTP1)
     context = ssl.SSLContext(protocol)
     context.minimum_version = ssl.TLSVersion.TLSv1_2
     context.verify_mode = ssl.CERT_REQUIRED
-    context.verify_flags |= (
-        ssl.VERIFY_X509_PARTIAL_CHAIN
-    )  # as in etcd, a chain may end at any trusted certificate
+    # As in etcd, a chain may end at any trusted certificate.
+    context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
     context.load_verify_locations(cadata=bundle.decode())
     context.set_ecdh_curve(CURVE)
     context.set_alpn_protocols([speaks])
-    _present(context, own)
+    _load_credential(context, own)
     return context
 
 
@@ -134,7 +131,7 @@ def offering(own: Credential | None, protocol: str = HTTP1) -> ssl.SSLContext:
     context.verify_mode = ssl.CERT_NONE
     context.set_alpn_protocols([protocol])
     if own:
-        _present(context, own)
+        _load_credential(context, own)
     return context
 
 
@@ -147,11 +144,11 @@ def expecting(server: bytes, own: Credential | None, speaks: str) -> ssl.SSLCont
     context.load_verify_locations(cadata=server.decode())
     context.set_alpn_protocols([speaks])
     if own:
-        _present(context, own)
+        _load_credential(context, own)
     return context
 
 
-def _present(context: ssl.SSLContext, own: Credential) -> None:
+def _load_credential(context: ssl.SSLContext, own: Credential) -> None:
     """Load a certificate and its key. The ssl module reads keys only from files.
 
     If the system allows, the file is in memory. Otherwise it is encrypted with a password that only this process

@@ -14,27 +14,32 @@ from .on_node import NodeCertificates
 
 
 def with_unusable(
-    state: ClusterState, held: Generation | None, read: Mapping[str, NodeCertificates]
+    state: ClusterState, generation: Generation | None, on_disk: Mapping[str, NodeCertificates]
 ) -> ClusterState:
-    """Add them to an observation. That has only the names of the files, to stay small for the gate."""
+    """Add the unusable files to an observation, which lacks their contents so that it stays small for the gate."""
     hosts = {
-        name: replace(host, next_start=replace(host.next_start, unusable=tuple(_unusable(held, read[name]))))
+        name: replace(
+            host, next_start=replace(host.next_start, unusable=tuple(_unusable(generation, on_disk[name])))
+        )
         for name, host in state.hosts.items()
-        if name in read and host.installed and not host.missing
+        if name in on_disk and host.installed and not host.missing
     }
     return replace(state, hosts={**state.hosts, **hosts})
 
 
-def _unusable(held: Generation | None, seen: NodeCertificates) -> Iterator[str]:
-    """A key stays on its host, so it can be judged only beside a certificate that the store has too."""
+def _unusable(generation: Generation | None, on_node: NodeCertificates) -> Iterator[str]:
+    """Yield the paths of a node's files that etcd could not load.
+
+    A key stays on its host, so it can be judged only beside a certificate that the store has too.
+    """
     kinds = (Kind.SERVER, Kind.PEER)
     for name in (*BUNDLES.values(), *(f"{kind.stem}.crt" for kind in kinds)):
-        if (pem := seen.pem(name)) and not bundle(pem):
-            yield f"{seen.place}/{name}"
+        if (pem := on_node.pem(name)) and not bundle(pem):
+            yield f"{on_node.place}/{name}"
     for kind in kinds:
-        own = held.credentials.get((seen.node, kind)) if held else None
-        key = seen.files.get(f"{kind.stem}.key")
-        if not (own and key and key.sha256 and seen.pem(f"{kind.stem}.crt") == own.certificate_pem):
+        stored = generation.credentials.get((on_node.node, kind)) if generation else None
+        key = on_node.files.get(f"{kind.stem}.key")
+        if not (stored and key and key.sha256 and on_node.pem(f"{kind.stem}.crt") == stored.certificate_pem):
             continue
-        if hashlib.sha256(own.key_pem.reveal).hexdigest() != key.sha256:
-            yield f"{seen.place}/{kind.stem}.key"
+        if hashlib.sha256(stored.key_pem.reveal).hexdigest() != key.sha256:
+            yield f"{on_node.place}/{kind.stem}.key"

@@ -87,7 +87,7 @@ class Row:
     file: File | None = None
     """Owner and mode on the node's disk."""
     renew_by: str = ""
-    """The command that renews it; not for those that `rotate-certs` renews."""
+    """The command that renews the certificate; empty if the usual `rotate-certs` for nodes or CAs does."""
 
     @property
     def authority(self) -> bool:
@@ -153,7 +153,7 @@ class CertReport:
 
     @property
     def verdict(self) -> Validity:
-        """The gravest of all."""
+        """The gravest verdict of all rows."""
         found = (row.verdict for row in self.rows if not row.gone)
         return max(found, key=SEVERITY.__getitem__, default=Validity.OK)
 

@@ -27,7 +27,7 @@ from ..member.member_state import Served, Wire
 from .tls import offering
 
 LINK_SECONDS = 1.2
-"""Like DIAL_SECONDS, when only the links are needed: a gate uses no observation older than two seconds."""
+"""The timeout when only a member's links are needed: a gate uses no observation older than two seconds."""
 
 _ACTIVE = re.compile(r'^etcd_network_active_peers\{Local="\w+",Remote="(\w+)"\} (\d+)', re.M)
 _REQUEST = "GET {path} HTTP/1.1\r\nHost: etcd\r\nAccept-Encoding: gzip\r\nConnection: close\r\n\r\n"
@@ -40,25 +40,32 @@ def look(cluster: ClusterSpec, generation: Generation | None, host: Host) -> Wir
     Never raises: the result contains any error.
     """
     node = cluster.node(host.name)
-    mine = {kind: own(generation, (node.name, kind)) for kind in (Kind.CLIENT, Kind.PEER)}
-    of_peers = started(
-        shown, host, node.bind, cluster.ports.peer, mine[Kind.PEER], "/version", plain=cluster.tls.plain_peers
+    as_client = own(generation, (node.name, Kind.CLIENT))
+    as_peer = own(generation, (node.name, Kind.PEER))
+    peer_request = started(
+        shown, host, node.bind, cluster.ports.peer, as_peer, path="/version", plain=cluster.tls.plain_peers
     )
-    client, text = shown(
-        host, node.bind, cluster.ports.client, mine[Kind.CLIENT], "/metrics", plain=cluster.tls.plain_clients
+    client, metrics = shown(
+        host, node.bind, cluster.ports.client, as_client, path="/metrics", plain=cluster.tls.plain_clients
     )
-    peer, version = of_peers.result()
-    return Wire(client, peer, active_peers(text), agreed(version))
+    peer, version = peer_request.result()
+    return Wire(client, peer, active_peers(metrics), agreed(version))
 
 
 def links(cluster: ClusterSpec, generation: Generation | None, host: Host) -> Wire:
     """Ask a member for its links only: one connection, to its client port."""
     node = cluster.node(host.name)
-    mine = own(generation, (node.name, Kind.CLIENT))
-    client, text = shown(
-        host, node.bind, cluster.ports.client, mine, "/metrics", LINK_SECONDS, plain=cluster.tls.plain_clients
+    credential = own(generation, (node.name, Kind.CLIENT))
+    client, metrics = shown(
+        host,
+        node.bind,
+        cluster.ports.client,
+        credential,
+        path="/metrics",
+        seconds=LINK_SECONDS,
+        plain=cluster.tls.plain_clients,
     )
-    return Wire(client, Served(error="no connection was tried"), active_peers(text))
+    return Wire(client, Served(error="no connection was tried"), active_peers(metrics))
 
 
 def own(generation: Generation | None, slot: Slot) -> Credential | None:
@@ -100,7 +107,7 @@ def shown(
     try:
         stream = stream_over(tunnel, None if plain else offering(own), address, seconds)
         stream.handshake()
-        carried = _behind(stream.chain)
+        carried = _intermediates_pem(stream.chain)
         pem = b"" if plain else _pem(stream.certificate or b"")
         stream.begin()
         _ask(stream, path)
@@ -113,20 +120,26 @@ def shown(
     finally:
         with suppress(OSError, EOFError):
             tunnel.close()
-    return Served(pem, not error, error, carried, closed, plain), text
+    return Served(pem, accepted=not error, error=error, carried=carried, closed=closed, plain=plain), text
 
 
 def shown_at(
     host: Host, url: str, own: Credential | None, path: str, seconds: float | None = None
 ) -> tuple[Served, str]:
-    """Like `shown`, for a peer URL."""
+    """Connect to a peer URL from `host` with `own`; return the certificate and the response to a GET."""
     parts = urlsplit(url)
     return shown(
-        host, parts.hostname or "", parts.port or 2380, own, path, seconds, plain=parts.scheme == "http"
+        host,
+        parts.hostname or "",
+        parts.port or 2380,
+        own,
+        path=path,
+        seconds=seconds,
+        plain=parts.scheme == "http",
     )
 
 
-def _behind(chain: Sequence[bytes] | None) -> bytes | None:
+def _intermediates_pem(chain: Sequence[bytes] | None) -> bytes | None:
     return None if chain is None else b"".join(map(_pem, chain[1:]))
 
 
@@ -135,7 +148,7 @@ def _pem(der: bytes) -> bytes:
 
 
 def responds(host: Host, peer_url: str, own: Credential | None, seconds: float) -> bool:
-    """Whether a server responds there. Without a certificate of ours: whether it does a handshake.
+    """Whether a server responds at a peer URL. Without a certificate of ours: whether it does a handshake.
 
     An open port proves little: etcd binds its ports early, and does handshakes while it still loads its data.
     """
@@ -169,7 +182,7 @@ def agreed(answer: str) -> str:
 
 def active_peers(metrics: str) -> frozenset[int] | None:
     """Read from a member's metrics which peers it is connected to; None if the metrics are missing."""
-    found: Mapping[str, str] = dict(_ACTIVE.findall(metrics))
+    by_peer: Mapping[str, str] = dict(_ACTIVE.findall(metrics))
     if not metrics or "etcd_server_id" not in metrics:
         return None
-    return frozenset(int(peer, 16) for peer, active in found.items() if active != "0")
+    return frozenset(int(peer, 16) for peer, active in by_peer.items() if active != "0")
