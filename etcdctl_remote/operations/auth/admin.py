@@ -33,7 +33,7 @@ from ..session.session import Session
 from .changes import Change
 
 SECONDS = 10.0
-"""For one request. Each goes through etcd's log, and a new password is hashed first."""
+"""The timeout of one request. A request goes through etcd's log, and a new password is hashed first."""
 
 
 class NoRootAccess(Refused):
@@ -64,19 +64,21 @@ class Admin:
 
 def as_node(session: Session, node: str, limit: int) -> MemberApi:
     """Connect by gRPC as that node's etcdctl would, for answers of up to `limit` bytes."""
-    seen = session.contact.listening.get(node)
-    if seen and seen.installed and seen.installed.connect:
-        return seen.installed.connect(session.fleet.hosts[node], SECONDS)
-    return connect(session, node, _own(require_certificates(session), node), limit=limit)
+    host = session.contact.listening.get(node)
+    if host and host.installed and host.installed.connect:
+        return host.installed.connect(session.fleet.hosts[node], SECONDS)
+    return connect(session, node, _node_caller(require_certificates(session), node), limit=limit)
 
 
 def http_as_node(session: Session, node: str) -> Gateway:
     """Connect by HTTP, with the certificate of that node's etcdctl."""
-    return cast(Gateway, connect(session, node, _own(require_certificates(session), node), gateway=True))
+    return cast(
+        Gateway, connect(session, node, _node_caller(require_certificates(session), node), gateway=True)
+    )
 
 
-def _own(held: Generation, node: str, root: Login | None = None) -> Caller:
-    return Caller(held.credentials.get((node, Kind.CLIENT)), root or held.login)
+def _node_caller(generation: Generation, node: str, root: Login | None = None) -> Caller:
+    return Caller(generation.credentials.get((node, Kind.CLIENT)), root or generation.login)
 
 
 def connect(
@@ -84,16 +86,20 @@ def connect(
 ) -> MemberApi:
     """Connect to a node's member from its own host: by gRPC, or to its JSON gateway. Raises `gateway.ERRORS`."""
     cluster = session.observer.running(node)
-    held = require_certificates(session)
-    own = caller.certificate
+    generation = require_certificates(session)
+    certificate = caller.certificate
     speaks = tls.HTTP1 if gateway else tls.HTTP2
-    context = tls.presenting(own, held, speaks) if own and not cluster.tls.plain_clients else None
+    context = (
+        tls.presenting(certificate, generation, speaks)
+        if certificate and not cluster.tls.plain_clients
+        else None
+    )
     address = cluster.node(node).bind
     token = Token(caller.login) if caller.login else None
     with opening(reached(session.fleet.hosts[node], address, cluster.ports.client)) as tunnel:
         if gateway:
             return Gateway(tunnel, context, address, SECONDS)
-        return Grpc(tunnel, context, address, SECONDS, token, limit)
+        return Grpc(tunnel, context, address, wait=SECONDS, token=token, limit=limit)
 
 
 def answering(state: ClusterState) -> list[str]:
@@ -108,11 +114,12 @@ def find(
 
     `root` is root's login, if the operator gave it. NoRootAccess if every caller is denied.
     """
-    held = session.certs.held()
+    if session.certs.held() is None:
+        return None
     errors = {}
-    for node in answering(state) if held else ():
+    for node in answering(state):
         try:
-            return _through(session, node, _callers(session, node, root), logins)
+            return _try_callers(session, node, _callers(session, node, root), logins)
         except NoRootAccess:
             raise
         except ERRORS as error:
@@ -122,12 +129,12 @@ def find(
     return None
 
 
-def _through(session: Session, node: str, callers: Iterable[Caller], logins: Collection[Login]) -> Admin:
+def _try_callers(session: Session, node: str, callers: Iterable[Caller], logins: Collection[Login]) -> Admin:
     for caller in callers:
-        opened = partial(connect, session, node, caller)
+        open_connection = partial(connect, session, node, caller)
         try:
-            with closing(opened()) as etcd:
-                return Admin(node, opened, accounts.read(etcd, logins))
+            with closing(open_connection()) as etcd:
+                return Admin(node, open_connection, accounts.read(etcd, logins))
         except Denied:
             continue
     cluster = session.cluster
@@ -143,34 +150,42 @@ def _through(session: Session, node: str, callers: Iterable[Caller], logins: Col
 
 
 def _callers(session: Session, node: str, root: Login | None) -> Iterator[Caller]:
-    """Yield what may have the role root. What needs a passphrase or a question comes last."""
-    held = require_certificates(session)
-    own = _own(held, node, root)
+    """Yield the callers that may have the role root. Callers that need a passphrase or a question come last."""
+    generation = require_certificates(session)
+    own = _node_caller(generation, node, root)
     yield own
     if session.observer.running(node).knows_certificates:
         others = (
-            each for (name, kind), each in held.credentials.items() if kind is Kind.CLIENT and name != node
+            each
+            for (name, kind), each in generation.credentials.items()
+            if kind is Kind.CLIENT and name != node
         )
         yield from map(Caller, others)
-        yield from map(Caller, _root_certificates(session, held))
+        yield from map(Caller, _root_certificates(session, generation))
     yield from (
         replace(own, login=former)
         for former in former_logins(session.certs.store().root)
-        if former != held.login
+        if former != generation.login
     )
-    if held.login and session.ui.password and not root:
+    if generation.login and session.ui.password and not root:
         yield replace(own, login=Login("root", session.ui.password("password of etcd's root user")))
 
 
-def _root_certificates(session: Session, held: Generation) -> Iterator[Credential]:
-    """Yield those that `certs.issue --name root` made; then sign one that never leaves this process."""
+def _root_certificates(session: Session, generation: Generation) -> Iterator[Credential]:
+    """Yield the certificates from `certs.issue --name root`; then sign one that never leaves this process."""
     now = datetime.now(UTC)
-    signer = held.authorities.client
-    for one in named(issued(session.certs.store().root), "root"):
-        if one.credential and one.accepted(held, now):
-            yield one.credential
+    signer = generation.authorities.client
+    for entry in named(issued(session.certs.store().root), "root"):
+        if entry.credential and entry.accepted(generation, now):
+            yield entry.credential
     if signer.key is not None:
-        yield signer.issue(
-            Profile("root", (), (), ("client",), 1, session.cluster.pki.key, ("urn:etcdctl-remote:root",)),
-            now,
+        profile = Profile(
+            "root",
+            dns=(),
+            addresses=(),
+            usages=("client",),
+            days=1,
+            key=session.cluster.pki.key,
+            uris=("urn:etcdctl-remote:root",),
         )
+        yield signer.issue(profile, now)

@@ -43,54 +43,63 @@ ENABLE = Change("enable etcd's auth", (("enable", {}),))
 DISABLE = Change("disable etcd's auth", (("disable", {}),))
 
 
-def granting(wanted: Iterable[Account], has: Accounts) -> Iterator[Change]:
+def granting(wanted: Iterable[Account], in_etcd: Accounts) -> Iterator[Change]:
     """Create or correct these accounts."""
-    mark: list[Request] = [] if MARK in has.roles else [("role/add", {"name": MARK})]
+    create_mark: list[Request] = [] if MARK in in_etcd.roles else [("role/add", {"name": MARK})]
     for account in wanted:
-        if requests := tuple(_role(account, has)):
+        if requests := tuple(_role_requests(account, in_etcd)):
             yield Change(f"let the role {account.role} {account.access}, and nothing else", requests)
-        if account.user not in has.users:
+        if account.user not in in_etcd.users:
             known = "with a password" if account.password else "for login by certificate only"
             title = f"create the user {account.user} {known}, with the role {account.role}"
-            yield Change(title, (*mark, *_new_user(account)))
-            mark = []
+            yield Change(title, (*create_mark, *_new_user(account)))
+            create_mark = []
         else:
-            yield from _corrections(account, has)
+            yield from _corrections(account, in_etcd)
 
 
 def removing(
-    users: Collection[str], has: Accounts, kept_roles: Collection[str] | None = None
+    users: Collection[str], in_etcd: Accounts, kept_roles: Collection[str] | None = None
 ) -> Iterator[Change]:
-    """Delete those of these users that we created; with `kept_roles`, our other roles too."""
-    for name in has.ours:
+    """Delete each of `users` that we created. If `kept_roles` is given, also delete all our other roles."""
+    for name in in_etcd.ours:
         if name in users:
             yield Change(f"delete the user {untrusted.clean(name)}", (("user/delete", {"name": name}),))
-    for name in sorted(has.roles) if kept_roles is not None else ():
-        if (name == MARK or name.startswith(ROLE_PREFIX)) and name not in (kept_roles or ()):
+    if kept_roles is None:
+        return
+    for name in sorted(in_etcd.roles):
+        if (name == MARK or name.startswith(ROLE_PREFIX)) and name not in kept_roles:
             yield Change(f"delete the role {untrusted.clean(name)}", (("role/delete", {"role": name}),))
 
 
 def ending(login: Login) -> Change:
-    """Give a user a password that is stored nowhere. etcd cannot take one away, and a new user would mean a gap."""
+    """End a user's password by replacing it with one that is stored nowhere.
+
+    etcd cannot remove a password, and creating the user again would interrupt its access.
+    """
     return Change(
-        f"end the password of the user {login.user}", (_password(Account(login.user, password=password())),)
+        f"end the password of the user {login.user}",
+        (_password_request(Account(login.user, password=password())),),
     )
 
 
-def _role(account: Account, has: Accounts) -> Iterator[Request]:
-    """Grant before revoking, so that a client never lacks what it keeps. A grant replaces one for the same keys."""
+def _role_requests(account: Account, in_etcd: Accounts) -> Iterator[Request]:
+    """Yield the requests that give an account's role exactly its permissions.
+
+    Grant before revoking, so that a client never lacks what it keeps. A grant replaces one for the same keys.
+    """
     if account.role == ROOT:
         return
-    present = has.roles.get(account.role)
+    present = in_etcd.roles.get(account.role)
     if present is None:
         yield "role/add", {"name": account.role}
-    for one in sorted(account.permissions - (present or frozenset())):
-        perm = {"permType": one.access, "key": one.key, "range_end": one.end}
+    for permission in sorted(account.permissions - (present or frozenset())):
+        perm = {"permType": permission.access, "key": permission.key, "range_end": permission.end}
         yield "role/grant", {"name": account.role, "perm": perm}
-    ranges = {(one.key, one.end) for one in account.permissions}
-    for one in sorted(present or ()):
-        if (one.key, one.end) not in ranges:
-            yield "role/revoke", {"role": account.role, "key": one.key, "range_end": one.end}
+    ranges = {(permission.key, permission.end) for permission in account.permissions}
+    for permission in sorted(present or ()):
+        if (permission.key, permission.end) not in ranges:
+            yield "role/revoke", {"role": account.role, "key": permission.key, "range_end": permission.end}
 
 
 def _new_user(account: Account) -> Iterator[Request]:
@@ -100,20 +109,21 @@ def _new_user(account: Account) -> Iterator[Request]:
         yield "user/grant", {"user": account.user, "role": role}
 
 
-def _corrections(account: Account, has: Accounts) -> Iterator[Change]:
+def _corrections(account: Account, in_etcd: Accounts) -> Iterator[Change]:
     user = account.user
-    roles = has.users[account.user]
+    roles = in_etcd.users[account.user]
     if account.role not in roles:
         yield Change(
             f"give the user {user} the role {account.role}",
             (("user/grant", {"user": user, "role": account.role}),),
         )
-    for role in sorted(roles - {MARK, account.role}) if MARK in roles else ():
-        title = f"take the role {untrusted.clean(role)} from the user {user}"
-        yield Change(title, (("user/revoke", {"name": user, "role": role}),))
-    if account.password and Login(user, account.password) not in has.logins:
-        yield Change(f"set the password of the user {user}", (_password(account),))
+    if MARK in roles:
+        for role in sorted(roles - {MARK, account.role}):
+            title = f"take the role {untrusted.clean(role)} from the user {user}"
+            yield Change(title, (("user/revoke", {"name": user, "role": role}),))
+    if account.password and Login(user, account.password) not in in_etcd.logins:
+        yield Change(f"set the password of the user {user}", (_password_request(account),))
 
 
-def _password(account: Account) -> Request:
+def _password_request(account: Account) -> Request:
     return "user/changepw", {"name": account.user, "password": account.password}

@@ -25,30 +25,34 @@ from . import admin, tokens
 from .changes import Account, granting
 
 
-def accounts(held: Generation | None, nodes: Collection[str]) -> list[Account]:
+def accounts(generation: Generation | None, nodes: Collection[str]) -> list[Account]:
     """Return the accounts that these nodes need. An adopted certificate gets none."""
-    if held and held.login:
-        return [Account(held.login.user, password=held.login.password)]
-    leaves = {auth.user(node): held.leaves.get((node, Kind.CLIENT)) if held else None for node in nodes}
+    if generation and generation.login:
+        return [Account(generation.login.user, password=generation.login.password)]
+    leaves = {
+        auth.user(node): generation.leaves.get((node, Kind.CLIENT)) if generation else None for node in nodes
+    }
     return [Account(user) for user, leaf in leaves.items() if leaf is None or leaf.subject == user]
 
 
-def missing(session: Session, state: ClusterState, held: Generation, nodes: Collection[str]) -> Plan:
+def missing(session: Session, state: ClusterState, generation: Generation, nodes: Collection[str]) -> Plan:
     """Plan to create the users that these nodes lack, if auth is on. NoRootAccess if nothing here may do that."""
     title = f"give etcdctl-remote access to {session.cluster.name}"
-    seen = state.denied or tokens.seen_on(session)
-    found = admin.find(session, state, [held.login] if held.login else []) if seen else None
-    if found is None or not found.accounts.enabled:
+    if not (state.denied or tokens.seen_on(session)):
         return Plan(title)
-    changes = granting(accounts(held, nodes), found.accounts)
-    return Plan(title, found.stages("Create the etcd users of the nodes", changes))
+    logins = [generation.login] if generation.login else []
+    root_access = admin.find(session, state, logins)
+    if root_access is None or not root_access.accounts.enabled:
+        return Plan(title)
+    changes = granting(accounts(generation, nodes), root_access.accounts)
+    return Plan(title, root_access.stages("Create the etcd users of the nodes", changes))
 
 
 def first(
-    session: Session, state: ClusterState, held: Generation, nodes: Collection[str], todo: Plan
+    session: Session, state: ClusterState, generation: Generation, nodes: Collection[str], plan: Plan
 ) -> Plan:
     """Let a plan begin with the users of the nodes that it adds."""
-    return replace(todo, stages=(*missing(session, state, held, nodes).stages, *todo.stages))
+    return replace(plan, stages=(*missing(session, state, generation, nodes).stages, *plan.stages))
 
 
 def before_task(session: Session, consent: Consent) -> None:
@@ -56,47 +60,47 @@ def before_task(session: Session, consent: Consent) -> None:
 
     If that is impossible, say what helps. The task refuses by itself if it needs them.
     """
-    held = session.certs.readable()
-    if held is None or not _auth_seen(session):
+    generation = session.certs.readable()
+    if generation is None or not _detect_auth(session):
         return
     state = settled(session, within=SHORT_SETTLE)
     try:
-        todo = missing(session, state, held, members(held, session.cluster))
+        plan = missing(session, state, generation, members(generation, session.cluster))
     except admin.NoRootAccess as problem:
         session.ui.tell(f"warning: {problem.message}: {problem.hint}")
         return
-    if todo and not carry_out(session, consent, todo, state):
-        session.ui.tell(f"without --dry-run, this task would first {'; '.join(map(str, todo.steps))}")
+    if plan and not carry_out(session, consent, plan, state):
+        session.ui.tell(f"without --dry-run, this task would first {'; '.join(map(str, plan.steps))}")
 
 
 def after_rebuild(session: Session, state: ClusterState) -> ClusterState:
     """Create the users that restored data lacks, if possible; return an observation with them."""
-    held = session.certs.held()
+    generation = session.certs.held()
     try:
-        todo = held and missing(session, state, held, members(held, session.cluster))
+        plan = generation and missing(session, state, generation, members(generation, session.cluster))
     except admin.NoRootAccess:
         return state
-    if not todo:
+    if not plan:
         return state
-    announced(session, ChangeAuth).execute(todo)
+    announced(session, ChangeAuth).execute(plan)
     return settled(session)
 
 
-def members(held: Generation, cluster: ClusterSpec) -> list[str]:
+def members(generation: Generation, cluster: ClusterSpec) -> list[str]:
     """Name the nodes that have certificates: the members, and a node whose joining was interrupted."""
-    return [node.name for node in cluster.nodes if (node.name, Kind.CLIENT) in held.leaves]
+    return [node.name for node in cluster.nodes if (node.name, Kind.CLIENT) in generation.leaves]
 
 
-def _auth_seen(session: Session) -> bool:
-    """Ask the members until one answers. The first observation reuses the connection."""
+def _detect_auth(session: Session) -> bool:
+    """Ask the members whether auth is on, until one answers. The first observation reuses the connection."""
     connections = session.contact.connections
     cluster = session.cluster
     if connections is None:
         return False
     for node in cluster.nodes:
         host = session.fleet.hosts.get(node.name)
-        if connections.auth_seen or (
-            host and node.address and connections.reaches(host, node.bind, cluster.ports.client)
-        ):
+        if connections.auth_seen:
+            break
+        if host and node.address and connections.reaches(host, node.bind, cluster.ports.client):
             break
     return connections.auth_seen

@@ -21,9 +21,11 @@ AT_REBUILD = (
 
 def simple(session: Session) -> bool:
     """Whether members give simple tokens while auth is on, by the certificate store and the inventory."""
-    held = session.certs.readable()
-    ours = "jwt" if held and Layout.TOKEN_KEY in held.shared else "simple"
-    return any(not node.settings.get("auth-token", ours).startswith("jwt") for node in session.cluster.nodes)
+    generation = session.certs.readable()
+    default = "jwt" if generation and Layout.TOKEN_KEY in generation.shared else "simple"
+    return any(
+        not node.settings.get("auth-token", default).startswith("jwt") for node in session.cluster.nodes
+    )
 
 
 def seen_on(session: Session) -> bool:
@@ -38,18 +40,19 @@ def restart_notes(session: Session) -> Iterator[str]:
 
 
 def rebuild_notes(session: Session, *, in_backup: bool | None = None) -> Iterator[str]:
-    """Warn before a restore, a recovery or an undo. `in_backup` is the state of auth there, if it is known."""
-    on = seen_on(session)
+    """Warn before a restore, a recovery or an undo. `in_backup` says whether the backup has auth on, if known."""
+    on_now = seen_on(session)
     wanted = session.cluster.auth
     if wanted is not None:
         users = "The inventory's clients keep today's passwords. Users that you made by hand come from the restored data"
         yield f"afterwards etcd's auth is on. {users}" if wanted else "afterwards etcd's auth is off"
     elif in_backup:
         yield "etcd auth is enabled in the backup: users and passwords go back to the time of the backup"
-    elif on and in_backup is False:
+    elif on_now and in_backup is False:
         yield (
             "etcd's auth is on now, but off in the backup, so every client will have access to all keys. To keep it "
             "on, set `auth: true` in the inventory first"
         )
-    if wanted is not False and (on if in_backup is None else in_backup) and simple(session):
+    on_in_new_data = on_now if in_backup is None else in_backup
+    if wanted is not False and on_in_new_data and simple(session):
         yield AT_REBUILD

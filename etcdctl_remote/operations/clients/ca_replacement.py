@@ -19,20 +19,22 @@ def notes(cluster: ClusterSpec, first: Generation) -> Plan:
     if not cluster.clients or "client" not in rotation.under_way(first):
         return Plan("")
     names = ", ".join(client.name for client in cluster.clients)
-    idle = [client for client in cluster.clients if not client.reload]
-    unsure = [client.name for client in idle if client.kind in ("grpc", "gateway")]
-    todo = Plan(
+    without_reload = [client for client in cluster.clients if not client.reload]
+    unsure = [client.name for client in without_reload if client.kind in ("grpc", "gateway")]
+    plan = Plan(
         "",
         notes=(f"after each state, these clients get their files, and are reloaded host by host: {names}",),
     )
     if unsure:
         pauses = "stop with --pause-before-leaves and --pause-before-drop to restart it, or to copy its files"
-        todo = todo.with_notes(
+        plan = plan.with_notes(
             [f"{', '.join(unsure)}: there is no `reload`. Unless it reads its files again, {pauses}"]
         )
-    said = "has no `reload`, and reads its CAs only when it starts: it will be locked out"
-    return todo.with_dangers(
-        Coded("locks-out", f"{client.name} {said}") for client in idle if client.kind == "apiserver"
+    danger = "has no `reload`, and reads its CAs only when it starts: it will be locked out"
+    return plan.with_dangers(
+        Coded("locks-out", f"{client.name} {danger}")
+        for client in without_reload
+        if client.kind == "apiserver"
     )
 
 

@@ -29,8 +29,8 @@ from ..patroni import patroni
 from ..session.duties import Job
 from ..session.progress import LAPTOP
 from ..session.session import Session
-from . import desired, notes, planner, state, trial
-from .desired import DesiredClients
+from . import notes, planner, state, trial
+from .desired import DesiredClients, saved, stored, with_logins
 from .state import ClientState, Place
 
 GRANT = "Give the clients access in etcd"
@@ -42,12 +42,15 @@ STEPS = (ChangeAuth, WriteClientFiles, WriteFolder, Reload)
 def survey(session: Session, job: Job, *, ahead: bool = False) -> tuple[DesiredClients, ClientState]:
     """Observe, and work out what is wanted. With `ahead`, as if the members were those of the inventory already."""
     cluster = session.cluster
-    want = desired.stored(session, job)
-    seen = state.observe(
-        session, [*want.logins.values(), *want.retired.values(), *filter(None, [session.certs.login()])]
-    )
+    desired = stored(session, job)
+    logins = [*desired.logins.values(), *desired.retired.values()]
+    if own_login := session.certs.login():
+        logins.append(own_login)
+    observed = state.observe(session, logins)
     nodes = [node for node in cluster.nodes if node.name != job.leaving]
-    listed = {member.name: member.client_urls[0] for member in seen.now.voters if member.started}
+    listed = {
+        member.name: member.client_urls[0] for member in observed.cluster_state.voters if member.started
+    }
     planned = {node.name: cluster.client_url(node) for node in nodes if node.address or node.advertise}
     urls = planned if ahead or not listed else listed
     serving = (
@@ -58,58 +61,63 @@ def survey(session: Session, job: Job, *, ahead: bool = False) -> tuple[DesiredC
     keeping = dict.fromkeys(
         (*(node.name for node in nodes), *(name for name in listed if name != job.leaving))
     )
-    want = replace(
-        want, nodes=tuple(keeping), endpoints=dict(sorted(urls.items())), new_ca=ahead and job.new_ca
+    desired = replace(
+        desired, nodes=tuple(keeping), endpoints=dict(sorted(urls.items())), new_ca=ahead and job.new_ca
     )
-    return desired.with_logins(want, seen.accounts, renew=job.new_passwords), seen
+    return with_logins(desired, observed.accounts, renew=job.new_passwords), observed
 
 
-def forecast(session: Session, desired: DesiredClients, seen: ClientState) -> Plan:
-    """Plan it all, to be shown. `deliver` plans each part again when its turn comes."""
-    if seen.denied and desired.auth is not None:
-        raise seen.denied
-    files = planner.deliveries(desired, seen)
-    first = planner.access(desired, seen)
-    last = planner.restrictions(desired, seen, files.left_out)
-    admin = seen.admin or Admin(desired.cluster.nodes[0].name, _unconnected, seen.accounts)
+def forecast(session: Session, desired: DesiredClients, observed: ClientState) -> Plan:
+    """Plan the clients' part, only to show it. `deliver` plans each piece again when its turn comes."""
+    if observed.denied and desired.auth is not None:
+        raise observed.denied
+    files = planner.deliveries(desired, observed)
+    grants = planner.access(desired, observed)
+    restrictions = planner.restrictions(desired, observed, files.left_out)
+    admin = observed.admin or Admin(desired.cluster.nodes[0].name, _fail_to_connect, observed.accounts)
     stages = (
-        *admin.stages(_first_title(desired), first),
+        *admin.stages(_first_title(desired), grants),
         *files.stages.values(),
-        *admin.stages(RESTRICT, last),
+        *admin.stages(RESTRICT, restrictions),
     )
     title = f"update the clients of {desired.cluster.name}"
     left_out = tuple(map(str, files.left_out))
-    todo = Plan(title, stages, tuple(notes.notes(desired, seen, files)), left_out, incomplete=bool(left_out))
-    todo = todo.with_dangers(notes.dangers(desired, seen))
-    if not desired.auth or seen.accounts.enabled:
-        return todo
-    if ENABLE not in last:
-        todo = todo.with_notes(["etcd's auth stays off until every client with a password has its files"])
-    elif seen.admin:
-        todo = todo.then(notes.shut_out(session, desired, seen, files))
-    return todo.then(patroni.warnings(session, desired.cluster.version, auth=True))
+    plan = Plan(
+        title, stages, tuple(notes.notes(desired, observed, files)), left_out, incomplete=bool(left_out)
+    )
+    plan = plan.with_dangers(notes.dangers(desired, observed))
+    if not desired.auth or observed.accounts.enabled:
+        return plan
+    if ENABLE not in restrictions:
+        plan = plan.with_notes(["etcd's auth stays off until every client with a password has its files"])
+    elif observed.admin:
+        plan = plan.then(notes.shut_out(session, desired, observed, files))
+    return plan.then(patroni.warnings(session, desired.cluster.version, auth=True))
 
 
 def deliver(session: Session, job: Job) -> dict[Place, str]:
-    """Do it all, within `carry_out`. Return why some places are still behind; Failed if auth is not as wanted."""
-    want, seen = survey(session, job)
-    if seen.denied and (want.auth is not None or job.rebuilds):
-        raise seen.denied
-    want = desired.saved(session, want)
-    _change(session, seen, _first_title(want), planner.access(want, seen))
-    files = planner.deliveries(want, seen)
-    failed = _deliver_files(session, want, seen, files)
+    """Grant access, deliver the files, then restrict access. Call this within `carry_out`.
 
-    settled = replace(job, due=None, new_passwords=False)
-    want, seen = survey(session, settled)
-    behind = planner.deliveries(want, seen).behind | failed
-    last = planner.restrictions(want, seen, behind)
-    if ENABLE in last:
-        _refuse_denied(session, want, seen, "etcd's auth was not enabled")
-    _change(session, seen, RESTRICT, last)
-    if want.auth is not None:
-        _verify_auth(session, settled, behind, enabled=ENABLE in last)
-    if want.auth and not (seen.accounts.enabled or ENABLE in last):
+    Return why some places are still behind; Failed if auth is not as wanted.
+    """
+    desired, observed = survey(session, job)
+    if observed.denied and (desired.auth is not None or job.rebuilds):
+        raise observed.denied
+    desired = saved(session, desired)
+    _change_auth(session, observed, _first_title(desired), planner.access(desired, observed))
+    files = planner.deliveries(desired, observed)
+    failed = _deliver_files(session, desired, observed, files)
+
+    without_renewals = replace(job, due=None, new_passwords=False)
+    desired, observed = survey(session, without_renewals)
+    behind = planner.deliveries(desired, observed).behind | failed
+    restrictions = planner.restrictions(desired, observed, behind)
+    if ENABLE in restrictions:
+        _refuse_denied(session, desired, observed, "etcd's auth was not enabled")
+    _change_auth(session, observed, RESTRICT, restrictions)
+    if desired.auth is not None:
+        _verify_auth(session, without_renewals, behind, enabled=ENABLE in restrictions)
+    if desired.auth and not (observed.accounts.enabled or ENABLE in restrictions):
         hosts = {str(place): why for place, why in behind.items()}
         raise Failed("etcd's auth is STILL OFF, because not every client has its password", "fix that", hosts)
     return behind
@@ -118,15 +126,13 @@ def deliver(session: Session, job: Job) -> dict[Place, str]:
 def departed(session: Session) -> tuple[str, ...]:
     """Report the clients that have left the inventory. A damaged register is left to `certs`."""
     try:
-        held = session.certs.held()
+        generation = session.certs.held()
         register = issued(session.certs.store().root)
     except UsageError:
         return ()
-    return (
-        tuple(client_certificates.departed(session.cluster, held, register, datetime.now(UTC)))
-        if held
-        else ()
-    )
+    if generation is None:
+        return ()
+    return tuple(client_certificates.departed(session.cluster, generation, register, datetime.now(UTC)))
 
 
 def _first_title(desired: DesiredClients) -> str:
@@ -134,21 +140,23 @@ def _first_title(desired: DesiredClients) -> str:
 
 
 def _deliver_files(
-    session: Session, desired: DesiredClients, seen: ClientState, todo: planner.Deliveries
+    session: Session, desired: DesiredClients, observed: ClientState, deliveries: planner.Deliveries
 ) -> dict[Place, str]:
     """Run each client's stages until one fails; return the failures."""
     fleet, _ = session.client_hosts()
-    here = cast(Host, ThisComputer(LAPTOP, desired.cluster.source.absolute().parent))
+    this_computer = cast(Host, ThisComputer(LAPTOP, desired.cluster.source.absolute().parent))
     failed: dict[Place, str] = {}
     for client in desired.cluster.clients:
-        stages = {place: stage for place, stage in todo.stages.items() if place.client == client.name}
-        if stages and (why := trial.failure(session, desired, seen, client)):
+        stages = {place: stage for place, stage in deliveries.stages.items() if place.client == client.name}
+        if stages and (why := trial.failure(session, desired, observed, client)):
             failed |= dict.fromkeys(stages, f"keeps its old files, because {why}")
             continue
-        there = replace(session, fleet=fleet if client.hosts else replace(fleet, hosts={LAPTOP: here}))
+        client_session = replace(
+            session, fleet=fleet if client.hosts else replace(fleet, hosts={LAPTOP: this_computer})
+        )
         for place, stage in stages.items():
             try:
-                there.execute(Plan(stage.title, (stage,)))
+                client_session.execute(Plan(stage.title, (stage,)))
             except Problem as problem:
                 session.guards.still_ours()
                 failed[place] = state.described(place, problem)
@@ -156,38 +164,43 @@ def _deliver_files(
     return failed
 
 
-def _change(session: Session, seen: ClientState, title: str, changes: Iterable[Change]) -> None:
+def _change_auth(session: Session, observed: ClientState, title: str, changes: Iterable[Change]) -> None:
     if not (changes := tuple(changes)):
         return
-    if seen.admin is None:
-        raise seen.denied or Failed("etcd's users were not changed, because no member serves", "see `health`")
-    session.execute(Plan(title, seen.admin.stages(title, changes)))
+    if observed.admin is None:
+        raise observed.denied or Failed(
+            "etcd's users were not changed, because no member serves", "see `health`"
+        )
+    session.execute(Plan(title, observed.admin.stages(title, changes)))
 
 
-def _refuse_denied(session: Session, desired: DesiredClients, seen: ClientState, result: str) -> None:
-    tried = {client.name: trial.failure(session, desired, seen, client) for client in desired.cluster.clients}
+def _refuse_denied(session: Session, desired: DesiredClients, observed: ClientState, result: str) -> None:
+    tried = {
+        client.name: trial.failure(session, desired, observed, client) for client in desired.cluster.clients
+    }
     if failures := {name: why for name, why in tried.items() if why}:
         raise Failed(f"{result}, because not every client has access", "fix that", failures)
 
 
 def _verify_auth(session: Session, job: Job, behind: Iterable[Place], *, enabled: bool) -> None:
     """Observe again: nothing may be left to change. If auth was just `enabled`, every client must have access."""
-    desired, seen = survey(session, job)
+    desired, observed = survey(session, job)
     if enabled:
         try:
-            _refuse_denied(session, desired, seen, "etcd's auth was turned off again")
+            _refuse_denied(session, desired, observed, "etcd's auth was turned off again")
         except Failed:
-            _change(session, seen, "Turn auth off again", [DISABLE])
+            _change_auth(session, observed, "Turn auth off again", [DISABLE])
             raise
-    left = planner.restrictions(desired, seen, tuple(behind))
-    left += planner.access(desired, seen) if seen.accounts.enabled or not desired.auth else []
-    if seen.admin is None:
-        raise seen.denied or Failed(
+    left = planner.restrictions(desired, observed, tuple(behind))
+    if observed.accounts.enabled or not desired.auth:
+        left += planner.access(desired, observed)
+    if observed.admin is None:
+        raise observed.denied or Failed(
             "etcd's auth could not be checked, because no member serves", "see `health`"
         )
     if left:
         raise Failed(f"etcd's auth is not as the inventory says; left to do: {left[0].title}")
 
 
-def _unconnected() -> NoReturn:
+def _fail_to_connect() -> NoReturn:
     raise ConnectionError("no member serves")

@@ -52,11 +52,12 @@ class DesiredClients:
 
     def files(self, client: ClientSpec) -> ClientFiles:
         """Return a client's files. A certificate that is still due is empty: such a plan is only shown."""
-        one = None if client.name in self.due else self.certificates[client.name]
-        certificate, key = (one.certificate_pem, one.key_pem) if one else (b"", None)
+        entry = None if client.name in self.due else self.certificates[client.name]
+        certificate = entry.certificate_pem if entry else b""
+        key = entry.key_pem if entry else None
         bundle = self.held.ca_bundle if self.held else b""
-        own = ClientSecrets(bundle, certificate, key or Secret(b""), self.logins.get(client.name))
-        return client_files(self.cluster, client, own, self.endpoints)
+        secrets = ClientSecrets(bundle, certificate, key or Secret(b""), self.logins.get(client.name))
+        return client_files(self.cluster, client, secrets, self.endpoints)
 
     def account(self, client: ClientSpec) -> Account | None:
         """Return a client's user and role; None for one that reads no keys, such as Prometheus."""
@@ -66,13 +67,15 @@ class DesiredClients:
         user = login.user if login else client.name
         if client.kind == "apiserver":
             return Account(user)
-        access, verb = (READ, "read") if client.access == "read" else (READWRITE, "read and write")
+        read_only = client.access == "read"
+        access = READ if read_only else READWRITE
+        verb = "read" if read_only else "read and write"
         return Account(
             user,
-            f"{ROLE_PREFIX}{client.name}",
-            login.password if login else None,
-            frozenset(Permission.on_prefix(prefix, access) for prefix in client.prefixes),
-            f"{verb} {', '.join(prefix or 'all keys' for prefix in client.prefixes)}",
+            role=f"{ROLE_PREFIX}{client.name}",
+            password=login.password if login else None,
+            permissions=frozenset(Permission.on_prefix(prefix, access) for prefix in client.prefixes),
+            access=f"{verb} {', '.join(prefix or 'all keys' for prefix in client.prefixes)}",
         )
 
     @property
@@ -98,19 +101,28 @@ def _uses_keys(client: ClientSpec) -> bool:
 def stored(session: Session, job: Job) -> DesiredClients:
     """Read what the certificate store has for the clients, and work out which certificates are due."""
     cluster = session.cluster
-    held = session.certs.held()
+    generation = session.certs.held()
     store = session.certs.store()
     present = client_certificates.newest(store) if cluster.clients or cluster.auth else {}
-    due = client_certificates.due(cluster, held, present, datetime.now(UTC), job.due or EXPIRED)
-    kept = passwords.read(store) if cluster.clients else {}
-    logins = {name: login for name, login in kept.items() if not name.endswith(RETIRED)}
-    retired = {name.removesuffix(RETIRED): login for name, login in kept.items() if name not in logins}
+    due = client_certificates.due(cluster, generation, present, datetime.now(UTC), job.due or EXPIRED)
+    all_logins = passwords.read(store) if cluster.clients else {}
+    logins = {name: login for name, login in all_logins.items() if not name.endswith(RETIRED)}
+    retired = {name.removesuffix(RETIRED): login for name, login in all_logins.items() if name not in logins}
     auth = cluster.auth if job.sets_auth else None
-    return DesiredClients(cluster, held, auth, logins, present, due, was_on=job.rebuilds, retired=retired)
+    return DesiredClients(
+        cluster,
+        generation,
+        auth=auth,
+        logins=logins,
+        certificates=present,
+        due=due,
+        was_on=job.rebuilds,
+        retired=retired,
+    )
 
 
-def with_logins(desired: DesiredClients, has: Accounts, *, renew: bool) -> DesiredClients:
-    """Give each client the login that `want.auth` calls for.
+def with_logins(desired: DesiredClients, accounts: Accounts, *, renew: bool) -> DesiredClients:
+    """Give each client the login that `desired.auth` calls for.
 
     A new password comes with a new user, NAME@2, so that the old one works until every host has been reloaded. If
     etcd has a later user than the store, the store is an old copy: its password may have been changed for a reason.
@@ -119,28 +131,29 @@ def with_logins(desired: DesiredClients, has: Accounts, *, renew: bool) -> Desir
         return desired
 
     def login(name: str) -> Login:
-        had = desired.logins.get(name)
-        in_etcd = [_number(user) for user in has.ours if client_of(user) == name]
-        latest = max((*in_etcd, _number(had.user) if had else 0))
-        if had and _number(had.user) == latest and not renew:
-            return had
+        previous = desired.logins.get(name)
+        in_etcd = [_number(user) for user in accounts.ours if client_of(user) == name]
+        latest = max((*in_etcd, _number(previous.user) if previous else 0))
+        if previous and _number(previous.user) == latest and not renew:
+            return previous
         users = (name if number == 1 else f"{name}@{number}" for number in itertools.count(latest + 1))
-        return Login(next(user for user in users if user not in has.users), shared_secrets.password())
+        return Login(next(user for user in users if user not in accounts.users), shared_secrets.password())
 
-    names = [
-        client.name
-        for client in desired.cluster.clients
-        if desired.auth and needs_password(desired.cluster, client)
-    ]
-    others = {client.name for client in desired.cluster.clients if desired.auth} - {*names}
-    retired = {name: had for name, had in {**desired.retired, **desired.logins}.items() if name in others}
-    return replace(desired, logins={name: login(name) for name in names}, retired=retired)
+    clients = desired.cluster.clients if desired.auth else ()
+    with_password = [client.name for client in clients if needs_password(desired.cluster, client)]
+    without_password = {client.name for client in clients} - {*with_password}
+    retired = {
+        name: previous
+        for name, previous in {**desired.retired, **desired.logins}.items()
+        if name in without_password
+    }
+    return replace(desired, logins={name: login(name) for name in with_password}, retired=retired)
 
 
-def superseded(desired: DesiredClients, has: Accounts, user: str) -> bool:
+def superseded(desired: DesiredClients, accounts: Accounts, user: str) -> bool:
     """Whether a change of passwords has left this user behind: its client has a later one, which works."""
     login = desired.logins.get(client_of(user)) if desired.cluster.auth else None
-    return login is not None and login in has.logins and _number(user) < _number(login.user)
+    return login is not None and login in accounts.logins and _number(user) < _number(login.user)
 
 
 def client_of(user: str) -> str:
@@ -149,18 +162,19 @@ def client_of(user: str) -> str:
 
 
 def _number(user: str) -> int:
+    """Return the number of a user such as `NAME@2`. A user without a number is the first."""
     return int(untrusted.matching(re.compile("[0-9]{1,9}"), user.partition("@")[2]) or 1)
 
 
 def saved(session: Session, desired: DesiredClients) -> DesiredClients:
     """Issue the certificates that are due, and save them and the passwords: no host gets what the store lacks."""
     store = session.certs.store()
-    held = desired.held
-    kept = {**desired.logins, **{name + RETIRED: login for name, login in desired.retired.items()}}
-    if desired.auth is not None and kept != passwords.read(store):
-        passwords.write(store, kept)
-    if held is None or client_certificates.signers(held).client.key_lost or not desired.due:
+    generation = desired.held
+    all_logins = {**desired.logins, **{name + RETIRED: login for name, login in desired.retired.items()}}
+    if desired.auth is not None and all_logins != passwords.read(store):
+        passwords.write(store, all_logins)
+    if generation is None or client_certificates.signers(generation).client.key_lost or not desired.due:
         return desired
     due = [client for client in desired.cluster.clients if client.name in desired.due]
-    client_certificates.issue(store, desired.cluster, held, due, datetime.now(UTC))
+    client_certificates.issue(store, desired.cluster, generation, due, datetime.now(UTC))
     return replace(desired, certificates=client_certificates.newest(store), due={})

@@ -15,12 +15,12 @@ from .state import directories, places_of
 
 def findings(session: Session) -> Iterator[Finding]:
     """Judge every place of every client."""
-    found, problems = directories(session)
+    delivered, problems = directories(session)
     for client in session.cluster.clients:
         for place in places_of(client):
             if place in problems:
                 yield Finding(place.host, "client", Grade.FAIL, f"{client.name}: {problems[place]}")
-            elif found[place].deleted_mount:
+            elif delivered[place].deleted_mount:
                 yield Finding(place.host, "client", Grade.WARN, notes.deleted_mount(place))
             else:
                 yield Finding(place.host, "client", Grade.PASS, f"{client.name}: {client.to}")
@@ -29,7 +29,7 @@ def findings(session: Session) -> Iterator[Finding]:
 
 
 def _recorded_keys(session: Session) -> Iterator[Finding]:
-    """No key is sent to a host whose sudo would record it. The nodes have this check already."""
+    """Fail for each client's host whose sudo would record a key. The nodes have this check already."""
     fleet, _ = session.client_hosts()
     hosts = {name: host for name, host in fleet.hosts.items() if name not in session.fleet.hosts}
     for name, problem in fleet.spread(hosts, lambda host: host.refuse_recorded()).items():
@@ -38,7 +38,7 @@ def _recorded_keys(session: Session) -> Iterator[Finding]:
 
 
 def _old_patroni(session: Session) -> Iterator[Finding]:
-    """These are warnings, because a deploy goes on with `--confirm`."""
+    """Report each Patroni that would fail with auth. This is only a warning: a deploy goes on with `--confirm`."""
     cluster = session.cluster
     if not cluster.auth:
         return

@@ -18,6 +18,7 @@ from urllib.parse import urlsplit
 from ...desired.client_files import ENDPOINTS
 from ...errors import Failed, Refused, unchanged
 from ...observed.clients.connections import connected
+from ...observed.clients.delivered import Delivered
 from ...observed.state import ClusterState, Data
 from ...plan.events import Waiting
 from ...plan.permit import disturbance
@@ -58,31 +59,32 @@ class EndpointChange:
     going: set[str] = field(default_factory=set)
     """The members whose clients have yet to be taken along."""
 
-    def forecast(self, todo: Plan) -> Plan:
-        """Find those members in the plan, and say what that means for the clients."""
+    def forecast(self, plan: Plan) -> Plan:
+        """Find the members whose endpoints the plan takes away, and say what that means for the clients."""
         session = self.session
         before = _endpoints(session)
-        after = _planned(session, todo)
-        if any(isinstance(step, SwapData) for step in todo.steps):
-            return Plan("").with_dangers(_rebuilt(session, before, after))
+        after = _planned_endpoints(session, plan)
+        if any(isinstance(step, SwapData) for step in plan.steps):
+            return Plan("").with_dangers(_rebuild_dangers(session, before, after))
         changed = {name for name in before.keys() & after.keys() if before[name] != after[name]}
         if not changed:
             return Plan("")
         if len(patroni.serving(session)) > 1:
             self.going = {name for name in changed if _hosts([before[name]]) != _hosts([after[name]])}
-        found = Plan("").with_dangers(_not_reloaded(session, {**before, **after}.values()))
+        for_clients = Plan("").with_dangers(_not_reloaded(session, {**before, **after}.values()))
         if self.going and session.cluster.clients:
-            found = found.with_notes(
+            for_clients = for_clients.with_notes(
                 [Fact("a client is also updated and reloaded before its last endpoint goes")]
             )
-        return found.then(self._for_patroni(before, {name: after[name] for name in changed}))
+        return for_clients.then(self._for_patroni(before, {name: after[name] for name in changed}))
 
     def _for_patroni(self, before: Mapping[str, str], changed: Mapping[str, str]) -> Plan:
         session = self.session
-        seconds = _refresh(self.session)
-        if any(
+        seconds = _refresh_seconds(self.session)
+        scheme_changes = any(
             url and urlsplit(url).scheme != urlsplit(before[name]).scheme for name, url in changed.items()
-        ):
+        )
+        if scheme_changes:
             scheme = urlsplit(max(changed.values())).scheme
             why = f"Patroni loses etcd and demotes its primary, unless it was started with its settings for {scheme}"
         elif self.going or before.keys() - changed.keys():
@@ -92,10 +94,12 @@ class EndpointChange:
             return Plan("", notes=(Fact(wait),) if seconds else ())
         else:
             why = _NONE_STAYS
-        said = Coded("locks-out", f"{why}. {RESTART}")
+        danger = Coded("locks-out", f"{why}. {RESTART}")
         if seconds or any(client.kind == "patroni" for client in session.cluster.clients):
-            return Plan("").with_dangers([said])
-        return Plan("", notes=() if patroni.serving(session) else (said,))  # a stopped cluster shows no keys
+            return Plan("").with_dangers([danger])
+        return Plan(
+            "", notes=() if patroni.serving(session) else (danger,)
+        )  # a stopped cluster shows no keys
 
     def before_stage(self, stage: Stage) -> None:
         """Take a member's clients along, if this stage is the first that touches it."""
@@ -113,37 +117,35 @@ def refuse_pending(session: Session) -> None:
     """Refuse new endpoints in a task that applies the inventory, but takes no client along."""
     cluster = session.cluster
     changed = any(url != cluster.client_url(cluster.node(name)) for name, url in _endpoints(session).items())
-    if changed and (cluster.clients or _refresh(session)):
-        said = "the inventory has new client endpoints, and this task would lock out the clients"
-        raise unchanged(Refused(said, "run `deploy`, which takes them along; then run the task again"))
+    if changed and (cluster.clients or _refresh_seconds(session)):
+        text = "the inventory has new client endpoints, and this task would lock out the clients"
+        raise unchanged(Refused(text, "run `deploy`, which takes them along; then run the task again"))
 
 
 def _endpoints(session: Session) -> dict[str, str]:
     """Return the client URL of each member as last seen; for one that is down, by its unit."""
-    found = {}
+    urls = {}
     for name, host in session.contact.listening.items():
         if host.installed and host.data is Data.MEMBER:
             cluster = session.observer.running(name)
             bound = urlsplit(host.installed.endpoint).hostname
-            found[name] = cluster.client_url(replace(cluster.node(name), address=bound))
-    return found
+            urls[name] = cluster.client_url(replace(cluster.node(name), address=bound))
+    return urls
 
 
-def _planned(session: Session, todo: Plan) -> dict[str, str]:
+def _planned_endpoints(session: Session, plan: Plan) -> dict[str, str]:
     """Return the client URL of each member that the plan starts anew; empty for one that it removes."""
     cluster = session.cluster
-    found = {}
-    for step in todo.steps:
+    urls = {}
+    for step in plan.steps:
         match step:
             case RemoveMember(target=name):
-                found[name] = ""
+                urls[name] = ""
             case MoveMember(target=name, peer_url=url):  # the inventory may not have that address yet
-                found[name] = cluster.client_url(
-                    replace(cluster.node(name), advertise=urlsplit(url).hostname)
-                )
+                urls[name] = cluster.client_url(replace(cluster.node(name), advertise=urlsplit(url).hostname))
             case RestartEtcd(host=name) | StartEtcd(host=name) | SwapData(host=name):
-                found[name] = found.get(name) or cluster.client_url(cluster.node(name))
-    return found
+                urls[name] = urls.get(name) or cluster.client_url(cluster.node(name))
+    return urls
 
 
 def _hosts(urls: Iterable[str]) -> set[str]:
@@ -153,29 +155,42 @@ def _hosts(urls: Iterable[str]) -> set[str]:
 def _stranded(session: Session, staying: Iterable[str]) -> list[Place]:
     """List the places whose files have none of these endpoints, or were not followed by their reload."""
     hosts = _hosts(staying)
-    places = state.directories(session)[0] if session.cluster.clients else {}
-    return [
-        place
-        for place, has in places.items()
-        if has.current
-        if has.loaded != has.current
-        or not hosts & _hosts(has.texts[ENDPOINTS].decode("latin-1").strip().split(","))
-    ]
+    if not session.cluster.clients:
+        return []
+    places, _ = state.directories(session)
+    stranded = []
+    for place, delivered in places.items():
+        if not delivered.current:
+            continue
+        awaits_reload = delivered.loaded != delivered.current
+        if awaits_reload or hosts.isdisjoint(_known_hosts(delivered)):
+            stranded.append(place)
+    return stranded
+
+
+def _known_hosts(delivered: Delivered) -> set[str]:
+    """Return the endpoints in a client's files, as `host:port`."""
+    return _hosts(delivered.texts[ENDPOINTS].decode("latin-1").strip().split(","))
 
 
 def _not_reloaded(session: Session, staying: Iterable[str]) -> Iterator[Coded]:
-    """Prometheus follows its files by itself, and Patroni the member list."""
+    """Warn of each client that knows no staying endpoint and has no `reload`.
+
+    Prometheus follows its files by itself, and Patroni the member list.
+    """
     stranded = {place.client for place in _stranded(session, staying)}
     for client in session.cluster.clients:
         if client.name in stranded and not client.reload and client.kind not in ("patroni", "prometheus"):
-            said = "knows no endpoint that stays, and has no `reload`: it is locked out until it reads its new files"
-            yield Coded("locks-out", f"{client.name} {said}")
+            text = "knows no endpoint that stays, and has no `reload`: it is locked out until it reads its new files"
+            yield Coded("locks-out", f"{client.name} {text}")
 
 
-def _rebuilt(session: Session, before: Mapping[str, str], after: Mapping[str, str]) -> Iterator[Coded]:
+def _rebuild_dangers(
+    session: Session, before: Mapping[str, str], after: Mapping[str, str]
+) -> Iterator[Coded]:
     """Warn if no endpoint is left. Blank hosts do not show the old ones, but the clients' files or certificates do."""
-    held = session.certs.readable()
-    certified = {name for leaf in held.leaves.values() for name in leaf.names} if held else set()
+    generation = session.certs.readable()
+    certified = {name for leaf in generation.leaves.values() for name in leaf.names} if generation else set()
     stays = (
         {*before.values()} & {*after.values()}
         if before
@@ -199,7 +214,7 @@ def _deliver_first(session: Session, state: ClusterState, name: str) -> None:
         )
 
 
-def _refresh(session: Session) -> int:
+def _refresh_seconds(session: Session) -> int:
     """Return the seconds within which each Patroni reads the member list again; 0 if none runs."""
     running = [scope for scope in patroni.in_cluster(session).values() if scope.members]
     return max((10 * scope.seconds("ttl") + 2 * scope.seconds("loop_wait") for scope in running), default=0)
@@ -217,15 +232,15 @@ def _await_patroni(session: Session, state: ClusterState, name: str) -> None:
     unit = state.hosts[name].unit
     port = session.observer.running(name).ports.client
     others = [state.hosts[other].unit.age or 0 for other in state.serving if other != name]
-    if not (seconds := unknown_for(unit.age or float("inf"), others, _refresh(session))):
+    if not (seconds := unknown_for(unit.age or float("inf"), others, _refresh_seconds(session))):
         return
-    used = time.monotonic()
-    end = used + seconds
+    last_used = time.monotonic()
+    end = last_used + seconds
     with StageReporter(session, 1).stage(
         f"wait up to {seconds:.0f} s, until Patroni knows another endpoint", name
     ):
-        while time.monotonic() < min(end, used + UNUSED):
+        while time.monotonic() < min(end, last_used + UNUSED):
             time.sleep(1)
             if clients := connected(session.fleet.hosts[name], port, unit.pid):
-                used = time.monotonic()
+                last_used = time.monotonic()
                 session.announce(Waiting(f"{name} is still used by {', '.join(sorted(clients))}"))

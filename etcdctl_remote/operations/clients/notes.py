@@ -22,31 +22,37 @@ from .planner import Deliveries
 from .state import ClientState, Place, places_of
 
 
-def notes(desired: DesiredClients, seen: ClientState, todo: Deliveries) -> Iterator[str]:
+def notes(desired: DesiredClients, observed: ClientState, deliveries: Deliveries) -> Iterator[str]:
     """Say which clients are affected and why, what they must do themselves, and which users are not ours."""
     for name, reason in desired.due.items():
         yield Fact(f"certificate for the client {name} ({reason})")
     for client in desired.cluster.clients:
-        changed = [seen.places[place] for place in places_of(client) if place in todo.stages]
+        changed = [observed.places[place] for place in places_of(client) if place in deliveries.stages]
         (endpoints,) = (file for file in desired.files(client).files if file.path.endswith(f"/{ENDPOINTS}"))
-        if any(not has.current for has in changed):
+        if any(not delivered.current for delivered in changed):
             yield Fact(
                 f"{client.name} gets its first files in {client.to}/{CURRENT}: point it to them, and restart it yourself"
             )
-        if any(has.current and not has.has(endpoints) for has in changed):
+        if any(delivered.current and not delivered.has(endpoints) for delivered in changed):
             yield Fact(f"{client.name} gets the new endpoints {','.join(desired.endpoints.values())}")
-        if client.name in desired.retired and any(PASSWORD in has.files for has in changed):
+        if client.name in desired.retired and any(PASSWORD in delivered.files for delivered in changed):
             yield (
                 f"{client.name} is known by its certificate from now on: its files `username` and `password` are "
                 "removed, and its password ends once all its hosts are reloaded"
             )
-        if any(has.current for has in changed) and not client.reload and client.kind != "prometheus":
+        if (
+            any(delivered.current for delivered in changed)
+            and not client.reload
+            and client.kind != "prometheus"
+        ):
             yield f"{client.name} has no `reload`: if it reads its files only when it starts, restart it afterwards"
-    yield from (deleted_mount(place) for place, has in seen.places.items() if has.deleted_mount)
-    yield from _lost_access(desired, seen.accounts)
-    yield from (f"{place} is left out: {why}" for place, why in todo.left_out.items())
-    wanted = {each.user for each in desired.accounts} if desired.auth else seen.accounts.users
-    if others := sorted(seen.accounts.users.keys() - {*wanted, *seen.accounts.ours}):
+    yield from (
+        deleted_mount(place) for place, delivered in observed.places.items() if delivered.deleted_mount
+    )
+    yield from _lost_access(desired, observed.accounts)
+    yield from (f"{place} is left out: {why}" for place, why in deliveries.left_out.items())
+    wanted = {each.user for each in desired.accounts} if desired.auth else observed.accounts.users
+    if others := sorted(observed.accounts.users.keys() - {*wanted, *observed.accounts.ours}):
         yield Fact(
             f"users that etcdctl-remote did not create stay as they are: {untrusted.line(', '.join(others))}"
         )
@@ -59,72 +65,86 @@ def deleted_mount(place: Place) -> str:
     )
 
 
-def _lost_access(desired: DesiredClients, has: Accounts) -> Iterator[str]:
+def _lost_access(desired: DesiredClients, accounts: Accounts) -> Iterator[str]:
     """Name the prefixes that a client's role has now, and will not have. A typo in the inventory looks like that."""
-    wanted = {each.role: {one.key for one in each.permissions} for each in desired.accounts}
-    for role, permissions in sorted(has.roles.items()) if desired.auth and has.enabled else ():
-        if lost := sorted(one.prefix for one in permissions if one.key not in wanted.get(role, ())):
+    wanted = {account.role: {grant.key for grant in account.permissions} for account in desired.accounts}
+    if not (desired.auth and accounts.enabled):
+        return
+    for role, permissions in sorted(accounts.roles.items()):
+        if lost := sorted(grant.prefix for grant in permissions if grant.key not in wanted.get(role, ())):
             client = role.removeprefix(ROLE_PREFIX)
             yield untrusted.line(f"the client {client} LOSES its access to {', '.join(lost)}")
 
 
-def dangers(desired: DesiredClients, seen: ClientState) -> Iterator[Coded]:
+def dangers(desired: DesiredClients, observed: ClientState) -> Iterator[Coded]:
     """Warn of a password that ends without a reload, and of a client's name that is another's user already."""
-    has = seen.accounts
-    yield from _unknown_clients(desired, has)
-    for client in desired.cluster.clients if desired.auth else ():
+    accounts = observed.accounts
+    yield from _unknown_clients(desired, accounts)
+    if not desired.auth:
+        return
+    for client in desired.cluster.clients:
         if (account := desired.account(client)) is None:
             continue
-        replaced = any(client_of(user) == client.name and user != account.user for user in has.ours)
-        replaced |= desired.retired.get(client.name) in has.logins and not desired.was_on
-        if replaced and has.enabled and not client.reload:
+        replaced = any(client_of(user) == client.name and user != account.user for user in accounts.ours)
+        replaced |= desired.retired.get(client.name) in accounts.logins and not desired.was_on
+        if replaced and accounts.enabled and not client.reload:
             yield Coded(
                 "locks-out", f"{client.name} has no `reload`: it is locked out until it reads its new login"
             )
-        if account.user in has.users and not has.users[account.user] & {MARK, account.role}:
-            said = f"etcdctl-remote did not create the user {account.user}, but would give it the role {account.role}"
-            yield Coded("existing-user", f"{said}; if that is another application's user, rename the client")
+        if account.user in accounts.users and not accounts.users[account.user] & {MARK, account.role}:
+            text = f"etcdctl-remote did not create the user {account.user}, but would give it the role {account.role}"
+            yield Coded("existing-user", f"{text}; if that is another application's user, rename the client")
 
 
-def _unknown_clients(desired: DesiredClients, has: Accounts) -> Iterator[Coded]:
+def _unknown_clients(desired: DesiredClients, accounts: Accounts) -> Iterator[Coded]:
     """Warn before a client loses its access that this folder never had, even if the hosts have no record of it."""
+    if not (desired.auth and accounts.enabled):
+        return
     known = {*desired.certificates, *(client.name for client in desired.cluster.clients)}
-    for name in sorted({*map(client_of, has.ours)} - known) if desired.auth and has.enabled else ():
+    for name in sorted({*map(client_of, accounts.ours)} - known):
         if name != ROOT and not name.startswith(auth.user("")):
-            said = (
+            text = (
                 f"the client {untrusted.line(name)} loses its access, but this certificate store never had it"
             )
-            yield Coded("inventory-outdated", f"{said}: another folder may have added it")
+            yield Coded("inventory-outdated", f"{text}: another folder may have added it")
 
 
-def shut_out(session: Session, desired: DesiredClients, seen: ClientState, todo: Deliveries) -> Plan:
+def shut_out(
+    session: Session, desired: DesiredClients, observed: ClientState, deliveries: Deliveries
+) -> Plan:
     """Name the addresses that are connected now, and that enabling auth would shut out."""
     clients = {client.name: client for client in desired.cluster.clients}
-    found = Plan("")
-    for address in _connected(session, seen):
-        there = [
+    plan = Plan("")
+    for address in _connected(session, observed):
+        places = [
             place
-            for place, has in seen.places.items()
-            if address in has.addresses or (not clients[place.client].hosts and is_this_computer(address))
+            for place, delivered in observed.places.items()
+            if address in delivered.addresses
+            or (not clients[place.client].hosts and is_this_computer(address))
         ]
         reasons = [
-            why for place in there if (why := _unprepared(desired, seen, todo, clients[place.client], place))
+            why
+            for place in places
+            if (why := _unprepared(desired, observed, deliveries, clients[place.client], place))
         ]
-        if there and not reasons:
-            names = ", ".join(map(str, there))
-            found = found.with_notes(
+        if places and not reasons:
+            names = ", ".join(map(str, places))
+            plan = plan.with_notes(
                 [f"{address} is taken to be {names}: other programs on that host are shut out"]
             )
         else:
             why = "; ".join(reasons) or _undeclared(desired)
-            found = found.with_dangers(
+            plan = plan.with_dangers(
                 [Coded("locks-out", f"{address} is connected, and auth may shut it out: {why}")]
             )
-    return found
+    return plan
 
 
 def _undeclared(desired: DesiredClients) -> str:
-    """The files of a client without `hosts` may have been copied to any host."""
+    """Explain a connected address that belongs to no client's host.
+
+    The files of a client without `hosts` may have been copied to any host.
+    """
     guesses = [
         f"if it is {client.name}, "
         + ("it needs the current files" if desired.account(client) else "auth does not affect it")
@@ -136,27 +156,31 @@ def _undeclared(desired: DesiredClients) -> str:
     return "; ".join(("no client has it among its `hosts`", *guesses))
 
 
-def _connected(session: Session, seen: ClientState) -> list[str]:
-    """A connection over a node's loopback counts as coming from that node."""
-    members = {name: host for name, host in seen.now.hosts.items() if host.unit.running}
+def _connected(session: Session, observed: ClientState) -> list[str]:
+    """List the addresses that are connected to a member's client port.
+
+    A connection over a node's loopback counts as coming from that node.
+    """
+    members = {name: host for name, host in observed.cluster_state.hosts.items() if host.unit.running}
 
     def ask(host: Host) -> set[str]:
-        seen = members[host.name]
-        found = connected(host, ports_of(seen, session.cluster.ports).client, seen.unit.pid)
+        member = members[host.name]
+        addresses = connected(host, ports_of(member, session.cluster.ports).client, member.unit.pid)
         own = session.observer.running(host.name).node(host.name).bind
-        return {own if ipaddress.ip_address(address).is_loopback else address for address in found}
+        return {own if ipaddress.ip_address(address).is_loopback else address for address in addresses}
 
-    found = session.fleet.each(ask, members, doing="list the connected clients")
-    return sorted(set().union(*found.values()))
+    by_member = session.fleet.each(ask, members, doing="list the connected clients")
+    return sorted(set().union(*by_member.values()))
 
 
 def _unprepared(
-    desired: DesiredClients, seen: ClientState, todo: Deliveries, client: ClientSpec, place: Place
+    desired: DesiredClients, observed: ClientState, deliveries: Deliveries, client: ClientSpec, place: Place
 ) -> str:
-    if desired.account(client) and not seen.places[place].current:
+    """Say why enabling auth would shut out this place; empty if it would not."""
+    if desired.account(client) and not observed.places[place].current:
         return (
             f"{place} does not use our files yet, so first run `deploy` without `auth`, and point it to them"
         )
-    if client.name in desired.logins and place in todo.stages and not client.reload:
+    if client.name in desired.logins and place in deliveries.stages and not client.reload:
         return f"{place} has no `reload` that makes it read its password"
     return ""

@@ -37,61 +37,74 @@ class Deliveries:
         return {**dict.fromkeys(self.stages, "does not have its new files yet"), **self.left_out}
 
 
-def access(desired: DesiredClients, seen: ClientState) -> list[Change]:
+def access(desired: DesiredClients, observed: ClientState) -> list[Change]:
     """Plan the changes in etcd that lock no client out."""
     if desired.auth:
-        return list(granting(desired.accounts, seen.accounts))
-    return [DISABLE] if desired.auth is False and seen.accounts.enabled else []
+        return list(granting(desired.accounts, observed.accounts))
+    return [DISABLE] if desired.auth is False and observed.accounts.enabled else []
 
 
-def deliveries(desired: DesiredClients, seen: ClientState) -> Deliveries:
+def deliveries(desired: DesiredClients, observed: ClientState) -> Deliveries:
     """Plan one stage for each place, so that a client is reloaded on one host at a time."""
     stages = {}
-    left_out = dict(seen.problems)
+    left_out = dict(observed.problems)
     for client in desired.cluster.clients:
         files = desired.files(client)
-        for place in (place for place in places_of(client) if place in seen.places):
-            if reason := _would_lock_out(desired, seen, client, seen.places[place]):
+        for place in places_of(client):
+            if place not in observed.places:
+                continue
+            if reason := _would_lock_out(desired, observed, client, observed.places[place]):
                 left_out[place] = reason
-            elif steps := tuple(_steps(client, place.host, files, seen.places[place])):
+            elif steps := tuple(_steps(client, place.host, files, observed.places[place])):
                 stages[place] = Stage(f"Give {client.name} its files on {place.host}", steps)
     return Deliveries(stages, left_out)
 
 
-def restrictions(desired: DesiredClients, seen: ClientState, behind: Collection[Place]) -> list[Change]:
+def restrictions(desired: DesiredClients, observed: ClientState, behind: Collection[Place]) -> list[Change]:
     """Plan to delete what is no longer wanted, and to enable auth. Both wait for the clients that are `behind`."""
-    has = seen.accounts
+    accounts = observed.accounts
     waiting = {place.client for place in behind}
     ended = [
         ending(login)
         for name, login in desired.retired.items()
-        if login in has.logins and name not in waiting
+        if login in accounts.logins and name not in waiting
     ]
     if desired.auth is None:
-        kept = {*_logins_in_use(desired, seen), *map(auth.user, desired.nodes)} | {
-            each.user for each in desired.node_accounts
-        }
-        former = [user for user in has.ours if user.startswith(auth.user("")) and user not in kept]
-        old = [user for user in has.ours if client_of(user) not in waiting and superseded(desired, has, user)]
-        return [*ended, *removing([*former, *old], has)]
+        kept = set(_logins_in_use(desired, observed))
+        kept.update(map(auth.user, desired.nodes))
+        kept.update(account.user for account in desired.node_accounts)
+        of_former_nodes = [
+            user for user in accounts.ours if user.startswith(auth.user("")) and user not in kept
+        ]
+        with_old_passwords = [
+            user
+            for user in accounts.ours
+            if client_of(user) not in waiting and superseded(desired, accounts, user)
+        ]
+        return [*ended, *removing([*of_former_nodes, *with_old_passwords], accounts)]
     if desired.auth is False:
-        return list(removing(has.ours, has, ()))
-    unwanted = [user for user in has.ours if client_of(user) not in waiting]
-    users = {each.user for each in desired.accounts}
-    roles = {each.role for each in desired.accounts}
-    changes = [*ended, *removing({*unwanted} - users - {*_logins_in_use(desired, seen)}, has, {*roles, MARK})]
+        return list(removing(accounts.ours, accounts, kept_roles=()))
+    removable = {user for user in accounts.ours if client_of(user) not in waiting}
+    users = {account.user for account in desired.accounts}
+    roles = {account.role for account in desired.accounts}
+    unwanted = removable - users - set(_logins_in_use(desired, observed))
+    changes = [*ended, *removing(unwanted, accounts, kept_roles={*roles, MARK})]
     unprepared = waiting & desired.logins.keys() and not desired.was_on
-    return changes if has.enabled or unprepared else [*changes, ENABLE]
+    return changes if accounts.enabled or unprepared else [*changes, ENABLE]
 
 
-def _logins_in_use(desired: DesiredClients, seen: ClientState) -> Iterator[str]:
+def _logins_in_use(desired: DesiredClients, observed: ClientState) -> Iterator[str]:
     """Name the earlier users of our own tasks, while a host may still log in as one."""
-    held = desired.held
-    if not (held and held.login) or (held.rotation and held.rotation.state is State.TRUST_BOTH):
-        yield from filter(shared_secrets.USERS.fullmatch, seen.accounts.ours)
+    generation = desired.held
+    if not (generation and generation.login) or (
+        generation.rotation and generation.rotation.state is State.TRUST_BOTH
+    ):
+        yield from filter(shared_secrets.USERS.fullmatch, observed.accounts.ours)
 
 
-def _would_lock_out(desired: DesiredClients, seen: ClientState, client: ClientSpec, has: Delivered) -> str:
+def _would_lock_out(
+    desired: DesiredClients, observed: ClientState, client: ClientSpec, delivered: Delivered
+) -> str:
     """Say why the files from this certificate store would not work; empty if they will."""
     key_lost = desired.held and signers(desired.held).client.key_lost and not desired.new_ca
     if client.name in desired.due and key_lost:
@@ -99,21 +112,28 @@ def _would_lock_out(desired: DesiredClients, seen: ClientState, client: ClientSp
     if desired.auth is not None or not needs_password(desired.cluster, client):
         return ""
     login = desired.logins.get(client.name)
-    on = seen.accounts.enabled
-    if login and on and login not in seen.accounts.logins:
+    auth_enabled = observed.accounts.enabled
+    if login and auth_enabled and login not in observed.accounts.logins:
         return "etcd does not accept its password from the certificate store; run `deploy` with `auth: true`"
-    if not login and PASSWORD in has.files and (on or seen.admin is None):
+    if not login and PASSWORD in delivered.files and (auth_enabled or observed.admin is None):
         return "the certificate store lacks its password; restore the newer certs folder, or run `deploy` with `auth: true`"
     return ""
 
 
-def _steps(client: ClientSpec, host: str, files: ClientFiles, has: Delivered) -> Iterator[Step]:
-    """The first files are followed by no reload: the application has yet to be pointed to them."""
-    reloads = bool(has.current and (client.reload or client.ready))
-    differs = has.current != files.name or has.outdated_mount or not all(map(has.has, files.files))
+def _steps(client: ClientSpec, host: str, files: ClientFiles, delivered: Delivered) -> Iterator[Step]:
+    """Yield the steps that write a client's files on one host, and reload the client.
+
+    The first files are followed by no reload: the application has yet to be pointed to them.
+    """
+    reloads = bool(delivered.current and (client.reload or client.ready))
+    differs = (
+        delivered.current != files.name
+        or delivered.outdated_mount
+        or not all(map(delivered.has, files.files))
+    )
     if differs:
         links = (CURRENT,) if reloads else (CURRENT, LOADED)
-        title = _title(client, files, has)
+        title = _title(client, files, delivered)
         if client.hosts:
             folder = (DirSpec(f"{client.to}/{files.name}", 0o755),)
             yield WriteClientFiles(
@@ -126,13 +146,13 @@ def _steps(client: ClientSpec, host: str, files: ClientFiles, has: Delivered) ->
             )
         else:
             yield WriteFolder(host, title, Path(client.to), files, links)
-    if reloads and (differs or has.loaded != files.name):
+    if reloads and (differs or delivered.loaded != files.name):
         yield Reload(host, client, files.name)
 
 
-def _title(client: ClientSpec, files: ClientFiles, has: Delivered) -> str:
-    changed = {file.path.rpartition("/")[2] for file in files.files if not has.has(file)}
-    what = [title for name, title in _TITLES.items() if name in changed] if has.current else []
-    if has.outdated_mount:
+def _title(client: ClientSpec, files: ClientFiles, delivered: Delivered) -> str:
+    changed = {file.path.rpartition("/")[2] for file in files.files if not delivered.has(file)}
+    what = [title for name, title in _TITLES.items() if name in changed] if delivered.current else []
+    if delivered.outdated_mount:
         what.append("files for a container that has earlier ones")
     return f"write {client.to}/{CURRENT}" + (f": new {', '.join(what)}" if what else "")

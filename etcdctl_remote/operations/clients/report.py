@@ -21,15 +21,15 @@ RENEW = "`rotate-certs`"
 
 def rows(session: Session, survey: Survey) -> Iterator[Row]:
     """Judge the certificate at every place of every client."""
-    found, problems = directories(session)
-    kept = {one.name: one for one in survey.applications if one.declared and not one.carried_over}
+    delivered, problems = directories(session)
+    stored = {entry.name: entry for entry in survey.applications if entry.declared and not entry.carried_over}
     for client in survey.cluster.clients:
         for place in places_of(client):
             row = Row(client.name, APPLICATION, f"{DISK}@{place.host}", renew_by="rotate-certs")
             if place in problems:
                 yield replace(row, faults=(Flaw(Validity.NOT_SEEN, problems[place], ""),))
-            elif leaves := fitness.bundle(found[place].texts.get(CERTIFICATE)):
-                flaws = _flaws(survey, client, found[place], leaves[0], kept.get(client.name))
+            elif leaves := fitness.bundle(delivered[place].texts.get(CERTIFICATE)):
+                flaws = _flaws(survey, client, delivered[place], leaves[0], stored.get(client.name))
                 yield replace(
                     row, leaf=leaves[0], left=leaves[0].not_after - survey.now, faults=worst_first(flaws)
                 )
@@ -40,27 +40,30 @@ def rows(session: Session, survey: Survey) -> Iterator[Row]:
 
 
 def _flaws(
-    survey: Survey, client: ClientSpec, has: Delivered, leaf: Leaf, kept: Issued | None
+    survey: Survey, client: ClientSpec, delivered: Delivered, leaf: Leaf, stored: Issued | None
 ) -> Iterator[Flaw]:
-    held = survey.held
-    key = has.files.get(KEY)
-    yield from fitness.dates(survey, client.name, leaf, None, survey.within or leaf.last_third, RENEW)
-    if held and (leaf.serial in held.revocations.serials or not leaf.trusted_by(held.ca_bundle)):
+    generation = survey.held
+    key = delivered.files.get(KEY)
+    window = survey.within or leaf.last_third
+    yield from fitness.dates(survey, client.name, leaf, ahead=None, window=window, fix=RENEW)
+    if generation and (
+        leaf.serial in generation.revocations.serials or not leaf.trusted_by(generation.ca_bundle)
+    ):
         yield Flaw(Validity.REFUSED, "it is revoked, or its CA was replaced", RENEW)
-    elif kept and leaf.fingerprint != kept.leaf.fingerprint:
+    elif stored and leaf.fingerprint != stored.leaf.fingerprint:
         yield Flaw(Validity.DIFFERS_FROM_LAPTOP, "the certificate store has another certificate", RENEW)
-    elif kept and kept.key_pem and (key is None or key.sha256 != FileSpec("", kept.key_pem).sha256):
+    elif stored and stored.key_pem and (key is None or key.sha256 != FileSpec("", stored.key_pem).sha256):
         yield Flaw(
             Validity.WRONG_KEY, f"{KEY} is not the one that was issued" if key else f"{KEY} is missing", RENEW
         )
-    if held and has.texts[CA] != held.ca_bundle:
-        seen = "has other CAs than the certificate store" if has.texts[CA] else "is missing or empty"
-        yield Flaw(Validity.DIFFERS_FROM_LAPTOP, f"{CA} {seen}", RENEW)
+    if generation and delivered.texts[CA] != generation.ca_bundle:
+        problem = "has other CAs than the certificate store" if delivered.texts[CA] else "is missing or empty"
+        yield Flaw(Validity.DIFFERS_FROM_LAPTOP, f"{CA} {problem}", RENEW)
     if key and key.mode & 0o007:
         yield Flaw(
             Validity.OPEN_KEY,
             f"every user can read {KEY}",
             f"`certs.revoke --name {client.name}`, then {RENEW}",
         )
-    if (client.reload or client.ready) and has.loaded != has.current:
+    if (client.reload or client.ready) and delivered.loaded != delivered.current:
         yield Flaw(Validity.NOT_LOADED, "the client has not been reloaded since it got these files", RENEW)

@@ -35,7 +35,7 @@ class Place(NamedTuple):
 class ClientState:
     """One observation of the cluster and its clients."""
 
-    now: ClusterState
+    cluster_state: ClusterState
     places: Mapping[Place, Delivered]
     problems: Mapping[Place, str]
     """Why a place cannot get its files, with what helps."""
@@ -45,7 +45,7 @@ class ClientState:
 
     @property
     def accounts(self) -> Accounts:
-        """Empty if they were not read."""
+        """etcd's users and roles; empty if they were not read."""
         return self.admin.accounts if self.admin else Accounts()
 
 
@@ -55,11 +55,13 @@ def places_of(client: ClientSpec) -> list[Place]:
 
 
 def observe(session: Session, logins: Collection[Login]) -> ClientState:
-    """Observe it all, and try these logins."""
+    """Observe the cluster, the clients' directories and etcd's accounts, and try these logins."""
     state = settled(session)
-    asks = session.cluster.auth is not None or state.denied or tokens.seen_on(session)
+    uses_auth = session.cluster.auth is not None or state.denied or tokens.seen_on(session)
     try:
-        return ClientState(state, *directories(session), admin.find(session, state, logins) if asks else None)
+        return ClientState(
+            state, *directories(session), admin.find(session, state, logins) if uses_auth else None
+        )
     except NoRootAccess as problem:
         return ClientState(state, *directories(session), denied=problem)
 
@@ -73,19 +75,19 @@ def directories(session: Session) -> tuple[dict[Place, Delivered], dict[Place, s
         client = clients[place.client]
         if client.hosts and place.host in unreachable:
             raise unreachable[place.host]
-        found = (
+        directory = (
             delivered.on_host(fleet.hosts[place.host], client)
             if client.hosts
             else delivered.on_this_computer(client)
         )
-        _refuse_others_files(session.cluster, client, found)
-        return found
+        _refuse_others_files(session.cluster, client, directory)
+        return directory
 
     places = {str(place): place for client in clients.values() for place in places_of(client)}
-    found, problems = answered(fleet.spread(places, look), "look at the clients")
+    answers, problems = answered(fleet.spread(places, look), "look at the clients")
     return (
-        {places[name]: each for name, each in found.items()},
-        {places[name]: described(places[name], each) for name, each in problems.items()},
+        {places[name]: answer for name, answer in answers.items()},
+        {places[name]: described(places[name], problem) for name, problem in problems.items()},
     )
 
 
@@ -94,8 +96,8 @@ def described(place: Place, problem: Problem) -> str:
     return "; ".join(filter(None, (bare(place.host, problem), problem.hint)))
 
 
-def _refuse_others_files(cluster: ClusterSpec, client: ClientSpec, found: Delivered) -> None:
-    if found.current and found.texts[SOURCE].strip() != source(cluster, client).encode():
+def _refuse_others_files(cluster: ClusterSpec, client: ClientSpec, directory: Delivered) -> None:
+    if directory.current and directory.texts[SOURCE].strip() != source(cluster, client).encode():
         raise Refused(
             f"{client.to}/current does not hold the files of {client.name} for {cluster.name}",
             f"move it aside, or set `clients.{client.name}.to` to another directory",

@@ -16,21 +16,21 @@ from .desired import DesiredClients
 from .state import ClientState
 
 
-def failure(session: Session, desired: DesiredClients, seen: ClientState, client: ClientSpec) -> str:
+def failure(session: Session, desired: DesiredClients, observed: ClientState, client: ClientSpec) -> str:
     """Say why no member serves this client; empty if one does, or if none serves at all.
 
-    While auth is off, etcd checks only the certificate. Without `want.auth`, a user is not ours to judge.
+    While auth is off, etcd checks only the certificate. Without `desired.auth`, a denied user is no failure.
     """
     caller = admin.Caller(desired.certificates[client.name].credential, desired.logins.get(client.name))
     account = desired.account(client) if desired.auth else None
     why = ""
-    for node in seen.now.serving:
+    for node in observed.cluster_state.serving:
         try:
             with closing(admin.connect(session, node, caller)) as etcd:
                 _read(etcd, account.permissions if account else ())
             if account and client.uses_gateway:
                 with closing(admin.connect(session, node, caller, gateway=True)) as etcd:
-                    _log_in(etcd, caller.login if seen.accounts.enabled else None)
+                    _log_in(etcd, caller.login if observed.accounts.enabled else None)
             return ""
         except ERRORS as error:
             if isinstance(error, Denied) and not account:
@@ -40,7 +40,10 @@ def failure(session: Session, desired: DesiredClients, seen: ClientState, client
 
 
 def _read(etcd: MemberApi, permissions: Collection[Permission]) -> None:
-    """Some versions give their status only to root, so it is asked only if there are no keys to read."""
+    """Read from each range of keys that the client may read.
+
+    Some versions give their status only to root, so it is asked only if there are no keys to read.
+    """
     for keys in permissions:
         etcd.ask("/v3/kv/range", {"key": keys.key, "range_end": keys.end, "limit": 1, "keys_only": True})
     if not permissions:

@@ -26,23 +26,28 @@ def with_clients(operation: Operation, job: Job) -> Operation:
 
     def run(session: Session, consent: Consent) -> Plan:
         move = EndpointChange(session)
-        sequel = Sequel(consent, lambda own: move.forecast(own).then(_forecast(session, job, own)))
-        own = operation(before_each_stage(session, move.before_stage), sequel.consent)
-        planned = sequel.part(own)
+        sequel = Sequel(
+            consent, lambda task_plan: move.forecast(task_plan).then(_forecast(session, job, task_plan))
+        )
+        task_plan = operation(before_each_stage(session, move.before_stage), sequel.consent)
+        planned = sequel.part(task_plan)
         unlisted = STEPS if sequel.asked else ()
-        if consent.dry_run or not (_concerned(session) if sequel.asked else planned):
-            return sequel.after(own)
-        behind = _finish(announced(sequel.confirmed(session, own), *unlisted), job)
+        if consent.dry_run:
+            return sequel.after(task_plan)
+        has_work = _has_clients_or_auth(session) if sequel.asked else bool(planned)
+        if not has_work:
+            return sequel.after(task_plan)
+        behind = _finish(announced(sequel.confirmed(session, task_plan), *unlisted), job)
         planned = _without_served(planned, behind)
-        return _with_result(own.then(planned), planned, behind, job)
+        return _with_result(task_plan.then(planned), planned, behind, job)
 
     return run
 
 
 def new_passwords(session: Session, consent: Consent) -> Plan:
     """The operation of `rotate-certs --passwords`: all its work is the clients' part."""
-    desired, seen = survey(session, Job(sets_auth=True))
-    if not (desired.auth and seen.accounts.enabled):
+    desired, observed = survey(session, Job(sets_auth=True))
+    if not (desired.auth and observed.accounts.enabled):
         raise Refused(
             f"the clients of {desired.cluster.name} have no passwords in use; nothing was changed",
             "set `auth: true` in the inventory and run `deploy`; if that is done, see `health`",
@@ -54,53 +59,64 @@ def new_passwords(session: Session, consent: Consent) -> Plan:
     )
 
 
-def _concerned(session: Session) -> bool:
+def _has_clients_or_auth(session: Session) -> bool:
     return bool(session.cluster.clients) or session.cluster.auth is not None or tokens.seen_on(session)
 
 
-def _forecast(session: Session, job: Job, own: Plan) -> Plan:
-    """Only a task that is about auth is refused for the clients' sake: nothing here may hold up a repair."""
-    todo = Plan("")
+def _forecast(session: Session, job: Job, task_plan: Plan) -> Plan:
+    """Plan the clients' part that follows the task's own plan.
+
+    Only a task that is about auth is refused for the clients' sake: nothing here may hold up a repair.
+    """
+    plan = Plan("")
     try:
-        if _concerned(session):
-            todo = forecast(session, *survey(session, job, ahead=bool(own)))
-        changes_users = any(isinstance(step, ChangeAuth) for step in (*own.steps, *todo.steps))
+        if _has_clients_or_auth(session):
+            plan = forecast(session, *survey(session, job, ahead=bool(task_plan)))
+        changes_users = any(isinstance(step, ChangeAuth) for step in (*task_plan.steps, *plan.steps))
         if changes_users and tokens.seen_on(session) and not tokens.simple(session):
-            todo = todo.then(patroni.stale_tokens(session))
+            plan = plan.then(patroni.stale_tokens(session))
     except Problem as problem:
         if job.sets_auth and not job.rebuilds:
             raise
-        todo = Plan("", notes=(f"the clients' part cannot be planned now: {problem.what}",), incomplete=True)
-    if own and session.cluster.clients:
-        todo = todo.with_notes([AFTERWARDS])
-    return todo.with_notes(departed(session))
+        plan = Plan("", notes=(f"the clients' part cannot be planned now: {problem.what}",), incomplete=True)
+    if task_plan and session.cluster.clients:
+        plan = plan.with_notes([AFTERWARDS])
+    return plan.with_notes(departed(session))
 
 
 def _finish(session: Session, job: Job) -> Mapping[Place, str]:
-    """A failure here must not advise the task itself again: a second restore would cost the undo."""
+    """Carry out the clients' part; return the places that stay behind.
+
+    A failure here must not advise the task itself again: a second restore would cost the undo.
+    """
     try:
         return deliver(session, job)
     except Problem as problem:
         raise Failed(
-            problem.what, "; then ".join(filter(None, (problem.hint, _again(job)))), problem.hosts, rerun=True
+            problem.what,
+            "; then ".join(filter(None, (problem.hint, _advise_finishing(job)))),
+            problem.hosts,
+            rerun=True,
         ) from problem
 
 
-def _again(job: Job) -> str:
+def _advise_finishing(job: Job) -> str:
     return f"run `{'deploy' if job.sets_auth else 'rotate-certs'}`, which finishes the clients' part"
 
 
 def _without_served(shown: Plan, behind: Mapping[Place, str]) -> Plan:
     """Correct the forecast for the places that have got their files after all."""
-    still = {str(place) for place in behind}
-    notes = [Fact(f"{place} has got its files after all") for place in shown.left_out if place not in still]
-    left_out = tuple(place for place in shown.left_out if place in still)
+    still_behind = {str(place) for place in behind}
+    notes = [
+        Fact(f"{place} has got its files after all") for place in shown.left_out if place not in still_behind
+    ]
+    left_out = tuple(place for place in shown.left_out if place in still_behind)
     return replace(shown.with_notes(notes), left_out=left_out, incomplete=False)
 
 
-def _with_result(todo: Plan, shown: Plan, behind: Mapping[Place, str], job: Job) -> Plan:
+def _with_result(plan: Plan, shown: Plan, behind: Mapping[Place, str], job: Job) -> Plan:
     """Add the places that turned out to stay behind. The task then exits with 1."""
-    more = {str(place): why for place, why in behind.items() if str(place) not in shown.left_out}
-    notes = [f"{place} is left out: {why}" for place, why in more.items()]
-    again = [f"when that is fixed, {_again(job)}"] if behind else []
-    return todo.then(Plan("", notes=(*notes, *again), left_out=tuple(more), incomplete=bool(behind)))
+    newly_behind = {str(place): why for place, why in behind.items() if str(place) not in shown.left_out}
+    notes = [f"{place} is left out: {why}" for place, why in newly_behind.items()]
+    again = [f"when that is fixed, {_advise_finishing(job)}"] if behind else []
+    return plan.then(Plan("", notes=(*notes, *again), left_out=tuple(newly_behind), incomplete=bool(behind)))
