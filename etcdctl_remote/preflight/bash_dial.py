@@ -20,9 +20,9 @@ def look_again(
     fleet: Fleet, hosts: Mapping[str, Host], trials: Sequence[Trial], stack: ExitStack
 ) -> list[Trial]:
     """Retry failed or forbidden connections with the node's own bash, which reports the reason."""
-    again = [trial.conn for trial in trials if trial.outcome in ("refused", "unknown")]
-    seen = dial(fleet, hosts, again, stack)
-    return [judge(trial, seen.get(trial.conn)) for trial in trials]
+    failed = [trial.conn for trial in trials if trial.outcome in ("refused", "unknown")]
+    results = dial(fleet, hosts, failed, stack)
+    return [judge(trial, results.get(trial.conn)) for trial in trials]
 
 
 def dial(
@@ -37,8 +37,8 @@ def dial(
         by_source.setdefault(conn.source, []).append(conn)
 
     def look(host: Host) -> dict[Connection, str]:
-        own = by_source[host.name]
-        args = [f"{number} {conn.host} {conn.port}" for number, conn in enumerate(own)]
+        outgoing = by_source[host.name]
+        args = [f"{number} {conn.host} {conn.port}" for number, conn in enumerate(outgoing)]
         limit = f"{DIAL_SECONDS + 1:.0f}"
         words = (str(TTL), limit, *args)
         command = Command(
@@ -49,32 +49,34 @@ def dial(
             writes=False,
             timeout=10,
         )
-        held = host.hold(command)
-        stack.callback(held.close)
-        said = dict.fromkeys(own, "")
-        for entry in held.first_line.split("|")[1:]:
+        process = host.hold(command)
+        stack.callback(process.close)
+        results = dict.fromkeys(outgoing, "")
+        for entry in process.first_line.split("|")[1:]:
             number, _, text = entry.partition(" ")
-            said |= {conn: untrusted.line(text, 200) for conn in own[untrusted.digits(number) :][:1]}
-        return said
+            index = untrusted.digits(number)
+            if index < len(outgoing):
+                results[outgoing[index]] = untrusted.line(text, 200)
+        return results
 
-    found = fleet.spread({name: hosts[name] for name in by_source}, look, HOSTS) if by_source else {}
+    answers = fleet.spread({name: hosts[name] for name in by_source}, look, HOSTS) if by_source else {}
     return {
-        conn: text for answer in found.values() if isinstance(answer, dict) for conn, text in answer.items()
+        conn: text for answer in answers.values() if isinstance(answer, dict) for conn, text in answer.items()
     }
 
 
-def judge(trial: Trial, said: str | None) -> Trial:
-    """Combine bash's result with SSH's. An empty `said` means that bash timed out."""
-    if said is None or "not found" in said:
+def judge(trial: Trial, result: str | None) -> Trial:
+    """Combine bash's result with SSH's. An empty `result` means that bash timed out."""
+    if result is None or "not found" in result:
         return trial
-    if said == "open":
+    if result == "open":
         return Trial(trial.conn, "tcp", trial.seen)
-    if said == "":
+    if result == "":
         return Trial(trial.conn, "lost", f"no response in {DIAL_SECONDS:g} s")
-    return Trial(trial.conn, "refused", said)
+    return Trial(trial.conn, "refused", result)
 
 
-def connected(conn: Connection, said: str | None) -> Trial:
+def connected(conn: Connection, result: str | None) -> Trial:
     """Use bash's result alone, for a connection that is not tested with TLS."""
-    trial = judge(Trial(conn, "unknown", "the host has no bash that can open connections"), said)
+    trial = judge(Trial(conn, "unknown", "the host has no bash that can open connections"), result)
     return replace(trial, outcome="connected", seen="") if trial.outcome == "tcp" else trial

@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 
 from ..desired.inventory.model import ClusterSpec, NodeSpec
+from ..errors import Problem
 from ..observed.host.findings import Finding, Grade
 from ..pki.generation import Generation
 from .facts import Facts
@@ -47,3 +48,11 @@ class CheckedHost:
 
 
 Check = Callable[[CheckedHost], Iterable[Finding]]
+
+
+def as_finding(node: str, check: str, answer: Finding | Exception) -> Finding:
+    """Return the finding of a check that ran on a host. An exception counts as a failure of that check."""
+    if isinstance(answer, Finding):
+        return answer
+    message = answer.message if isinstance(answer, Problem) else str(answer)
+    return Finding(node, check, Grade.FAIL, message)

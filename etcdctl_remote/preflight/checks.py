@@ -65,35 +65,36 @@ def run(
     A host that fails to answer is a finding.
     """
     with scope.part("inspect the hosts", len(fleet.hosts)) as sent:
-        hosts = _facts(cluster, fleet, sent)
-    found = [*hosts.failed, *judge(cluster, generation, hosts.facts)]
-    found += names(cluster, hosts.facts)
+        hosts = _gather_facts(cluster, fleet, sent)
+    findings = [*hosts.failed, *judge(cluster, generation, hosts.facts)]
+    findings += names(cluster, hosts.facts)
     for name in scope.joining.keys() & hosts.facts.keys():
-        found += room_to_join(cluster, hosts.facts[name], scope.joining[name])
-    if read := {name: one for name, one in hosts.facts.items() if name in scope.units}:
-        with scope.part("verify the systemd unit", len(read)) as sent:
-            found += lint(cluster, generation, fleet, read, counted(sent))
+        findings += room_to_join(cluster, hosts.facts[name], scope.joining[name])
+    to_lint = {name: host for name, host in hosts.facts.items() if name in scope.units}
+    if to_lint:
+        with scope.part("verify the systemd unit", len(to_lint)) as sent:
+            findings += lint(cluster, generation, fleet, to_lint, counted(sent))
     if scope.network and hosts.facts and not _untrusted(cluster, generation, hosts.facts.values()):
-        facts = {name: replace(one, settled=scope.moving) for name, one in hosts.facts.items()}
+        facts = {name: replace(host_facts, settled=scope.moving) for name, host_facts in hosts.facts.items()}
         with scope.part("test the connections between the hosts", len(list(among(cluster, facts)))) as sent:
             probed = probe(cluster, generation, fleet, facts, counted(sent))
         facts = _with_rules(fleet, facts, probed.trials)
-        found += [*reach(cluster, generation, facts, probed), *latency(cluster, probed.trips)]
+        findings += [*reach(cluster, generation, facts, probed), *latency(cluster, probed.trips)]
     if scope.disk:
         answering = {name: host for name, host in fleet.hosts.items() if name in hosts.facts}
         with scope.part("measure the disks", len(answering)) as sent:
-            found += measure(cluster, replace(fleet, hosts=answering), counted(sent))
+            findings += measure(cluster, replace(fleet, hosts=answering), counted(sent))
     if scope.cache and cluster.release.distribution:
-        found += offered(cluster, fleet, hosts.facts)
+        findings += offered(cluster, fleet, hosts.facts)
     elif scope.cache:
-        found += obtainable(cluster, hosts.facts.values(), scope.cache)
+        findings += obtainable(cluster, hosts.facts.values(), scope.cache)
     order = {node.name: number for number, node in enumerate(cluster.nodes)}
-    return tuple(sorted(dict.fromkeys(found), key=lambda finding: order.get(finding.node, len(order))))
+    return tuple(sorted(dict.fromkeys(findings), key=lambda finding: order.get(finding.node, len(order))))
 
 
 def _untrusted(cluster: ClusterSpec, generation: Generation, facts: Iterable[Facts]) -> bool:
     """Whether members would reject our certificates because their CA is missing here. No probe is possible then."""
-    return generation.new_authorities and any(one.marker == cluster.name for one in facts)
+    return generation.new_authorities and any(host_facts.marker == cluster.name for host_facts in facts)
 
 
 def blocking(findings: Iterable[Finding]) -> tuple[Finding, ...]:
@@ -114,24 +115,24 @@ def refuse_failing(
     Healthy members prove that their network works, so the scope can leave it out. The data check is ignored for
     `cleared` nodes, whose data is about to be moved aside. For `leaving` nodes only the network check counts.
     """
-    found = run(cluster, generation, fleet, scope)
-    bad = [
-        one
-        for one in blocking(found)
-        if one.check != RECORDED
-        and not (one.check == "data" and one.node in cleared)
-        and (one.check == NETWORK or one.node not in leaving)
+    findings = run(cluster, generation, fleet, scope)
+    failures = [
+        finding
+        for finding in blocking(findings)
+        if finding.check != RECORDED
+        and not (finding.check == "data" and finding.node in cleared)
+        and (finding.check == NETWORK or finding.node not in leaving)
     ]
-    if bad:
-        seen: dict[str, list[str]] = {}
-        for finding in bad:
-            seen.setdefault(finding.node, []).append(f"{finding.check}: {finding.message}")
+    if failures:
+        by_node: dict[str, list[str]] = {}
+        for finding in failures:
+            by_node.setdefault(finding.node, []).append(f"{finding.check}: {finding.message}")
         raise Refused(
             f"{cluster.name} cannot be deployed because host checks failed; nothing was changed",
             "fix the problems listed above; `check` shows the results of all checks",
-            {node: "\n      ".join(lines) for node, lines in seen.items()},
+            {node: "\n      ".join(lines) for node, lines in by_node.items()},
         )
-    return found
+    return findings
 
 
 def cut_off(
@@ -148,19 +149,19 @@ def cut_off(
     `peers` limits the other ends that count; the default is all. With `leaves`, rejected certificates
     count too.
     """
-    facts = _facts(cluster, fleet, network_only=True).facts
+    facts = _gather_facts(cluster, fleet, network_only=True).facts
     trials = probe(cluster, generation, fleet, facts).trials
-    count = set(facts if peers is None else peers) | set(nodes)
-    theirs = [
-        trial for trial in trials if trial.conn.kind == "peer" and _joins(trial.conn, set(nodes), count)
+    ends = set(facts if peers is None else peers) | set(nodes)
+    relevant = [
+        trial for trial in trials if trial.conn.kind == "peer" and _joins(trial.conn, set(nodes), ends)
     ]
-    facts = _with_rules(fleet, facts, theirs)
-    return (*blocked(cluster, facts, theirs), *(mistaken(theirs) if leaves else ()))
+    facts = _with_rules(fleet, facts, relevant)
+    return (*blocked(cluster, facts, relevant), *(mistaken(relevant) if leaves else ()))
 
 
 def explain_blocked(cluster: ClusterSpec, fleet: Fleet, trials: Collection[Trial]) -> tuple[Finding, ...]:
     """Say why these connections failed, by the names and firewall rules of their hosts."""
-    facts = _facts(cluster, fleet, network_only=True).facts
+    facts = _gather_facts(cluster, fleet, network_only=True).facts
     return tuple(blocked(cluster, _with_rules(fleet, facts, trials), trials))
 
 
@@ -170,7 +171,10 @@ def _with_rules(fleet: Fleet, facts: Mapping[str, Facts], trials: Iterable[Trial
     rules = (
         firewall.look(fleet, [end for conn in closed for end in (conn.target, conn.source)]) if closed else {}
     )
-    return {name: replace(one, rules=rules.get(name, one.rules)) for name, one in facts.items()}
+    return {
+        name: replace(host_facts, rules=rules.get(name, host_facts.rules))
+        for name, host_facts in facts.items()
+    }
 
 
 def _joins(conn: Connection, nodes: Set[str], others: Set[str]) -> bool:
@@ -189,14 +193,14 @@ def counted(sent: Sent) -> Callable[[], None]:
     """Return a thread-safe callback that reports one finished item."""
     lock = threading.Lock()
 
-    def one() -> None:
+    def count_one() -> None:
         with lock:
             sent(1)
 
-    return one
+    return count_one
 
 
-def _facts(
+def _gather_facts(
     cluster: ClusterSpec, fleet: Fleet, sent: Sent = lambda count: None, *, network_only: bool = False
 ) -> _Gathered:
     """Collect every host's facts. A host that denies root or does not respond becomes a finding."""
@@ -219,9 +223,12 @@ def _facts(
 
 def _failure(node: str, error: Exception) -> Finding:
     if not isinstance(error, Problem):
-        said = str(error) if isinstance(error, ValueError) else f"{type(error).__name__}: {error}"
-        return Finding(node, "facts", Grade.FAIL, said)
-    check = (
-        "facts" if isinstance(error, CommandFailed) else "sudo" if isinstance(error, SudoFailed) else "ssh"
-    )
+        text = str(error) if isinstance(error, ValueError) else f"{type(error).__name__}: {error}"
+        return Finding(node, "facts", Grade.FAIL, text)
+    if isinstance(error, CommandFailed):
+        check = "facts"
+    elif isinstance(error, SudoFailed):
+        check = "sudo"
+    else:
+        check = "ssh"
     return Finding(node, check, Grade.FAIL, bare(node, error) + (f" → {error.hint}" if error.hint else ""))

@@ -38,20 +38,19 @@ def unreached(
         for member in state.members
         if member.started and not member.listed_as
     }
-    conns = [
-        Connection(source, name, "client", url.hostname, url.port)
-        for name in names
-        if name in state.serving and (url := urls.get(name)) and url.hostname and url.port
-        for source in state.serving
-        if source != name
-    ]
+    conns = []
+    for name in names:
+        url = urls.get(name)
+        if name in state.serving and url and url.hostname and url.port:
+            sources = [source for source in state.serving if source != name]
+            conns += [Connection(source, name, "client", url.hostname, url.port) for source in sources]
     with ExitStack() as stack:
-        said = dial(fleet, fleet.hosts, conns, stack)
-    trials = [connected(conn, said.get(conn)) for conn in conns]
+        results = dial(fleet, fleet.hosts, conns, stack)
+    trials = [connected(conn, results.get(conn)) for conn in conns]
     reached = {trial.conn.target for trial in trials if trial.outcome not in ("refused", "lost")}
     closed = [trial for trial in trials if trial.conn.target not in reached]
-    found = explain_blocked(cluster, fleet, closed) if closed else ()
-    if fixes := {each.node: f"{each.node}: {each.message}" for each in found if each.check == CHECK}:
+    findings = explain_blocked(cluster, fleet, closed) if closed else ()
+    if fixes := {each.node: f"{each.node}: {each.message}" for each in findings if each.check == CHECK}:
         targets = ", ".join(dict.fromkeys(trial.conn.target for trial in closed))
         yield (
             f"no other host of the cluster reaches port {closed[0].conn.port} of {targets}, so clients may not reach it "

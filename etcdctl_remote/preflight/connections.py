@@ -12,8 +12,9 @@ DIAL_SECONDS = 2.0
 """Enough for a SYN and one retransmission. A slower network is not suitable for etcd."""
 
 MANY = 9
-"""Hosts; etcd advises seven members at most."""
+"""With more hosts than this, only some connections are tested over TLS. etcd advises seven members at most."""
 WITNESSES = 2
+"""How many other hosts test each host over TLS in a cluster of more than `MANY`."""
 
 
 @dataclass(frozen=True)
@@ -57,11 +58,13 @@ def among(cluster: ClusterSpec, nodes: Collection[str]) -> Iterator[Connection]:
                     yield Connection(source.name, target.name, kind, target.advertised, port)
 
 
-def split(todo: Sequence[Connection], nodes: Sequence[str]) -> tuple[list[Connection], list[Connection]]:
+def split(conns: Sequence[Connection], nodes: Sequence[str]) -> tuple[list[Connection], list[Connection]]:
     """Choose the connections to test over TLS: all, or with many nodes each node's own and those from two others."""
     if len(nodes) <= MANY:
-        return list(todo), []
-    at = {name: number for number, name in enumerate(nodes)}
-    near = [conn for conn in todo if (at[conn.target] - at[conn.source]) % len(nodes) <= WITNESSES]
-    chosen = set(near)
-    return near, [conn for conn in todo if conn not in chosen]
+        return list(conns), []
+    position = {name: number for number, name in enumerate(nodes)}
+    with_tls = [
+        conn for conn in conns if (position[conn.target] - position[conn.source]) % len(nodes) <= WITNESSES
+    ]
+    chosen = set(with_tls)
+    return with_tls, [conn for conn in conns if conn not in chosen]

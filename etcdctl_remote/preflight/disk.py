@@ -12,10 +12,11 @@ from collections.abc import Callable, Sequence
 
 from .. import scripts
 from ..desired.inventory.model import ClusterSpec
-from ..errors import CommandFailed, Problem, TimedOut
+from ..errors import CommandFailed, TimedOut
 from ..observed.host.findings import Finding, Grade
 from ..remote.fleet import HOSTS, Fleet
 from ..remote.host import Command, Host
+from .checked_host import as_finding
 
 WRITES = 100
 SIZE = 2300
@@ -42,7 +43,7 @@ def measure(cluster: ClusterSpec, fleet: Fleet, done: Callable[[], None] = lambd
     """Measure the WAL's disk on every node, one finding each; `done` is called after each."""
     path = cluster.paths.wal or cluster.paths.data
 
-    def one(host: Host) -> Finding:
+    def measure_host(host: Host) -> Finding:
         try:
             return judge(host.name, path, read(host.run(command(path)).text))
         except (CommandFailed, TimedOut) as problem:
@@ -50,24 +51,17 @@ def measure(cluster: ClusterSpec, fleet: Fleet, done: Callable[[], None] = lambd
         finally:
             done()
 
-    found = fleet.spread(fleet.hosts, one, HOSTS)
-    return [
-        answer
-        if isinstance(answer, Finding)
-        else Finding(
-            name, "fsync", Grade.FAIL, answer.message if isinstance(answer, Problem) else str(answer)
-        )
-        for name, answer in found.items()
-    ]
+    answers = fleet.spread(fleet.hosts, measure_host, HOSTS)
+    return [as_finding(name, "fsync", answer) for name, answer in answers.items()]
 
 
 def judge(node: str, path: str, writes: Sequence[float]) -> Finding:
     """Compare the 99th percentile with etcd's goal. A slow disk is only a warning."""
     if not writes:
         return Finding(node, "fsync", Grade.WARN, f"cannot be measured: no write to {path} finished in time")
-    slow = sorted(writes)[math.ceil(0.99 * len(writes)) - 1]  # by nearest rank: one of the writes
-    seen = f"99 % of {len(writes)} fdatasync writes at {path} took at most {slow:.3g} ms"
-    if slow <= GOOD:
-        return Finding(node, "fsync", Grade.PASS, f"{seen} (etcd recommends at most {GOOD:g} ms)")
+    percentile = sorted(writes)[math.ceil(0.99 * len(writes)) - 1]  # by nearest rank: one of the writes
+    measured = f"99 % of {len(writes)} fdatasync writes at {path} took at most {percentile:.3g} ms"
+    if percentile <= GOOD:
+        return Finding(node, "fsync", Grade.PASS, f"{measured} (etcd recommends at most {GOOD:g} ms)")
     advice = f"etcd recommends at most {GOOD:g} ms: put {path} on a dedicated SSD (`paths.wal` can be another disk)"
-    return Finding(node, "fsync", Grade.WARN, f"{seen}; {advice}")
+    return Finding(node, "fsync", Grade.WARN, f"{measured}; {advice}")

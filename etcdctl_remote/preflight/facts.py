@@ -61,7 +61,7 @@ class Occupied:
     rights: str
     """Mode, owner and group, as `0755 root:root`."""
     names: tuple[str, ...]
-    """The first four."""
+    """The names of the first four such files."""
 
     @property
     def state(self) -> PathState:
@@ -121,7 +121,7 @@ class Facts:
     links: Mapping[str, str] = field(default_factory=dict)
     """Where paths of ours lead, links resolved."""
     closed: tuple[str, ...] = ()
-    """Directories at or above those paths that etcd's user cannot pass, links resolved."""
+    """Directories at or above our paths that etcd's user cannot pass, links resolved."""
     dropins: tuple[tuple[str, str], ...] = ()
     """What drop-ins of the unit say of its sandbox: option and value, in order."""
     memory: Mapping[str, int] = field(default_factory=dict)
@@ -133,7 +133,7 @@ class Facts:
     names: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     """What host names of the inventory resolve to here."""
     hosts: tuple[tuple[int, str], ...] = ()
-    """Lines of /etc/hosts that have one of them: number and text."""
+    """Lines of /etc/hosts that have a host name of the inventory: number and text."""
     firewalls: frozenset[str] = frozenset()
     rules: Rules = field(default_factory=Rules)
     """The host's firewall rules. Only read if a port is blocked."""
@@ -159,32 +159,32 @@ class Facts:
         """Whether our own etcd listens on this port, of this address if one is given."""
         wanted = as_address(address)
         return self.runs_our_etcd and any(
-            self._owner(found).pid == self.unit.pid
-            and (wanted is None or found.local.address == wanted or found.local.address.is_unspecified)
-            for found in self.on(port)
+            self._owner(socket).pid == self.unit.pid
+            and (wanted is None or socket.local.address == wanted or socket.local.address.is_unspecified)
+            for socket in self.on(port)
         )
 
     def on(self, port: int) -> tuple[Socket, ...]:
         """The listening sockets of this port."""
-        return tuple(found for found in self.listening if found.local.port == port)
+        return tuple(socket for socket in self.listening if socket.local.port == port)
 
-    def _owner(self, found: Socket) -> Process:
-        return self.owners.get(found.inode, Process(0, "an unknown process"))
+    def _owner(self, socket: Socket) -> Process:
+        return self.owners.get(socket.inode, Process(0, "an unknown process"))
 
     def other_listeners(self, port: int) -> tuple[tuple[Socket, Process], ...]:
         """Listening sockets of this port that are not our etcd's, with their owners.
 
-        One that keeps crashing may have started, or exited, since its unit was read.
+        An etcd that keeps crashing may have started, or exited, since its unit was read.
         """
-        own = {self.unit.pid} if self.runs_our_etcd else set()
+        own_pids = {self.unit.pid} if self.runs_our_etcd else set()
         if self.marker and self.unit.active == "activating":
-            own |= {0, self.last_pid}
-        held = ((found, self._owner(found)) for found in self.on(port))
-        return tuple((found, owner) for found, owner in held if owner.pid not in own)
+            own_pids |= {0, self.last_pid}
+        sockets = ((socket, self._owner(socket)) for socket in self.on(port))
+        return tuple((socket, owner) for socket, owner in sockets if owner.pid not in own_pids)
 
 
 def ask(cluster: ClusterSpec, node: NodeSpec, host: Host, *, network_only: bool = False) -> Facts:
-    """Ask one host."""
+    """Collect the facts of one host."""
     began = time.time()
     text = host.run(command(cluster, network_only=network_only)).text
     took = time.time() - began
@@ -202,13 +202,19 @@ def read(cluster: ClusterSpec, node: str, output: str) -> Facts:
 
 def _read(cluster: ClusterSpec, node: str, raw: Mapping[str, list[str]]) -> Facts:
     state = basics(node, raw)
-    said = {name: [line for line in map(untrusted.clean, raw[name]) if line.strip()] for name in raw}
-    lines = said.get
+    by_section = {name: [line for line in map(untrusted.clean, raw[name]) if line.strip()] for name in raw}
+    lines = by_section.get
     ids = lines("id", [])
     system = lines("os", [])
     init = lines("init", [])
     active = dict(zip(FIREWALLS, lines("firewalls", []), strict=False))
-    enforce = _one(said, "selinux")
+    enforce = _first_line(by_section, "selinux")
+    version_words = init[1].split() if len(init) > 1 else []  # systemd 252 (252.38-1)
+    marker = None
+    if state.marker:
+        marker = state.marker.cluster
+    elif "marker" in by_section:
+        marker = ""
     return Facts(
         node,
         clock=state.clock,
@@ -216,81 +222,82 @@ def _read(cluster: ClusterSpec, node: str, raw: Mapping[str, list[str]]) -> Fact
         recorded=recording(lines("recorded", [])),
         packages=read_packages(cluster, lines("packaged", [])),
         user_exists=len(ids) > 1,
-        last_pid=_number(_one(said, "last") or "") or 0,
+        last_pid=_number(_first_line(by_section, "last") or "") or 0,
         os=system[0] if system else "",
-        machine=_one(said, "host") or "",
+        machine=_first_line(by_section, "host") or "",
         kernel=system[1] if len(system) > 1 else "",
         init=init[0] if init else "",
-        systemd=_number(init[1].split()[1]) if len(init) > 1 and len(init[1].split()) > 1 else None,
+        systemd=_number(version_words[1]) if len(version_words) > 1 else None,
         missing=tuple(lines("missing", [])),
         have=frozenset(lines("have", [])),
         unit=state.unit,
         installed=str(cluster.version) in state.releases,
         foreign=tuple(lines("foreign", [])),
         occupied=tuple(_occupied(line) for line in lines("config", [])),
-        token=_one(said, "token"),
+        token=_first_line(by_section, "token"),
         sent=tuple(
-            DataDirOverride(by, path, what == "member") for by, what, path in _sent(lines("sent", []))
+            DataDirOverride(by, path, what == "member")
+            for by, what, path in _override_fields(lines("sent", []))
         ),
-        marker=state.marker.cluster if state.marker else "" if "marker" in said else None,
+        marker=marker,
         data=state.data,
         wal=state.wal,
         written_by=state.written_by[0] if state.written_by else None,
         misowned=tuple(lines("owners", [])),
         listening=parse(lines("listen", [])),
         owners=_owners(lines("sockets", [])),
-        places=_places(cluster, said),
-        links={words[0]: words[1] for words in _words(said, "links") if len(words) > 1},
+        places=_places(cluster, by_section),
+        links={words[0]: words[1] for words in _words(by_section, "links") if len(words) > 1},
         closed=tuple(sorted(set(lines("closed", [])))),
-        dropins=tuple(_parted(line, "=") for line in lines("dropins", [])),
+        dropins=tuple(_split_once(line, "=") for line in lines("dropins", [])),
         memory=_memory(lines("memory", [])),
-        files=_number(_one(said, "files") or ""),
-        addresses=tuple((words[0], words[1]) for words in _words(said, "addresses") if len(words) > 1),
-        names={words[0]: tuple(dict.fromkeys(words[1:])) for words in _words(said, "names")},
+        files=_number(_first_line(by_section, "files") or ""),
+        addresses=tuple((words[0], words[1]) for words in _words(by_section, "addresses") if len(words) > 1),
+        names={words[0]: tuple(dict.fromkeys(words[1:])) for words in _words(by_section, "names")},
         hosts=tuple(
             (untrusted.digits(number), text)
-            for number, text in (_parted(line, ":") for line in lines("hosts", []))
+            for number, text in (_split_once(line, ":") for line in lines("hosts", []))
         ),
         firewalls=frozenset(name for name, how in active.items() if how == "active"),
         proxies=tuple(lines("proxies", [])),
-        fapolicyd=_one(said, "fapolicyd") == "active",
+        fapolicyd=_first_line(by_section, "fapolicyd") == "active",
         enforcing=None if enforce is None else enforce == "1",
     )
 
 
-def _sent(lines: list[str]) -> list[list[str]]:
+def _override_fields(lines: list[str]) -> list[list[str]]:
     """Read `FILE member /srv/etcd`."""
     return [words for line in lines if len(words := line.split(" ", 2)) == 3]
 
 
-def _parted(line: str, by: str) -> tuple[str, str]:
+def _split_once(line: str, by: str) -> tuple[str, str]:
     """Split a line at the first `by`."""
     before, _, after = line.partition(by)
     return before.strip(), after.strip()
 
 
-def _words(said: Mapping[str, list[str]], section: str) -> list[list[str]]:
+def _words(by_section: Mapping[str, list[str]], section: str) -> list[list[str]]:
     """Split the lines of a section into words; empty ones are left out."""
-    return [words for line in said.get(section, []) if (words := line.split())]
+    return [words for line in by_section.get(section, []) if (words := line.split())]
 
 
-def _one(said: Mapping[str, list[str]], section: str) -> str | None:
-    return next(iter(said.get(section, [])), None)
+def _first_line(by_section: Mapping[str, list[str]], section: str) -> str | None:
+    return next(iter(by_section.get(section, [])), None)
 
 
 def _number(text: str) -> int | None:
     """Read the leading number of `252` or `239-82`."""
-    found = re.search(r"[0-9]{1,18}", text)
-    return int(found[0]) if found else None
+    match = re.search(r"[0-9]{1,18}", text)
+    return int(match[0]) if match else None
 
 
 def _owners(lines: list[str]) -> dict[int, Process]:
-    found: dict[int, Process] = {}
+    by_inode: dict[int, Process] = {}
     for line in lines:
         inode, pid, *name = line.split()
         owner = Process(untrusted.digits(pid), " ".join(name) or "?")
-        found.setdefault(untrusted.digits(inode.strip("[]")), owner)
-    return found
+        by_inode.setdefault(untrusted.digits(inode.strip("[]")), owner)
+    return by_inode
 
 
 def _occupied(line: str) -> Occupied:
@@ -300,26 +307,28 @@ def _occupied(line: str) -> Occupied:
     return Occupied(path, f"{mode} {owner}", tuple(name for name in names.split("/") if name))
 
 
-def _places(cluster: ClusterSpec, said: Mapping[str, list[str]]) -> dict[str, FileSystem]:
+def _places(cluster: ClusterSpec, by_section: Mapping[str, list[str]]) -> dict[str, FileSystem]:
     paths = cluster.paths
     wanted = (paths.data, paths.wal or paths.data, paths.config, paths.bin, Layout.RELEASES, Layout.UNITS)
-    mounts = {line.split(" ", 2)[0]: line.split(" ", 2) for line in said.get("mounts", [])}
-    rows = zip(*(said.get(name, []) for name in ("places", "inodes", "types")), strict=False)
-    found: dict[str, FileSystem] = {}
+    mounts = {line.split(" ", 2)[0]: line.split(" ", 2) for line in by_section.get("mounts", [])}
+    rows = zip(*(by_section.get(name, []) for name in ("places", "inodes", "types")), strict=False)
+    by_path: dict[str, FileSystem] = {}
     for path, (blocks, inodes, type_) in zip(wanted, rows, strict=False):
-        fields = blocks.split()
+        block_fields = blocks.split()
         mount = blocks.partition("% ")[2]
         _, kind, options = mounts.get(mount, ["", type_, ""])
-        left = inodes.split()
-        found[path] = FileSystem(
+        inode_fields = inodes.split()
+        by_path[path] = FileSystem(
             path=path,
             mount=mount,
-            free=untrusted.digits(fields[3]) * 1024,
-            inodes=untrusted.digits(left[3]) if left[3] != "-" and left[1] != "0" else None,
+            free=untrusted.digits(block_fields[3]) * 1024,
+            inodes=untrusted.digits(inode_fields[3])
+            if inode_fields[3] != "-" and inode_fields[1] != "0"
+            else None,
             type=kind,
             options=frozenset(options.partition(" ")[0].split(",")),
         )
-    return found
+    return by_path
 
 
 def _memory(lines: list[str]) -> dict[str, int]:

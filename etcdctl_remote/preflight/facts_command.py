@@ -31,8 +31,8 @@ def host_names(cluster: ClusterSpec) -> tuple[str, ...]:
 
 def ports(cluster: ClusterSpec) -> dict[str, int]:
     """The TCP ports etcd listens on, by what they are for."""
-    found = {"client": cluster.ports.client, "peer": cluster.ports.peer}
-    return found | ({"metrics": cluster.ports.metrics} if cluster.ports.metrics else {})
+    required = {"client": cluster.ports.client, "peer": cluster.ports.peer}
+    return required | ({"metrics": cluster.ports.metrics} if cluster.ports.metrics else {})
 
 
 def sandbox_paths(cluster: ClusterSpec) -> tuple[str, ...]:
@@ -41,7 +41,7 @@ def sandbox_paths(cluster: ClusterSpec) -> tuple[str, ...]:
 
 
 def written(cluster: ClusterSpec) -> tuple[str, ...]:
-    """List those of them that etcd writes to."""
+    """List the directories that etcd writes to."""
     logging = (path for node in cluster.nodes for path in logs.directories(node.settings))
     return (*cluster.paths.directories, *logging)
 

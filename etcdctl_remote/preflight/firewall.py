@@ -98,16 +98,17 @@ def opening(source: HostRules, target: HostRules, port: int) -> Iterator[tuple[s
     )
     for end, side, packet in passed:
         if closed(end, side, packet):
-            yield end.node, f"sudo {packet.tables} -I {side} {_words(packet)} -j ACCEPT"
+            yield end.node, f"sudo {packet.tables} -I {side} {_iptables_match(packet)} -j ACCEPT"
         elif not packet.answer and not end.services & _SERVICES:
-            yield from ((end.node, command) for command in _inserted(end, side, packet))
+            yield from ((end.node, command) for command in _nft_commands(end, side, packet))
 
 
-def _words(packet: Packet) -> str:
-    return f"-s {packet.source} -d {packet.target} -p tcp --{'s' if packet.answer else 'd'}port {packet.port}"
+def _iptables_match(packet: Packet) -> str:
+    port_flag = "--sport" if packet.answer else "--dport"
+    return f"-s {packet.source} -d {packet.target} -p tcp {port_flag} {packet.port}"
 
 
-def _inserted(end: HostRules, side: Side, packet: Packet) -> Iterator[str]:
+def _nft_commands(end: HostRules, side: Side, packet: Packet) -> Iterator[str]:
     """Yield a command for every nftables chain, because a drop in any one of them is final."""
     family = "ip6" if ":" in packet.source else "ip"
     for kind, table, chain, hook in end.rules.chains:
@@ -125,7 +126,8 @@ def closed(end: HostRules, side: Side, packet: Packet) -> bool:
     """
     rules = end.rules.tables.get(packet.tables, ())
     for rule in (rule for rule in rules if rule.startswith(f"-A {side} ")):
-        target = found[1] if (found := _TARGET.search(rule)) else ""
+        match = _TARGET.search(rule)
+        target = match[1] if match else ""
         if packet.answer and "--dport" in rule:
             continue
         if target in ("DROP", "REJECT"):

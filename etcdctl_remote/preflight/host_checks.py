@@ -42,7 +42,7 @@ UNLIMITED = 1 << 30
 
 def judge(cluster: ClusterSpec, generation: Generation, facts: Mapping[str, Facts]) -> list[Finding]:
     """Run every check on every host we have facts of, in the inventory's order."""
-    offsets = {name: found.clock - found.asked_at for name, found in facts.items()}
+    offsets = {name: host_facts.clock - host_facts.asked_at for name, host_facts in facts.items()}
     middle = median(offsets.values()) if offsets else 0.0
     hosts = [
         CheckedHost(cluster, node, facts[node.name], generation, offsets[node.name] - middle)
@@ -65,8 +65,10 @@ def login(host: CheckedHost) -> Iterator[Finding]:
 
 def recorded(host: CheckedHost) -> Iterator[Finding]:
     """Report what sudo would record in its log, where others may read it."""
-    if kept := host.facts.recorded:
-        yield host.says(RECORDED, Grade.FAIL if kept.given else Grade.WARN, f"{kept} → {kept.fix}")
+    if sudo_log := host.facts.recorded:
+        yield host.says(
+            RECORDED, Grade.FAIL if sudo_log.given else Grade.WARN, f"{sudo_log} → {sudo_log.fix}"
+        )
 
 
 def certificates(host: CheckedHost) -> Iterator[Finding]:
@@ -124,7 +126,7 @@ def clock(host: CheckedHost) -> Iterator[Finding]:
         leaf = host.generation.leaf(host.node.name, kind)
         if not leaf.not_before <= now < leaf.not_after:
             span = f"{leaf.not_before:%Y-%m-%d %H:%M} to {leaf.not_after:%Y-%m-%d %H:%M}"
-            fix = _laptops(host) or fix
+            fix = _laptop_clock_advice(host) or fix
             text = (
                 f"the host's time is {now:%Y-%m-%d %H:%M:%S} UTC, but the {kind.value} certificate is valid "
                 f"from {span}: {fix}"
@@ -132,22 +134,22 @@ def clock(host: CheckedHost) -> Iterator[Finding]:
             yield host.says("clock", Grade.FAIL, text)
             return
     off = abs(host.offset)
-    seen = f"{off:.1f} s {'ahead of' if host.offset > 0 else 'behind'} the median of the nodes"
+    skew = f"{off:.1f} s {'ahead of' if host.offset > 0 else 'behind'} the median of the nodes"
     if off > SKEW_WARN + host.facts.slack:
-        yield host.says("clock", Grade.FAIL if off > SKEW_FAIL else Grade.WARN, f"{seen}: {fix}")
+        yield host.says("clock", Grade.FAIL if off > SKEW_FAIL else Grade.WARN, f"{skew}: {fix}")
     else:
-        yield host.says("clock", Grade.PASS, "in sync with the other nodes" if off < 0.1 else seen)
+        yield host.says("clock", Grade.PASS, "in sync with the other nodes" if off < 0.1 else skew)
 
 
-def _laptops(host: CheckedHost) -> str:
+def _laptop_clock_advice(host: CheckedHost) -> str:
     """Blame this computer's clock, which dates the certificates, if the nodes agree with each other but not with it."""
-    asked = host.facts.asked_at
-    alike = len(host.cluster.nodes) > 1 and abs(host.offset) <= SKEW_FAIL
-    if not (alike and asked and abs(host.facts.clock - asked) > SKEW_FAIL):
+    asked_at = host.facts.asked_at
+    nodes_agree = len(host.cluster.nodes) > 1 and abs(host.offset) <= SKEW_FAIL
+    if not (nodes_agree and asked_at and abs(host.facts.clock - asked_at) > SKEW_FAIL):
         return ""
-    there = datetime.fromtimestamp(asked, UTC)
+    laptop_time = datetime.fromtimestamp(asked_at, UTC)
     return (
-        f"the certificate was dated by this computer's clock, which shows {there:%Y-%m-%d %H:%M} UTC. The nodes "
+        f"the certificate was dated by this computer's clock, which shows {laptop_time:%Y-%m-%d %H:%M} UTC. The nodes "
         "agree with each other, so fix this computer's clock (`sudo timedatectl set-ntp true`)"
     )
 
@@ -155,18 +157,18 @@ def _laptops(host: CheckedHost) -> str:
 def address(host: CheckedHost) -> Iterator[Finding]:
     bind = as_address(host.node.bind)
     facts = host.facts
-    here = [(name, as_address(text.partition("/")[0]), text) for name, text in facts.addresses]
-    found = next((name for name, one, _ in here if one == bind), None)
+    interfaces = [(name, as_address(text.partition("/")[0]), text) for name, text in facts.addresses]
+    interface = next((name for name, ip, _ in interfaces if ip == bind), None)
     if bind is not None and bind.is_unspecified:
         yield host.says("address", Grade.PASS, f"{bind}: all of the host's addresses")
-    elif found:
-        on = "" if found == "-" else f" on {found}"
+    elif interface:
+        on = "" if interface == "-" else f" on {interface}"
         other = f", advertised as {host.node.advertise}" if host.node.advertise else ""
         yield host.says("address", Grade.PASS, f"{bind}{on}{other}")
     else:
-        has = ", ".join(f"{name} {text}" for name, one, text in here if one and not one.is_loopback)
+        listed = ", ".join(f"{name} {text}" for name, ip, text in interfaces if ip and not ip.is_loopback)
         name = host.node.name
-        text = f"{host.node.bind} is not an address of this host, which has {has or 'none'}: fix nodes.{name}.address"
+        text = f"{host.node.bind} is not an address of this host, which has {listed or 'none'}: fix nodes.{name}.address"
         if not host.node.advertise:
             text += f". If {host.node.bind} reaches the host through NAT, put it in nodes.{name}.advertise"
         yield host.says("address", Grade.FAIL, text)
@@ -176,11 +178,11 @@ def listeners(host: CheckedHost) -> Iterator[Finding]:
     facts = host.facts
     taken = False
     for kind, port in ports(host.cluster).items():
-        for found, owner in facts.other_listeners(port):
+        for socket, owner in facts.other_listeners(port):
             if host.deployed and owner.pid and owner.pid == facts.unit.pid:
                 continue  # our unit's own process, whose digest a drop-in has erased
             taken = True
-            address = found.local.address
+            address = socket.local.address
             where = "all addresses" if address.is_unspecified else f"{address}"
             fix = f"stop that process, or choose another port with `ports: {{{kind}: …}}`"
             if owner.name.startswith("etcd"):
@@ -192,11 +194,11 @@ def listeners(host: CheckedHost) -> Iterator[Finding]:
             text = f"port {port} ({kind}) is in use by {owner.name} (pid {owner.pid}) on {where}: {fix}"
             yield host.says("ports", Grade.FAIL, text)
     if not taken:
-        held = [str(port) for port in ports(host.cluster).values() if facts.on(port)]
+        in_use = [str(port) for port in ports(host.cluster).values() if facts.on(port)]
         free = [str(port) for port in ports(host.cluster).values() if not facts.on(port)]
-        groups = {"in use by this member": held, "free": free}
-        said = [f"{', '.join(numbers)} {state}" for state, numbers in groups.items() if numbers]
-        yield host.says("ports", Grade.PASS, "; ".join(said))
+        groups = {"in use by this member": in_use, "free": free}
+        parts = [f"{', '.join(numbers)} {state}" for state, numbers in groups.items() if numbers]
+        yield host.says("ports", Grade.PASS, "; ".join(parts))
 
 
 def service(host: CheckedHost) -> Iterator[Finding]:
@@ -235,15 +237,17 @@ def packages(host: CheckedHost) -> Iterator[Finding]:
 
 def programs(host: CheckedHost) -> Iterator[Finding]:
     """Find other binaries where our links go. On a host that we deployed, this is only a warning."""
-    theirs = [path for path in host.facts.foreign if path != Layout.UNIT]
-    if theirs and not host.deployed:
+    foreign = [path for path in host.facts.foreign if path != Layout.UNIT]
+    if foreign and not host.deployed:
         text = (
-            f"deploy would replace {', '.join(theirs)} with its own links: move each file aside, "
+            f"deploy would replace {', '.join(foreign)} with its own links: move each file aside, "
             "or choose another `paths.bin`"
         )
         yield host.says("programs", Grade.FAIL, text)
-    elif theirs:
-        yield host.says("programs", Grade.WARN, f"deploy will replace {', '.join(theirs)} with its own links")
+    elif foreign:
+        yield host.says(
+            "programs", Grade.WARN, f"deploy will replace {', '.join(foreign)} with its own links"
+        )
     else:
         yield host.says("programs", Grade.PASS, f"no other etcd binaries in {host.cluster.paths.bin}")
 
@@ -254,24 +258,26 @@ def memory(host: CheckedHost) -> Iterator[Finding]:
     if total is None or free is None:
         yield host.says("memory", Grade.WARN, "cannot be determined")
         return
-    seen = f"{size(total)}, {size(free)} available"
+    sizes = f"{size(total)}, {size(free)} available"
     quota = int(host.node.settings.get("quota-backend-bytes", "0") or 0)
     if free < MEMORY_FAIL and not host.has_member:
-        yield host.says("memory", Grade.FAIL, f"{seen}: etcd needs at least {size(MEMORY_FAIL)} to start")
+        yield host.says("memory", Grade.FAIL, f"{sizes}: etcd needs at least {size(MEMORY_FAIL)} to start")
     elif total < max(MEMORY_WARN, quota):
         text = (
-            f"{seen}: the database should fit in memory. Use at least {size(max(MEMORY_WARN, quota))}; "
+            f"{sizes}: the database should fit in memory. Use at least {size(max(MEMORY_WARN, quota))}; "
             "etcd recommends 8 GiB"
         )
         yield host.says("memory", Grade.WARN, text)
     else:
-        yield host.says("memory", Grade.PASS, seen)
+        yield host.says("memory", Grade.PASS, sizes)
 
 
 def limits(host: CheckedHost) -> Iterator[Finding]:
     """Check how many files etcd may open. A service cannot get more than systemd's own limit."""
-    wanted = (host.cluster.service.get("LimitNOFILE") or ("",))[-1].rpartition(":")[2]
-    files = int(wanted) if wanted.isdigit() else UNLIMITED
+    settings = host.cluster.service.get("LimitNOFILE")
+    last_setting = settings[-1] if settings else ""
+    _, _, hard_limit = last_setting.rpartition(":")  # SOFT:HARD, or one value for both
+    files = int(hard_limit) if hard_limit.isdigit() else UNLIMITED
     if host.facts.files is not None:
         files = min(files, host.facts.files)
     if files <= NOFILE_FATAL:
@@ -281,8 +287,8 @@ def limits(host: CheckedHost) -> Iterator[Finding]:
         text = f"the limit is only {files} open files: etcd reserves {NOFILE_FATAL}, and each client connection needs one"
         yield host.says("limits", Grade.WARN, text)
     else:
-        seen = "no limit on" if files == UNLIMITED else f"up to {files}"
-        yield host.says("limits", Grade.PASS, f"{seen} open files")
+        bound = "no limit on" if files == UNLIMITED else f"up to {files}"
+        yield host.says("limits", Grade.PASS, f"{bound} open files")
 
 
 def surroundings(host: CheckedHost) -> Iterator[Finding]:

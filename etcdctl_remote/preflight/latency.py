@@ -34,33 +34,34 @@ _AVERAGE = re.compile(rf"(?<!\S)rtt:{_NUMBER}")
 
 def round_trips(lines: Iterable[str]) -> dict[Address, float]:
     """Read `ss -Hnti`: a line with both ends of a connection, then one with what the kernel measured on it."""
-    found: dict[Address, float] = {}
-    there: Address | None = None
+    fastest: dict[Address, float] = {}
+    remote: Address | None = None
     for line in lines:
         rtt = _QUICKEST.search(line) or _AVERAGE.search(line)
         ends = [word.rpartition(":")[0].strip("[]") for word in line.split() if ":" in word]
-        if rtt and there:
-            found[there] = min(found.get(there, math.inf), float(rtt[1]))
+        if rtt and remote:
+            fastest[remote] = min(fastest.get(remote, math.inf), float(rtt[1]))
         elif len(ends) > 1:
-            there = as_address(ends[1])
-    return found
+            remote = as_address(ends[1])
+    return fastest
 
 
 def latency(cluster: ClusterSpec, trips: Trips) -> Iterator[Finding]:
     """Propose both settings if the current ones are too short for the farthest members."""
     if not trips:
         return
-    (one, other), took = max(trips.items(), key=lambda trip: trip[1])
-    if not too_far(cluster, took):
+    (source, target), round_trip = max(trips.items(), key=lambda trip: trip[1])
+    if not too_far(cluster, round_trip):
         return
     beat, election = timeouts(cluster)
-    better = heartbeat_for(took)
+    better = heartbeat_for(round_trip)
     text = (
-        f"a round trip to {other} takes {took:.0f} ms: with heartbeat-interval {beat} and election-timeout {election}, "
+        f"a round trip to {target} takes {round_trip:.0f} ms: with heartbeat-interval {beat} "
+        f"and election-timeout {election}, "
         "healthy members may lose their leader. Copy the `settings` below this table into the inventory"
     )
     lines = ("settings:", f"  heartbeat-interval: {better}", f"  election-timeout: {better * 10}")
-    yield Finding(one, CHECK, Grade.WARN, text, lines)
+    yield Finding(source, CHECK, Grade.WARN, text, lines)
 
 
 def timeouts(cluster: ClusterSpec) -> tuple[int, int]:
@@ -70,7 +71,10 @@ def timeouts(cluster: ClusterSpec) -> tuple[int, int]:
 
 
 def too_far(cluster: ClusterSpec, round_trip: float) -> bool:
-    """Whether they are too short for this round trip. Its measurement may be off by a tenth."""
+    """Whether the heartbeat interval or the election timeout is too short for this round trip.
+
+    The measurement of the round trip may be off by a tenth.
+    """
     beat, election = timeouts(cluster)
     return beat < round_trip * 0.45 or election < round_trip * 9
 

@@ -33,15 +33,15 @@ class Listeners:
     """By port kind: `tls` (ends at our TLS server), `plain` (TCP only), `etcd` (our running etcd), `http` (the
     same without TLS), or `former` (our running etcd, whose certificates do not have its new names yet)."""
     why: dict[str, str] = field(default_factory=dict)
-    _held: list[Held | Listener | Tunnel] = field(default_factory=list)
-    _over: threading.Event = field(default_factory=threading.Event)
+    _resources: list[Held | Listener | Tunnel] = field(default_factory=list)
+    _closed: threading.Event = field(default_factory=threading.Event)
 
     def close(self) -> None:
         """Close everything, the listeners first."""
-        self._over.set()
-        for thing in self._held:
+        self._closed.set()
+        for resource in self._resources:
             with suppress(OSError, EOFError):
-                thing.close()
+                resource.close()
 
 
 def open_listeners(
@@ -77,7 +77,7 @@ def open_listeners(
         )
         return listeners
     try:
-        _listen(listeners, host, bind, wanted, facts, contexts)
+        _listen(listeners, host, bind, wanted=wanted, facts=facts, contexts=contexts)
     except Problem as problem:
         listeners.why |= dict.fromkeys(wanted, problem.message)
     return listeners
@@ -96,20 +96,20 @@ def _listen(
         with suppress(PermissionError):  # sshd forbids forwarding: TCP only
             for kind in wanted:
                 listener = host.listen_back()
-                listeners._held.append(listener)
+                listeners._resources.append(listener)
                 targets[kind] = f"127.0.0.1:{listener.port}"
                 _serve(listeners, listener, contexts, kind)
-    at = f"[{bind}]" if ":" in bind else bind
-    args = (str(TTL), *(f"{at}:{port} {targets[kind]}" for kind, port in wanted.items()))
+    address = f"[{bind}]" if ":" in bind else bind
+    args = (str(TTL), *(f"{address}:{port} {targets[kind]}" for kind, port in wanted.items()))
     if not wanted:
         return
-    command = Command(scripts.load("preflight/listen"), args, about=f"listen on {at}", timeout=10)
-    held = host.hold(command)
-    listeners._held.insert(0, held)
+    command = Command(scripts.load("preflight/listen"), args, about=f"listen on {address}", timeout=10)
+    process = host.hold(command)
+    listeners._resources.insert(0, process)
     # The lines come in any order, so each failure is matched by its port.
-    failed = [untrusted.line(text, 200) for text in held.first_line.split("|")[1:] if text]
+    failed = [untrusted.line(text, 200) for text in process.first_line.split("|")[1:] if text]
     for kind, port in wanted.items():
-        why = next((text for text in failed if text.startswith(f"{at}:{port}:")), None)
+        why = next((text for text in failed if text.startswith(f"{address}:{port}:")), None)
         if why is None:
             listeners.open[kind] = "plain" if targets[kind] == "-" else "tls"
         else:
@@ -120,14 +120,14 @@ def _serve(listeners: Listeners, listener: Listener, contexts: Contexts, kind: s
     """Answer the connections of one port, each in a thread of its own."""
 
     def accept() -> None:
-        while not listeners._over.is_set():
+        while not listeners._closed.is_set():
             try:
                 tunnel = listener.accept(0.2)
             except TimeoutError:
                 continue
             except ConnectionLost:  # the host's next command reports it
                 return
-            listeners._held.append(tunnel)
+            listeners._resources.append(tunnel)
             start_thread("probe-serve", answer, tunnel, contexts.serve[kind], TLS_SECONDS)
 
     start_thread(f"probe-{listeners.node}-{kind}", accept)

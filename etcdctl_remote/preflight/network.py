@@ -51,7 +51,7 @@ class Probe:
     trips: Trips = field(default_factory=dict)
 
     def __or__(self, other: Probe) -> Probe:
-        """Join what was seen on other ways."""
+        """Join the results of two probes of different connections."""
         return Probe(
             trials=(*self.trials, *other.trials),
             sources={**self.sources, **other.sources},
@@ -80,36 +80,36 @@ def probe(
     roles = contexts(generation, hosts)
 
     def shake_hands(
-        todo: Sequence[Connection], listeners: Mapping[str, Listeners], stack: ExitStack
+        conns: Sequence[Connection], listeners: Mapping[str, Listeners], stack: ExitStack
     ) -> list[Trial]:
-        trials = _try_all(fleet, todo, listeners, roles, done)
+        trials = _try_all(fleet, conns, listeners, roles, done)
         stack.callback(_close, trials)
         return look_again(fleet, hosts, trials, stack)
 
-    def connect(todo: Sequence[Connection], _: Mapping[str, Listeners], stack: ExitStack) -> list[Trial]:
-        said = dial(fleet, hosts, todo, stack)
-        for _conn in todo:
+    def connect(conns: Sequence[Connection], _: Mapping[str, Listeners], stack: ExitStack) -> list[Trial]:
+        answers = dial(fleet, hosts, conns, stack)
+        for _conn in conns:
             done()
-        return [connected(conn, said.get(conn)) for conn in todo]
+        return [connected(conn, answers.get(conn)) for conn in conns]
 
-    todo = list(among(cluster, hosts))
-    near, far = split(todo, list(hosts))
+    conns = list(among(cluster, hosts))
+    with_tls, without_tls = split(conns, list(hosts))
     network = _Network(cluster, fleet, hosts, facts)
-    found = network.look(near, roles, shake_hands)
-    if far:
-        found |= network.look(far, {}, connect)
-        if again := _unconfirmed(found):
-            others = tuple(trial for trial in found.trials if trial.conn not in again)
-            found = replace(found, trials=others) | network.look(again, roles, shake_hands)
-        place = {conn: number for number, conn in enumerate(todo)}
-        found = replace(found, trials=tuple(sorted(found.trials, key=lambda trial: place[trial.conn])))
-    return replace(found, resolved=source_addresses.resolve(generation, fleet, hosts, found.sources))
+    result = network.look(with_tls, roles, shake_hands)
+    if without_tls:
+        result |= network.look(without_tls, {}, connect)
+        if again := _unconfirmed(result):
+            others = tuple(trial for trial in result.trials if trial.conn not in again)
+            result = replace(result, trials=others) | network.look(again, roles, shake_hands)
+        position = {conn: number for number, conn in enumerate(conns)}
+        result = replace(result, trials=tuple(sorted(result.trials, key=lambda trial: position[trial.conn])))
+    return replace(result, resolved=source_addresses.resolve(generation, fleet, hosts, result.sources))
 
 
-def _unconfirmed(found: Probe) -> list[Connection]:
+def _unconfirmed(result: Probe) -> list[Connection]:
     """List the connections that succeeded but are missing from the target's table. TLS will show what responds."""
-    conns = [trial.conn for trial in found.trials if trial.outcome == "connected"]
-    return [conn for conn in conns if (conn.source, conn.target) not in found.sources]
+    conns = [trial.conn for trial in result.trials if trial.outcome == "connected"]
+    return [conn for conn in conns if (conn.source, conn.target) not in result.sources]
 
 
 @dataclass(frozen=True)
@@ -119,16 +119,18 @@ class _Network:
     hosts: Mapping[str, Host]
     facts: Mapping[str, Facts]
 
-    def look(self, todo: Sequence[Connection], roles: Mapping[str, Contexts], attempt: Attempt) -> Probe:
-        """Open all ports, try these ways, and read all tables while they are connected."""
+    def look(self, conns: Sequence[Connection], roles: Mapping[str, Contexts], attempt: Attempt) -> Probe:
+        """Open all ports, try these connections, and read the hosts' TCP tables while the connections are open."""
         with ExitStack() as stack:
             listeners = self._open(roles, stack)
             trials = attempt(
-                [conn for conn in todo if conn.kind in listeners[conn.target].open], listeners, stack
+                [conn for conn in conns if conn.kind in listeners[conn.target].open], listeners, stack
             )
-            seen = self._seen(trials)
-        unprobed = {(name, kind): why for name, found in listeners.items() for kind, why in found.why.items()}
-        return replace(seen, trials=tuple(trials), unprobed=unprobed)
+            result = self._read_tables(trials)
+        unprobed = {
+            (name, kind): why for name, of_node in listeners.items() for kind, why in of_node.why.items()
+        }
+        return replace(result, trials=tuple(trials), unprobed=unprobed)
 
     def _open(self, roles: Mapping[str, Contexts], stack: ExitStack) -> dict[str, Listeners]:
         ports = {"client": self.cluster.ports.client, "peer": self.cluster.ports.peer}
@@ -137,25 +139,25 @@ class _Network:
             bind = self.cluster.node(host.name).bind
             return open_listeners(host, bind, ports, self.facts[host.name], roles.get(host.name))
 
-        found = self.fleet.spread(self.hosts, open_one, HOSTS)
+        answers = self.fleet.spread(self.hosts, open_one, HOSTS)
         listeners = {
             name: Listeners(name, why=dict.fromkeys(ports, reason(opened)))
             if isinstance(opened, Exception)
             else opened
-            for name, opened in found.items()
+            for name, opened in answers.items()
         }
         stack.callback(lambda: self.fleet.spread(listeners, lambda one: one.close(), HOSTS))
         return listeners
 
-    def _seen(self, trials: Sequence[Trial]) -> Probe:
+    def _read_tables(self, trials: Sequence[Trial]) -> Probe:
         port = self.cluster.ports.peer
         closed = ("refused", "lost", "unknown")
         opened = [trial.conn for trial in trials if trial.conn.kind == "peer" and trial.outcome not in closed]
-        found = source_addresses.tables(self.fleet, self.hosts, port) if opened else {}
-        lines = {name: table for name, table in found.items() if not isinstance(table, Exception)}
-        seen, trips = source_addresses.read(port, opened, lines, self.facts)
-        unread = {name: reason(error) for name, error in found.items() if isinstance(error, Exception)}
-        return Probe(sources=seen, unread=unread, trips=trips)
+        tables = source_addresses.tables(self.fleet, self.hosts, port) if opened else {}
+        lines = {name: table for name, table in tables.items() if not isinstance(table, Exception)}
+        sources, trips = source_addresses.read(port, opened, lines, self.facts)
+        unread = {name: reason(error) for name, error in tables.items() if isinstance(error, Exception)}
+        return Probe(sources=sources, unread=unread, trips=trips)
 
 
 def reason(error: Exception) -> str:
@@ -165,12 +167,12 @@ def reason(error: Exception) -> str:
 
 def _try_all(
     fleet: Fleet,
-    todo: Sequence[Connection],
+    conns: Sequence[Connection],
     listeners: Mapping[str, Listeners],
     roles: Mapping[str, Contexts],
     done: Callable[[], None],
 ) -> list[Trial]:
-    def one(conn: Connection) -> Trial:
+    def try_and_count(conn: Connection) -> Trial:
         try:
             return _try(
                 conn, fleet.hosts[conn.source], listeners[conn.target].open[conn.kind], roles[conn.source]
@@ -178,10 +180,10 @@ def _try_all(
         finally:
             done()
 
-    found = fleet.spread({str(number): conn for number, conn in enumerate(todo)}, one)
+    answers = fleet.spread({str(number): conn for number, conn in enumerate(conns)}, try_and_count)
     return [
         Trial(conn, "unknown", reason(result)) if isinstance(result, Exception) else result
-        for conn, result in zip(todo, found.values(), strict=True)
+        for conn, result in zip(conns, answers.values(), strict=True)
     ]
 
 

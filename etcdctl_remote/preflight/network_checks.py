@@ -26,14 +26,17 @@ def reach(
     cluster: ClusterSpec, generation: Generation, facts: Mapping[str, Facts], probe: Probe
 ) -> list[Finding]:
     """Turn a probe into findings: one for each blocked port, wrong address or wrong certificate."""
-    found = [
+    problems = [
         *blocked(cluster, facts, probe.trials),
         *mistaken(trial for trial in probe.trials if not _awaits_signature(generation, trial)),
         *_sources(cluster, generation, probe),
         *_unprobed(cluster, facts, probe),
     ]
-    bad = {finding.node for finding in found}
-    return [*(_good(name, probe) for name in facts if name not in bad and _tried(name, probe)), *found]
+    affected = {finding.node for finding in problems}
+    return [
+        *(_pass_finding(name, probe) for name in facts if name not in affected and _tried(name, probe)),
+        *problems,
+    ]
 
 
 def _awaits_signature(generation: Generation, trial: Trial) -> bool:
@@ -46,34 +49,28 @@ def _tried(node: str, probe: Probe) -> bool:
     return any(trial.conn.source == node for trial in probe.trials)
 
 
-def _good(node: str, probe: Probe) -> Finding:
+def _pass_finding(node: str, probe: Probe) -> Finding:
     """For a node whose connections all work, say which nodes it reaches and with which source address."""
-    others, handshakes = (
-        dict.fromkeys(
-            trial.conn.target
-            for trial in probe.trials
-            if trial.conn.source == node != trial.conn.target and trial.outcome in outcomes
-        )
-        for outcomes in (("tls", "connected"), ("tls",))
-    )
-    seen = {str(a) for (one, _), source in probe.sources.items() if one == node for a in source.addresses}
+    outgoing = [trial for trial in probe.trials if trial.conn.source == node and trial.conn.target != node]
+    others = dict.fromkeys(trial.conn.target for trial in outgoing if trial.outcome in ("tls", "connected"))
+    handshakes = dict.fromkeys(trial.conn.target for trial in outgoing if trial.outcome == "tls")
+    sources = [source for (dialler, _), source in probe.sources.items() if dialler == node]
+    addresses = {str(address) for source in sources for address in source.addresses}
     where = f"both ports of {' '.join(others)}" if others else "its own client port"
     if len(handshakes) == len(others):
         where += " over TLS"
     elif handshakes:
         where += f", {' '.join(handshakes)} over TLS"
-    return Finding(node, CHECK, Grade.PASS, f"reaches {where}{_as(sorted(seen))}")
-
-
-def _as(seen: list[str]) -> str:
-    return f", seen as {', '.join(seen)}" if seen else ""
+    if addresses:
+        where += f", seen as {', '.join(sorted(addresses))}"
+    return Finding(node, CHECK, Grade.PASS, f"reaches {where}")
 
 
 # -- blocked ---------------------------------------------------------------------------------
 
 
 def blocked(cluster: ClusterSpec, facts: Mapping[str, Facts], trials: Iterable[Trial]) -> Iterator[Finding]:
-    """Group by the port that is not reached: one rule on its host opens it to all. A wrong name comes first."""
+    """Report blocked connections: first those that a wrong name explains, then the others, grouped by port."""
     groups: dict[tuple[str, int, str, str], list[Connection]] = {}
     failed = {
         trial: misled(cluster, facts, trial.conn) for trial in trials if trial.outcome in ("refused", "lost")
@@ -84,7 +81,7 @@ def blocked(cluster: ClusterSpec, facts: Mapping[str, Facts], trials: Iterable[T
     for trial in closed:
         key = (trial.conn.target, trial.conn.port, trial.outcome, trial.seen)
         groups.setdefault(key, []).append(trial.conn)
-    for (target, port, outcome, seen), conns in groups.items():
+    for (target, port, outcome, error), conns in groups.items():
         sources = [cluster.node(conn.source) for conn in conns]
         who = ", ".join(f"{node.name} ({node.bind})" for node in sources)
         what = (
@@ -93,7 +90,7 @@ def blocked(cluster: ClusterSpec, facts: Mapping[str, Facts], trials: Iterable[T
             else "rejects the connection, or the address belongs to another machine"
         )
         text = (
-            f"port {port} of {target} ({conns[0].host}) cannot be reached from {who}: {seen.lower()}; a firewall "
+            f"port {port} of {target} ({conns[0].host}) cannot be reached from {who}: {error.lower()}; a firewall "
             f"{what}. "
         )
         for node, hint in _opening_hints(cluster, facts, conns, commands).items():
@@ -122,19 +119,23 @@ def _commands(
     cluster: ClusterSpec, facts: Mapping[str, Facts], conns: Iterable[Connection]
 ) -> dict[str, list[str]]:
     """List by host the commands that allow these connections in each chain that may block them."""
-    found: dict[str, dict[str, None]] = {}
+    by_node: dict[str, dict[str, None]] = {}
     for conn in conns:
-        source = _end(cluster, facts, conn.source)
-        target = _end(cluster, facts, conn.target)
+        source = _host_rules(cluster, facts, conn.source)
+        target = _host_rules(cluster, facts, conn.target)
         for node, command in opening(source, target, conn.port):
-            found.setdefault(node, {})[command] = None
-    return {node: list(commands) for node, commands in found.items()}
+            by_node.setdefault(node, {})[command] = None
+    return {node: list(commands) for node, commands in by_node.items()}
 
 
-def _end(cluster: ClusterSpec, facts: Mapping[str, Facts], name: str) -> HostRules:
-    found = facts.get(name)
+def _host_rules(cluster: ClusterSpec, facts: Mapping[str, Facts], name: str) -> HostRules:
+    host_facts = facts.get(name)
     address = cluster.node(name).bind
-    return HostRules(name, address, found.firewalls, found.rules) if found else HostRules(name, address)
+    return (
+        HostRules(name, address, host_facts.firewalls, host_facts.rules)
+        if host_facts
+        else HostRules(name, address)
+    )
 
 
 def open_port(target: Facts | None, sources: Iterable[NodeSpec], port: int) -> str:
@@ -143,9 +144,9 @@ def open_port(target: Facts | None, sources: Iterable[NodeSpec], port: int) -> s
     active = target.firewalls if target else frozenset()
     rich = "firewall-cmd --permanent --add-rich-rule='rule family={} source address={} port port={} protocol=tcp accept'"
     commands = {
-        "ufw": [f"ufw allow from {one} to any port {port} proto tcp" for one in addresses],
+        "ufw": [f"ufw allow from {address} to any port {port} proto tcp" for address in addresses],
         "firewalld": [
-            *(rich.format("ipv6" if ":" in one else "ipv4", one, port) for one in addresses),
+            *(rich.format("ipv6" if ":" in address else "ipv4", address, port) for address in addresses),
             "firewall-cmd --reload",
         ],
     }
@@ -194,16 +195,17 @@ def _sources(cluster: ClusterSpec, generation: Generation, probe: Probe) -> Iter
         names = generation.leaf(name, Kind.PEER).names
         unknown: dict[str, list[str]] = {}
         for (client, acceptor), source in probe.sources.items():
-            if client == name and not _lenient(cluster.node(acceptor)):
+            if client == name and not _skips_address_check(cluster.node(acceptor)):
                 for text in _refused(source, names, probe, acceptor):
                     unknown.setdefault(text, []).append(acceptor)
-        for seen, acceptors in unknown.items():
+        for address, acceptors in unknown.items():
             certain = all(probe.sources[name, acceptor].certain for acceptor in acceptors)
             listed = ", ".join(sorted(one for one in names if not one.startswith("urn:")))
             text = (
-                f"{', '.join(acceptors)} {'sees' if len(acceptors) == 1 else 'see'} {name} as {seen}"
+                f"{', '.join(acceptors)} {'sees' if len(acceptors) == 1 else 'see'} {name} as {address}"
                 f"{'' if certain else ' (uncertain)'}, which is not in its peer certificate ({listed}), so etcd "
-                f"would reject its connections. The cause is NAT or another interface: set `nodes.{name}.names: [{seen}]`, "
+                f"would reject its connections. The cause is NAT or another interface: "
+                f"set `nodes.{name}.names: [{address}]`, "
                 "or fix the route or `address`"
             )
             yield Finding(name, CHECK, Grade.FAIL if certain else Grade.WARN, text)
@@ -214,7 +216,7 @@ def _refused(source: Source, names: Iterable[str], probe: Probe, acceptor: str) 
     return sorted(str(one) for one in source.addresses if not admitted(one, tuple(names), known))
 
 
-def _lenient(node: NodeSpec) -> bool:
+def _skips_address_check(node: NodeSpec) -> bool:
     return any(node.settings.get(flag) == "true" for flag in SKIP_SAN)
 
 

@@ -35,14 +35,14 @@ class Package:
     """Directories of ours, and `the user NAME`."""
 
     def __str__(self) -> str:
-        does = []
+        effects = []
         if self.restarts:
-            does.append("updating it restarts etcd without a safety check, and removing it stops etcd")
+            effects.append("updating it restarts etcd without a safety check, and removing it stops etcd")
         if self.deletes:
-            does.append(
+            effects.append(
                 f"{'purging' if self.manager == 'dpkg' else 'removing'} it deletes {' and '.join(self.deletes)}"
             )
-        return f"the package {self.name} treats this cluster's etcd as its own: {'; '.join(does)}"
+        return f"the package {self.name} treats this cluster's etcd as its own: {'; '.join(effects)}"
 
     @property
     def fix(self) -> str:
@@ -60,35 +60,40 @@ def read_packages(cluster: ClusterSpec, lines: Iterable[str]) -> tuple[Package, 
     scripts: dict[tuple[str, str], list[str]] = {}
     for line in lines:
         manager, _, rest = line.partition(" ")
-        name, _, does = rest.partition(" ")
+        name, _, script = rest.partition(" ")
         if manager in ("dpkg", "rpm") and _NAME.fullmatch(name):
-            scripts.setdefault((manager, name), []).append(does)
-    found = (
-        Package(manager, name, any(map(_CALLS.search, does)), tuple(dict.fromkeys(_deleted(cluster, does))))
-        for (manager, name), does in scripts.items()
+            scripts.setdefault((manager, name), []).append(script)
+    packages = (
+        Package(
+            manager,
+            name,
+            restarts=any(map(_CALLS.search, script)),
+            deletes=tuple(dict.fromkeys(_deleted(cluster, script))),
+        )
+        for (manager, name), script in scripts.items()
     )
-    return tuple(package for package in found if package.restarts or package.deletes)
+    return tuple(package for package in packages if package.restarts or package.deletes)
 
 
-def _deleted(cluster: ClusterSpec, does: Iterable[str]) -> Iterator[str]:
+def _deleted(cluster: ClusterSpec, script: Iterable[str]) -> Iterator[str]:
     """Name our directories and user if the script removes them. Removing a parent directory counts too."""
-    for line in does:
+    for line in script:
         if re.search(r"\brm\s", line):
-            gone = [path.rstrip("/*") for path in re.findall(r"(?<![\w.])/[^\s;'\"|&)]+", line)]
+            removed = [path.rstrip("/*") for path in re.findall(r"(?<![\w.])/[^\s;'\"|&)]+", line)]
             yield from (
                 path
                 for path in (*cluster.paths.directories, cluster.paths.config)
-                if any(f"{path}/".startswith(f"{g}/") for g in gone if g)
+                if any(f"{path}/".startswith(f"{parent}/") for parent in removed if parent)
             )
         if _DELETES.search(line) and re.search(rf"\s{re.escape(cluster.user)}(\s|;|$)", line):
             yield f"the user {cluster.user}"
 
 
 def with_package_warnings(
-    todo: Plan, cluster: ClusterSpec, fleet: Fleet, names: Collection[str] | None = None
+    plan: Plan, cluster: ClusterSpec, fleet: Fleet, names: Collection[str] | None = None
 ) -> Plan:
     """Add the `package_warnings` to a plan."""
-    return todo.with_notes(package_warnings(cluster, fleet, names))
+    return plan.with_notes(package_warnings(cluster, fleet, names))
 
 
 def package_warnings(cluster: ClusterSpec, fleet: Fleet, names: Collection[str] | None = None) -> list[str]:
@@ -96,9 +101,11 @@ def package_warnings(cluster: ClusterSpec, fleet: Fleet, names: Collection[str] 
     about = "look for etcd packages"
     command = Command(scripts.load("preflight/packages"), (cluster.paths.data,), about=about, writes=False)
     asked = {name: host for name, host in fleet.hosts.items() if names is None or name in names}
-    said = fleet.spread(asked, lambda host: read_packages(cluster, host.run(command).text.splitlines()))
+    answers = fleet.spread(asked, lambda host: read_packages(cluster, host.run(command).text.splitlines()))
     hosts: dict[Package, list[str]] = {}
-    for name, packages in said.items():
-        for package in packages if isinstance(packages, tuple) else ():
+    for name, packages in answers.items():
+        if not isinstance(packages, tuple):
+            continue
+        for package in packages:
             hosts.setdefault(package, []).append(name)
     return [f"{', '.join(on)}: {package}. {package.fix}" for package, on in hosts.items()]

@@ -21,27 +21,32 @@ LAPTOP = "laptop"
 def offered(cluster: ClusterSpec, fleet: Fleet, facts: Mapping[str, Facts]) -> list[Finding]:
     """Say which etcd each host's package mirror offers. A host that has the version needs no package."""
     hosts = {name: host for name, host in fleet.hosts.items() if name in facts}
-    found = []
-    for name, each in fleet.spread(hosts, lambda host: offer(host, refresh=True)).items():
-        fits = isinstance(each, Offer) and each.version == str(cluster.version)
-        other = "" if fits else f", but the inventory asks for {cluster.version}"
-        grade = Grade.PASS if fits else Grade.WARN if facts[name].installed else Grade.FAIL
-        found.append(Finding(name, "release", grade, f"its distribution {each}{other}"))
-    return found
+    findings = []
+    for name, answer in fleet.spread(hosts, lambda host: offer(host, refresh=True)).items():
+        fits = isinstance(answer, Offer) and answer.version == str(cluster.version)
+        mismatch = "" if fits else f", but the inventory asks for {cluster.version}"
+        if fits:
+            grade = Grade.PASS
+        elif facts[name].installed:
+            grade = Grade.WARN
+        else:
+            grade = Grade.FAIL
+        findings.append(Finding(name, "release", grade, f"its distribution {answer}{mismatch}"))
+    return findings
 
 
 def obtainable(cluster: ClusterSpec, facts: Collection[Facts], cache: Path) -> list[Finding]:
     """Look for the archive of each architecture that lacks the version. Returns at most one finding."""
-    arches = {arch for seen in facts if not seen.installed and (arch := arch_of(seen.machine))}
-    if facts and all(seen.installed for seen in facts):
+    arches = {arch for host in facts if not host.installed and (arch := arch_of(host.machine))}
+    if facts and all(host.installed for host in facts):
         return [Finding(LAPTOP, "release", Grade.PASS, f"every host has etcd {cluster.version}")]
     if not arches:
         return []
-    said: list[str] = []
+    messages: list[str] = []
     try:
         for arch in sorted(arches):
-            said.append(acquire.look(cluster.release, cluster.version, arch, cache, said.append))
+            messages.append(acquire.look(cluster.release, cluster.version, arch, cache, messages.append))
     except Problem as problem:
-        said.append(problem.message + (f" → {problem.hint}" if problem.hint else ""))
-        return [Finding(LAPTOP, "release", Grade.FAIL, "; ".join(said))]
-    return [Finding(LAPTOP, "release", Grade.PASS, "; ".join(said))]
+        messages.append(problem.message + (f" → {problem.hint}" if problem.hint else ""))
+        return [Finding(LAPTOP, "release", Grade.FAIL, "; ".join(messages))]
+    return [Finding(LAPTOP, "release", Grade.PASS, "; ".join(messages))]

@@ -33,15 +33,16 @@ class Socket:
 
 def parse(lines: Iterable[str]) -> tuple[Socket, ...]:
     """Read lines of /proc/net/tcp and tcp6; whatever is not a socket's is left out."""
-    return tuple(_socket(found) for line in lines if (found := _LINE.match(line)))
+    return tuple(_socket(match) for line in lines if (match := _LINE.match(line)))
 
 
 _END = r"((?:[0-9A-F]{8}|[0-9A-F]{32}):[0-9A-F]{4})"
 _LINE = re.compile(rf"\s*[0-9]+: {_END} {_END} ([0-9A-F]{{2}})(?:\s+\S+){{5}}\s+([0-9]{{1,20}})(?:\s|$)")
 
 
-def _socket(found: re.Match[str]) -> Socket:
-    return Socket(_end(found[1]), _end(found[2]), found[3], int(found[4]))
+def _socket(match: re.Match[str]) -> Socket:
+    local, remote, state, inode = match.groups()
+    return Socket(_end(local), _end(remote), state, int(inode))
 
 
 def _end(text: str) -> End:
@@ -93,11 +94,11 @@ def source_of(dialled: Collection[End], accepted: Collection[End], explained: Co
     """
     if same := frozenset(dialled) & frozenset(accepted):
         return Source(frozenset(end.address for end in same))
-    left = [end for end in accepted if end not in explained]
+    unexplained = [end for end in accepted if end not in explained]
     ports = {end.port for end in dialled}
-    kept = [end for end in left if end.port in ports]
-    found = frozenset(end.address for end in kept or left)
-    return Source(found, certain=len(found) == 1)
+    same_port = [end for end in unexplained if end.port in ports]
+    addresses = frozenset(end.address for end in same_port or unexplained)
+    return Source(addresses, certain=len(addresses) == 1)
 
 
 def admitted(source: Address, names: Collection[str], resolved: Collection[Address] = ()) -> bool:

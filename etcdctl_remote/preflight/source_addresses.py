@@ -38,12 +38,12 @@ def read(
     port: int, opened: Sequence[Connection], lines: Mapping[str, Sequence[str]], facts: Mapping[str, Facts]
 ) -> tuple[Sources, Trips]:
     """Find the source addresses and the round-trip times in the tables of both ends."""
-    far = {name: round_trips(table) for name, table in lines.items()}
+    times = {name: round_trips(table) for name, table in lines.items()}
     trips = {
-        (conn.source, conn.target): far[conn.source][address]
+        (conn.source, conn.target): times[conn.source][address]
         for conn in opened
         for address in _addresses(conn, facts)
-        if address in far.get(conn.source, {})
+        if address in times.get(conn.source, {})
     }
     parsed = {name: _live(sockets.parse(table), facts[name]) for name, table in lines.items()}
     return sources(port, opened, parsed, lambda conn: _addresses(conn, facts)), trips
@@ -56,7 +56,7 @@ def _live(table: Collection[Socket], facts: Facts) -> list[Socket]:
 
 
 def _addresses(conn: Connection, facts: Mapping[str, Facts]) -> set[Address]:
-    """What the dialler's table shows as the far end of this way."""
+    """Return the addresses that the dialler's table may show as the far end of this connection."""
     texts = facts[conn.source].names.get(conn.host, (conn.host,))
     return {address for text in texts if (address := as_address(text))}
 
@@ -67,7 +67,7 @@ def sources(
     tables: Mapping[str, Collection[Socket]],
     addresses: Callable[[Connection], Collection[Address]],
 ) -> dict[tuple[str, str], Source]:
-    """Join the dialler's table with the acceptor's, for each way to a peer port."""
+    """Join the dialler's table with the acceptor's, for each connection to a peer port."""
     dialled = {
         conn: {
             entry.local
@@ -76,23 +76,23 @@ def sources(
         }
         for conn in opened
     }
-    # Running members have connections of their own, also on ways that were not opened.
+    # Running members have connections of their own, also where the probe opened none.
     explained = {entry.local for table in tables.values() for entry in table if entry.remote.port == port}
-    found: dict[tuple[str, str], Source] = {}
+    by_pair: dict[tuple[str, str], Source] = {}
     for conn in opened:
         accepted = {entry.remote for entry in tables.get(conn.target, ()) if entry.local.port == port}
         source = sockets.source_of(dialled[conn], accepted, explained)
         if source.addresses:
-            found[conn.source, conn.target] = source
-    return found
+            by_pair[conn.source, conn.target] = source
+    return by_pair
 
 
 def resolve(
-    generation: Generation, fleet: Fleet, hosts: Mapping[str, Host], found: Sources
+    generation: Generation, fleet: Fleet, hosts: Mapping[str, Host], by_pair: Sources
 ) -> dict[str, frozenset[Address]]:
     """Ask an acceptor for the DNS names of peers whose address no certificate names."""
     wanted: dict[str, set[str]] = {}
-    for (client, acceptor), source in found.items():
+    for (client, acceptor), source in by_pair.items():
         names = generation.leaf(client, Kind.PEER).names
         if not all(sockets.admitted(address, names) for address in source.addresses):
             dns = {name for name in names if as_address(name) is None and ":" not in name}
@@ -109,7 +109,8 @@ def resolve(
             timeout=10,
         )
         lines = host.run(command).text.splitlines()
-        return frozenset(found for line in lines if line.split() and (found := as_address(line.split()[0])))
+        first_words = [line.split()[0] for line in lines if line.split()]
+        return frozenset(filter(None, map(as_address, first_words)))
 
     try:
         answers = fleet.spread({name: hosts[name] for name in wanted}, ask)

@@ -32,9 +32,9 @@ def data(host: CheckedHost) -> Iterator[Finding]:
     facts = host.facts
     paths = host.cluster.paths
     marked = facts.marker is not None
-    found = (sent for sent in facts.sent if host.deployed and (sent.holds or facts.data == "member"))
-    if away := next(found, None):
-        yield _other_data_dir(host, away)
+    overrides = (sent for sent in facts.sent if host.deployed and (sent.holds or facts.data == "member"))
+    if override := next(overrides, None):
+        yield _other_data_dir(host, override)
         return
     for path, holds in ((paths.data, facts.data), (paths.wal, facts.wal)):
         if path is None:
@@ -70,16 +70,16 @@ def data(host: CheckedHost) -> Iterator[Finding]:
             yield host.says("data", Grade.PASS, f"{path} {HOLDS.get(holds, 'holds the data of this member')}")
 
 
-def _other_data_dir(host: CheckedHost, away: DataDirOverride) -> Finding:
+def _other_data_dir(host: CheckedHost, override: DataDirOverride) -> Finding:
     """Report a data directory that differs from the inventory's. Checking only the inventory's would be misleading."""
     path = host.cluster.paths.data
-    here = host.facts.data == "member"
-    text = f"{away.by} points etcd to {away.path}, but its data is in {path}"
-    if here and away.holds:
-        text = f"{away.by} points etcd to the data in {away.path}, but {path} holds data too"
-    if here:
+    has_data = host.facts.data == "member"
+    text = f"{override.by} points etcd to {override.path}, but its data is in {path}"
+    if has_data and override.holds:
+        text = f"{override.by} points etcd to the data in {override.path}, but {path} holds data too"
+    if has_data:
         return host.says("data", Grade.WARN, f"{text}: `deploy` fixes this, or shows what to do")
-    text = f"{away.by} points etcd to the data in {away.path}, but the inventory says {path}"
+    text = f"{override.by} points etcd to the data in {override.path}, but the inventory says {path}"
     return host.says("data", Grade.FAIL, f"{text}: change `paths.data` back, or move the data first")
 
 
@@ -89,13 +89,13 @@ def config(host: CheckedHost) -> Iterator[Finding]:
     user = host.cluster.user
     for place in host.facts.occupied:
         names = ", ".join(place.names[:3]) + (" and more" if len(place.names) > 3 else "")
-        seen = f"{place.path} also holds other files ({names}), so it stays {place.rights}"
+        text = f"{place.path} also holds other files ({names}), so it stays {place.rights}"
         if place.state.holds_files_for(user):
-            yield host.says("config", Grade.PASS, seen)
+            yield host.says("config", Grade.PASS, text)
         else:
             why = f"This cluster's files there must be controlled by root and readable by {user}"
             yield host.says(
-                "config", Grade.FAIL, f"{seen}. {why}: choose a separate directory for `paths.config`"
+                "config", Grade.FAIL, f"{text}. {why}: choose a separate directory for `paths.config`"
             )
     if not host.facts.occupied:
         yield host.says("config", Grade.PASS, f"{path} is not used by anything else")
@@ -124,7 +124,7 @@ def disk(host: CheckedHost) -> Iterator[Finding]:
     paths = host.cluster.paths
     places = host.facts.places
     quota = int(host.node.settings.get("quota-backend-bytes", "0") or 0) or QUOTA
-    wanted = [
+    needs = [
         (
             paths.data,
             DATA_SPACE,
@@ -133,13 +133,13 @@ def disk(host: CheckedHost) -> Iterator[Finding]:
         )
     ]
     if not host.facts.installed:
-        wanted.insert(0, (Layout.RELEASES, INSTALL_SPACE, INSTALL_SPACE, "to install etcd"))
+        needs.insert(0, (Layout.RELEASES, INSTALL_SPACE, INSTALL_SPACE, "to install etcd"))
     if paths.wal:
-        wanted.append((paths.wal, DATA_SPACE, GIB // 2, "for the write-ahead log"))
-    bad = [finding for wish in wanted for finding in _room(host, *wish)]
-    yield from bad
-    if not bad:
-        free = dict.fromkeys((places[path].mount, places[path].free) for path, *_ in wanted)
+        needs.append((paths.wal, DATA_SPACE, GIB // 2, "for the write-ahead log"))
+    problems = [finding for need in needs for finding in _room(host, *need)]
+    yield from problems
+    if not problems:
+        free = dict.fromkeys((places[path].mount, places[path].free) for path, *_ in needs)
         yield host.says(
             "disk", Grade.PASS, ", ".join(f"{size(left)} free on {mount}" for mount, left in free)
         )
@@ -182,24 +182,30 @@ def _room(host: CheckedHost, path: str, least: int, enough: int, purpose: str) -
 
 def sandbox_findings(host: CheckedHost) -> Iterator[Finding]:
     """Find directories that the unit's sandbox would hide or make read-only, also through symbolic links."""
-    extra: dict[str, list[str]] = {}
+    from_dropins: dict[str, list[str]] = {}
     for option, value in host.facts.dropins:
-        extra.setdefault(option, []).append(value)
-    options = {key: (*host.cluster.service.get(key, ()), *extra.get(key, ())) for key in sandbox.OPTIONS}
-    bad = False
+        from_dropins.setdefault(option, []).append(value)
+    options = {
+        key: (*host.cluster.service.get(key, ()), *from_dropins.get(key, ())) for key in sandbox.OPTIONS
+    }
+    restricted = False
     for path in sandbox_paths(host.cluster):
         real = host.facts.links.get(path, path)
         writes = path in written(host.cluster)
-        found = [one for at in (path, real) if (one := sandbox.restriction(at, options, writes=writes))]
-        if found:
-            bad = True
+        restrictions = [sandbox.restriction(place, options, writes=writes) for place in (path, real)]
+        if restriction := next(filter(None, restrictions), None):
+            restricted = True
             where = f"{path} resolves to {real}, and " if real != path else f"{path}: "
-            by = "in the drop-in in etcd.service.d" if found[0].option in extra else "under `service`"
+            by = (
+                "in the drop-in in etcd.service.d"
+                if restriction.option in from_dropins
+                else "under `service`"
+            )
             fix = "choose another directory under `paths`"
-            if found[0].option != "PrivateTmp":  # systemd-tmpfiles deletes unused files there
-                fix += f", or change {found[0].option} {by}"
-            yield host.says("sandbox", Grade.FAIL, f"{where}{found[0]}; {fix}")
-    if not bad:
+            if restriction.option != "PrivateTmp":  # systemd-tmpfiles deletes unused files there
+                fix += f", or change {restriction.option} {by}"
+            yield host.says("sandbox", Grade.FAIL, f"{where}{restriction}; {fix}")
+    if not restricted:
         yield host.says("sandbox", Grade.PASS, "the unit lets etcd use its directories")
 
 
@@ -207,11 +213,11 @@ def mounts(host: CheckedHost) -> Iterator[Finding]:
     """Find file systems whose type or mount options do not suit etcd."""
     paths = host.cluster.paths
     places = host.facts.places
-    bad = [finding for place in places.values() for finding in _mount(host, place)]
-    yield from bad
-    if not bad and places:
-        kinds = ", ".join(dict.fromkeys(f"{places[p].type} at {p}" for p in (paths.data,) if p in places))
-        yield host.says("mounts", Grade.PASS, f"writable, binaries can run; {kinds}")
+    problems = [finding for place in places.values() for finding in _mount(host, place)]
+    yield from problems
+    if not problems and places:
+        data_mount = f"{places[paths.data].type} at {paths.data}" if paths.data in places else ""
+        yield host.says("mounts", Grade.PASS, f"writable, binaries can run; {data_mount}")
 
 
 def _mount(host: CheckedHost, place: FileSystem) -> Iterator[Finding]:

@@ -10,13 +10,14 @@ from ..desired.host.hostspec import Membership, host_spec
 from ..desired.host.spec import Platform
 from ..desired.inventory.model import ClusterSpec
 from ..desired.layout import Layout
-from ..errors import CommandFailed, Problem, TimedOut
+from ..errors import CommandFailed, TimedOut
 from ..observed.host.findings import Finding, Grade
 from ..pki.generation import Generation
 from ..remote import units
 from ..remote.fleet import HOSTS, Fleet
 from ..remote.host import Host
 from ..values import untrusted
+from .checked_host import as_finding
 from .facts import Facts
 
 
@@ -39,34 +40,32 @@ def lint(
     `done` is called after each.
     """
 
-    def one(host: Host) -> Finding:
+    def lint_host(host: Host) -> Finding:
         try:
             text = _unit(cluster, generation, facts[host.name])
-            said = host.run(units.lint(cluster.paths.etcd, service.LINES), text).text
+            output = host.run(units.lint(cluster.paths.etcd, service.LINES), text).text
         except (CommandFailed, TimedOut) as problem:
-            return _judged(host.name, problem)
+            return _failure_finding(host.name, problem)
         finally:
             done()
-        return _passed(host.name, facts[host.name].systemd, said.splitlines())
+        return _success_finding(host.name, facts[host.name].systemd, output.splitlines())
 
     able = {
         name: fleet.hosts[name]
-        for name, seen in facts.items()
-        if seen.init == "systemd" and "systemd-analyze" not in seen.missing
+        for name, host_facts in facts.items()
+        if host_facts.init == "systemd" and "systemd-analyze" not in host_facts.missing
     }
-    return [
-        answer
-        if isinstance(answer, Finding)
-        else Finding(name, "unit", Grade.FAIL, answer.message if isinstance(answer, Problem) else str(answer))
-        for name, answer in fleet.spread(able, one, HOSTS).items()
-    ]
+    answers = fleet.spread(able, lint_host, HOSTS)
+    return [as_finding(name, "unit", answer) for name, answer in answers.items()]
 
 
-def _passed(node: str, systemd: int | None, said: Collection[str]) -> Finding:
+def _success_finding(node: str, systemd: int | None, output: Collection[str]) -> Finding:
     """Report the lines that systemd ignores: a drop-in's, or ours that an old systemd does not know."""
-    if ignored := [untrusted.line(line) for line in said if line.startswith("/")]:
+    if ignored := [untrusted.line(line) for line in output if line.startswith("/")]:
         return Finding(node, "unit", Grade.WARN, f"systemd ignores lines of a drop-in: {'; '.join(ignored)}")
-    if missing := dict.fromkeys(line.removeprefix(units.WITHOUT).partition("=")[0] for line in said if line):
+    if missing := dict.fromkeys(
+        line.removeprefix(units.WITHOUT).partition("=")[0] for line in output if line
+    ):
         text = (
             f"systemd {systemd} does not support {untrusted.line(', '.join(missing))}: etcd runs without them"
         )
@@ -74,16 +73,16 @@ def _passed(node: str, systemd: int | None, said: Collection[str]) -> Finding:
     return Finding(node, "unit", Grade.PASS, "systemd accepts the unit")
 
 
-def _judged(node: str, problem: CommandFailed | TimedOut) -> Finding:
+def _failure_finding(node: str, problem: CommandFailed | TimedOut) -> Finding:
     if isinstance(problem, CommandFailed) and problem.exit_status == units.BAD_UNIT:
-        said = untrusted.line("; ".join(problem.stderr.strip().split("\n")))
-        return Finding(node, "unit", Grade.FAIL, f"{said} → {units.FIX}")
+        output = untrusted.line("; ".join(problem.stderr.strip().split("\n")))
+        return Finding(node, "unit", Grade.FAIL, f"{output} → {units.FIX}")
     return Finding(node, "unit", Grade.WARN, f"cannot be verified: {problem.message}")
 
 
-def _unit(cluster: ClusterSpec, generation: Generation, seen: Facts) -> bytes:
+def _unit(cluster: ClusterSpec, generation: Generation, host_facts: Facts) -> bytes:
     """Render the unit of a first deploy. Later units differ only within lines."""
-    node = cluster.node(seen.node)
+    node = cluster.node(host_facts.node)
     membership = Membership(generation.token, "new", generation.node_files(node.name))
-    spec = host_spec(cluster, node, membership, Platform(arch_of(seen.machine) or "amd64"))
+    spec = host_spec(cluster, node, membership, Platform(arch_of(host_facts.machine) or "amd64"))
     return next(file.data for file in spec.files if file.path == Layout.UNIT)
