@@ -145,7 +145,7 @@ def certs_restore(
     Example: `etcdctl-remote certs.restore --from demo-certs.tar.age`
     """
     from ..backups.manifest import PKI
-    from ..operations.certificates.backup import restore as operation
+    from ..operations.certificates.restore import restore as operation
     from ..pki.store import Store
     from .runner.open_session import offline
 

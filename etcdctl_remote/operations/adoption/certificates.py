@@ -22,8 +22,8 @@ from ...pki.renewal import renewed
 from ...remote.host import Host
 from ...values.secret import Secret
 from ..certificates import from_hosts
-from ..certificates.backup import signing_key_file, staged, swap_in
 from ..certificates.init import Imports, imported
+from ..certificates.restore import signing_key_file, staged, swap_in
 from ..installation.discovery.certificate_files import PORTS
 from ..session.session import Session
 from .running_etcd import RunningEtcd, read_files

@@ -1,29 +1,20 @@
-"""Save the whole certificate store as one encrypted file, and restore it. Contacts no host."""
+"""Save the whole certificate store as one encrypted file. Contacts no host."""
 
 from __future__ import annotations
 
 import os
-import shutil
-from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
-from dataclasses import replace
-from datetime import datetime
+from collections.abc import Sequence
 from pathlib import Path
 
-from ...desired.inventory.encoding import whole
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused, UsageError
-from ...local import disk, durable, gitignore
-from ...local.disk import PARTIAL, exclusive, writing
-from ...pki.archive import LARGEST, StoreArchive, Tree, pack, tree, unpack, write
-from ...pki.backup_key import FILE
-from ...pki.clients.carry_over import carry_over
-from ...pki.keyring import Keyring, Passphrase, encrypt
-from ...pki.renewal import refuse_other_nodes
-from ...pki.resealing import plain_copy_warnings
-from ...pki.store import ASIDE, Store, moved_aside
+from ...local import disk
+from ...local.disk import exclusive, writing
+from ...pki.archive import StoreArchive, pack, tree
+from ...pki.keyring import Passphrase, encrypt
+from ...pki.store import Store
 
-_DISK_HINT = "existing files were not changed; fix the disk problem, then run the task again"
+DISK_HINT = "existing files were not changed; fix the disk problem, then run the task again"
 
 
 def backup(
@@ -47,102 +38,6 @@ def backup(
         archive = StoreArchive(cluster.name, tree(store.root))
     to = recipients or passphrase.get(f"for {out.name}", new=True)
     content = encrypt(pack(archive), to)
-    with writing("the backup", out, _DISK_HINT):
+    with writing("the backup", out, DISK_HINT):
         disk.put(out, content)
     return archive
-
-
-def restore(
-    cluster: ClusterSpec, store: Store, source: Path, keys: Keyring, now: datetime, *, moving: bool = False
-) -> str:
-    """Restore a backup and move the existing store aside. Return what was done; empty: nothing to do.
-
-    If the backup has no key for signing backups, the existing one is kept: newer backups cannot be verified
-    without it. A backup for other hosts is refused, unless the cluster is `moving`.
-    """
-    archive = unpack(keys.open(_read(source), str(source)), str(source))
-    if archive.cluster != cluster.name:
-        raise UsageError(
-            f"{source} is a backup of {archive.cluster!r}, but the inventory is for {cluster.name!r}; "
-            "nothing was changed",
-            "use that cluster's inventory, or another backup",
-        )
-    archive = replace(archive, tree={**signing_key_file(store.root), **archive.tree})
-    if store.root.exists() and tree(store.root) == archive.tree:
-        return ""
-    with staged(store) as restored:
-        write(archive, restored.root)
-        _refuse_unfit(cluster, restored, source, moving=moving)
-        return swap_in(store, restored.root, now)
-
-
-@contextmanager
-def staged(store: Store) -> Iterator[Store]:
-    """Provide an empty store next to this one, to be filled and swapped in. Leftovers are removed."""
-    partial = store.root.with_name(f"{PARTIAL}restore-{store.root.name}")
-    with writing("the certificates", store.root, _DISK_HINT):
-        disk.directory(partial.parent)
-        with disk.one_at_a_time(partial.parent):
-            shutil.rmtree(partial, ignore_errors=True)
-            try:
-                yield replace(store, root=partial)
-            finally:
-                shutil.rmtree(partial, ignore_errors=True)
-
-
-def signing_key_file(root: Path) -> Tree:
-    """Return the key file that signs backups, if any. A killed run may have moved its store aside."""
-    places = (root, *moved_aside(root))
-    key = next((place / FILE for place in places if (place / FILE).is_file()), None)
-    return {FILE: key.read_bytes()} if key else {}
-
-
-def _read(source: Path) -> bytes:
-    try:
-        return whole(source, LARGEST)
-    except OSError as error:
-        raise UsageError(
-            f"{source} cannot be read: {error.strerror}; nothing was changed",
-            "give a file that `certs.backup` wrote",
-        ) from error
-
-
-def _refuse_unfit(cluster: ClusterSpec, restored: Store, source: Path, *, moving: bool) -> None:
-    """Check that the unpacked store is complete and belongs to this inventory's nodes."""
-    try:
-        generation = restored.load()
-    except UsageError as error:
-        raise UsageError(
-            f"{source} contains a damaged certificate store: {error.message}; nothing was changed", error.hint
-        ) from error
-    if generation is None:
-        raise UsageError(f"{source} contains no certificates; nothing was changed")
-    if not moving:
-        refuse_other_nodes(generation, cluster)
-
-
-def swap_in(store: Store, partial: Path, now: datetime) -> str:
-    """Replace the store, and keep its issued certificates. Return what was done; empty if both are the same."""
-    carried_over = carry_over(store.root, replace(store, root=partial), now)
-    if carried_over and store.root.exists() and tree(store.root) == tree(partial):
-        return ""
-    summary = _rename(store, partial, now)
-    return ". ".join((summary, *carried_over, *plain_copy_warnings(store)))
-
-
-def _rename(store: Store, partial: Path, now: datetime) -> str:
-    """Swap with two renames. If killed between them, the next run has nothing to move aside and continues."""
-    root = store.root
-    if not root.exists():
-        partial.rename(root)
-        durable.sync_folder(root.parent)
-        return f"{root} restored"
-    aside = root.with_name(f"{root.name}{ASIDE}{now:%Y%m%dT%H%M%S}")
-    while aside.exists():  # a second one within a second
-        aside = aside.with_name(f"{aside.name}+")
-    with exclusive(root / ".lock"):
-        gitignore.ignore(root)
-        root.rename(aside)
-        partial.rename(root)
-        durable.sync_folder(root.parent)
-    return f"{root} restored; the previous folder was moved to {aside.name}"

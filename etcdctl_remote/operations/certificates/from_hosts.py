@@ -34,7 +34,7 @@ from ..rollout import lost_certificates
 from ..rollout.switch_certificates import other_secrets
 from ..session.ownership import has_our_name
 from ..session.session import Session
-from .backup import signing_key_file, staged, swap_in
+from .restore import signing_key_file, staged, swap_in
 
 UNKNOWN = (
     "certificates that only the newer store knew stay valid, and a revocation by name misses them. Run `deploy` now; "

@@ -15,7 +15,7 @@ from ...pki.store import Store
 from ...plan.step import Plan
 from ...values.codes import Coded
 from ..backups.fetch import FetchedBackup
-from ..certificates import backup as certs_backup
+from ..certificates import restore as certs_restore
 from ..session.consent import Consent
 
 
@@ -46,4 +46,4 @@ def restore_certificates(cluster: ClusterSpec, backup: FetchedBackup, consent: C
         )
         consent.given(Plan(cost, dangers=(Coded("unsigned-backup", cost),)))
     keys = Keyring(CaKeySpec(identity=cluster.backup.identity))
-    return certs_backup.restore(cluster, store, backup.pki, keys, datetime.now(UTC), moving=True)
+    return certs_restore.restore(cluster, store, backup.pki, keys, datetime.now(UTC), moving=True)

@@ -34,7 +34,7 @@ from ...pki.history import Stamp
 from ...pki.keyring import decrypt, encrypt
 from ...pki.store import Store
 from ...plan.step import Plan
-from ..certificates.backup import staged, swap_in
+from ..certificates.restore import staged, swap_in
 from ..session.cache import work_folder
 from ..session.duties import Duties
 from ..session.records import Records

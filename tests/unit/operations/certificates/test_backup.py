@@ -16,7 +16,8 @@ import pytest
 
 from etcdctl_remote.desired.inventory.model import CaKeySpec, ClusterSpec, NodeSpec, Version
 from etcdctl_remote.errors import Failed, Refused, UsageError
-from etcdctl_remote.operations.certificates.backup import backup, restore
+from etcdctl_remote.operations.certificates.backup import backup
+from etcdctl_remote.operations.certificates.restore import restore
 from etcdctl_remote.pki import backup_key
 from etcdctl_remote.pki.archive import StoreArchive, pack, tree
 from etcdctl_remote.pki.backup_key import FILE
