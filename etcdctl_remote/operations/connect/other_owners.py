@@ -13,7 +13,12 @@ from ...observed.observe import Question, command
 from ...observed.state import ClusterState, HostState
 from ...remote.host import Host
 from ..rollout import lost_certificates
-from ..rollout.checks.identity import look_command, refuse_adoption
+from ..rollout.checks.identity import (
+    advise_attached_repair,
+    look_command,
+    refuse_adoption,
+    refuse_early_repair,
+)
 from ..session import ownership
 from ..session.duties import Duties
 from ..session.session import Session
@@ -45,6 +50,8 @@ def judge_owners(session: Session, duties: Duties, token: str | None, *, timeout
         for name, host in hosts.items()
         if not duties.adopts and (reason := ownership.other_installation_reason(cluster, host))
     }
+    if other_installations and duties.during_adoption:
+        refuse_early_repair(cluster, hosts)
     if duties.mode == "change" and not duties.adopts and (other_installations or not duties.during_adoption):
         refuse_adoption(hosts)
     reasons = {name: ownership.other_cluster_reason(cluster, host, token) for name, host in hosts.items()}
@@ -62,7 +69,7 @@ def judge_owners(session: Session, duties: Duties, token: str | None, *, timeout
     if cluster.paths.config == Layout.ADOPTED_CONFIG and other_installations.keys() == hosts.keys():
         raise NotOurs(
             f"{cluster.name} is not adopted yet; nothing was changed",
-            "run `adopt` to take it over",
+            f"run `adopt` to take it over. If members are down, first {advise_attached_repair(cluster)}",
             other_installations,
         )
     adopt = "`adopt`" if cluster.paths.config == Layout.ADOPTED_CONFIG else look_command(cluster)

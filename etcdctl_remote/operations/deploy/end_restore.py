@@ -40,7 +40,7 @@ def ended_by(installation: Installation, state: ClusterState, start: Plan) -> Pl
     note = installation.unfinished(state)
     if note is None:
         return start
-    began = replace(note, undone=0)
+    began = note.without_undo()
     swapped = installation.moved_aside(note, state)
     in_use = {host.marker.cluster_id for host in (state.serving or state.hosts).values() if host.marker}
     with_old_data = {note.undone, *(old.cluster_id for old in swapped.values())}
