@@ -32,7 +32,7 @@ def candidate(scope: PatroniScope, record: PauseRecord) -> Promotion:
             doubt=f"{absent} did not report to etcd (Patroni reads new endpoints only when it starts)",
             awaits_member=True,
         )
-    if scope.primaries[1:]:
+    if len(scope.primaries) > 1:
         return Promotion(doubt=f"{listed(scope.primaries)} all run as primaries")
     if not record.members:
         return Promotion(doubt="the restored data lists no members, so the primary may be absent")
@@ -103,7 +103,7 @@ def describe(scope: PatroniScope, record: PauseRecord) -> str:
             f"ends the pause; or `patronictl failover --candidate {name}`, then `patronictl resume`"
         )
     advice = [f"{choice.doubt}, so no member is promoted", _last_known(scope, record)]
-    if scope.primaries[1:]:
+    if len(scope.primaries) > 1:
         advice.append("Each of them takes writes: first stop PostgreSQL on all but one")
     if choice.awaits_member:
         advice.append(
@@ -118,7 +118,7 @@ def describe(scope: PatroniScope, record: PauseRecord) -> str:
 
 
 def _last_known(scope: PatroniScope, record: PauseRecord) -> str:
-    """The record may come from an old backup. Its primary must not be recommended after a later promotion."""
+    """Name the recorded primary, unless a later promotion shows that the record is from an old backup."""
     if not record.primary:
         return "The data in etcd does not name the last primary: see Patroni's logs"
     name = untrusted.key(record.primary)

@@ -28,7 +28,7 @@ class OldKeys:
     """What a database holds. Without a `revision` it could not be read."""
 
     revision: int | None = None
-    """Of its last write."""
+    """The revision of the last write."""
     count: int = 0
     leased: frozenset[bytes] = frozenset()
     scopes: Scopes = field(default_factory=dict)
@@ -36,19 +36,21 @@ class OldKeys:
 
     def notes(self, *, with_patroni: bool) -> Iterator[str]:
         """Count the keys with a lease that come back."""
-        back = sorted(key for key in self.leased if with_patroni or patroni.prefix_of(key) not in self.scopes)
+        returning = sorted(
+            key for key in self.leased if with_patroni or patroni.prefix_of(key) not in self.scopes
+        )
         if self.revision is None:
             yield "keys with a lease (locks, leaders) were not counted, nor Patroni's: the data cannot be read"
-        elif back:
-            names = " ".join(map(untrusted.key, back[:NAMED])) + (" …" if back[NAMED:] else "")
+        elif returning:
+            names = " ".join(map(untrusted.key, returning[:NAMED])) + (" …" if len(returning) > NAMED else "")
             yield (
-                f"{counted(len(back), 'key')} with a lease (locks, leaders) will come back, with the owners of that "
+                f"{counted(len(returning), 'key')} with a lease (locks, leaders) will come back, with the owners of that "
                 f"time, until each lease expires: {names}"
             )
         else:
             yield Fact("no key with a lease (a lock, a leader) comes back")
-        if left := len(self.leased) - len(back):
-            yield Fact(f"left out as Patroni's: {counted(left, 'key')} with a lease")
+        if left_out := len(self.leased) - len(returning):
+            yield Fact(f"left out as Patroni's: {counted(left_out, 'key')} with a lease")
 
 
 def in_file(path: Path) -> OldKeys:
@@ -88,13 +90,13 @@ def _read_scopes(revisions: Revisions, prefixes: set[bytes]) -> Scopes:
 
 
 def newest(session: Session, directories: Mapping[str, Sequence[str]]) -> OldKeys:
-    """Read the database files of one cluster's members. Only Patroni's keys are worth a download from each."""
-    found = OldKeys()
+    """Return the newest of the members' databases. If Patroni has no keys, the first readable one is enough."""
+    latest = OldKeys()
     for node, places in sorted(directories.items()):
-        found = max(on_host(session, node, *places), found, key=lambda each: each.revision or 0)
-        if found.revision is not None and not found.scopes:
+        latest = max(on_host(session, node, *places), latest, key=lambda database: database.revision or 0)
+        if latest.revision is not None and not latest.scopes:
             break
-    return found
+    return latest
 
 
 def on_host(session: Session, node: str, *directories: str) -> OldKeys:

@@ -78,7 +78,7 @@ class PlannedOutage:
     """Also true after a write that got no answer."""
     _due: bool = False
     _scopes: Scopes | None = None
-    """None if they could not be read for the plan. `adopt` has no certificates yet at that time."""
+    """None if Patroni's keys could not be read for the plan, as in `adopt`, which has no certificates yet."""
 
     def forecast(self, plan: Plan) -> Plan:
         """Decide whether the plan needs a pause, and return it with the notes that say so."""
@@ -117,7 +117,7 @@ class PlannedOutage:
             )
 
     def _pause(self) -> str:
-        """Return what was still missing at the deadline."""
+        """Pause Patroni, and return which confirmations were still missing at the deadline."""
         if self._scopes == {}:
             return ""
         scopes = ask(self.session, partial(patroni.read, among=self._scopes), again=False)

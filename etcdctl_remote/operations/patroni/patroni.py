@@ -56,13 +56,14 @@ def ask(session: Session, question: Callable[[MemberApi], Answer], *, again: boo
                 errors[node] = in_full(node, error)
         return []
 
-    if found := look_again(first_answer, lambda found: again and errors and not found, SHORT_SETTLE):
-        return found[0]
+    answers = look_again(first_answer, lambda answers: again and errors and not answers, SHORT_SETTLE)
+    if answers:
+        return answers[0]
     raise Failed("etcd's keys cannot be read to look for Patroni", "see `health`", errors)
 
 
 def in_cluster(session: Session, among: Iterable[bytes] | None = None) -> scopes.Scopes:
-    """Read Patroni's present keys, declared or not. If they cannot be read, say so: that holds up no repair."""
+    """Read Patroni's present keys, even if `clients` lacks it. A failure is only reported, so that a repair goes on."""
     try:
         return ask(session, lambda etcd: scopes.read(etcd, among))
     except Failed as problem:
@@ -78,19 +79,19 @@ def serving(session: Session) -> list[str]:
 
 def warnings(session: Session, etcd: Version, *, auth: bool) -> Plan:
     """Compare each host's Patroni with an etcd version. A pair that cannot work needs the cluster's name."""
-    todo = Plan("")
+    plan = Plan("")
     debians = session.cluster.release.distribution
     for name, patroni in versions(session).items():
         if patroni is None:
-            todo = todo.with_notes(
+            plan = plan.with_notes(
                 [f"{name}: Patroni's version could not be read, so it was not compared with etcd's"]
             )
             continue
         prefix = f"{name}: Patroni {patroni}"
         fatal = failures(patroni, etcd, debians=debians) if auth else ()
-        todo = todo.with_dangers(Coded("locks-out", f"{prefix} {why}") for why in fatal)
-        todo = todo.with_notes(f"{prefix} {why}" for why in weaknesses(patroni, auth=auth))
-    return todo
+        plan = plan.with_dangers(Coded("locks-out", f"{prefix} {why}") for why in fatal)
+        plan = plan.with_notes(f"{prefix} {why}" for why in weaknesses(patroni, auth=auth))
+    return plan
 
 
 def stale_tokens(session: Session) -> Plan:
@@ -102,10 +103,10 @@ def stale_tokens(session: Session) -> Plan:
     )
 
 
-def restart_notes(session: Session, todo: Plan) -> Iterator[str]:
+def restart_notes(session: Session, plan: Plan) -> Iterator[str]:
     """Warn before etcd 3.4 restarts: while it stops, it answers with an error that Patroni does not retry."""
     declared = any(client.kind == "patroni" for client in session.cluster.clients)
-    restarts = any(intent and intent.act is Act.RESTART for intent in map(disturbance, todo.steps))
+    restarts = any(intent and intent.act is Act.RESTART for intent in map(disturbance, plan.steps))
     running = [host.endpoint.version for host in session.contact.listening.values() if host.endpoint]
     if declared and restarts and any(version.startswith("3.4.") for version in running):
         yield PAUSE_FOR_3_4
@@ -119,12 +120,12 @@ def versions(session: Session) -> dict[str, Version | None]:
     command = Command(scripts.load("clients/patroni"), about="read Patroni's version", writes=False)
 
     def read(host: Host) -> Version | None:
-        found = re.search(r"patroni ([0-9]{1,4}\.[0-9]{1,4}\.[0-9]{1,4})", host.run(command).text)
-        return Version.parse(found[1]) if found else None
+        match = re.search(r"patroni ([0-9]{1,4}\.[0-9]{1,4}\.[0-9]{1,4})", host.run(command).text)
+        return Version.parse(match[1]) if match else None
 
     fleet = session.client_hosts()[0] if names else session.fleet
-    said = fleet.spread({name: host for name, host in fleet.hosts.items() if name in names}, read)
-    return {name: found if isinstance(found, Version) else None for name, found in said.items()}
+    answers = fleet.spread({name: host for name, host in fleet.hosts.items() if name in names}, read)
+    return {name: answer if isinstance(answer, Version) else None for name, answer in answers.items()}
 
 
 def failures(patroni: Version, etcd: Version, *, debians: bool = False) -> Iterator[str]:
@@ -132,9 +133,9 @@ def failures(patroni: Version, etcd: Version, *, debians: bool = False) -> Itera
     update = "update Patroni to 3.3.9, 4.0.8, 4.1.1 or a later patch first"
     if etcd in _NEEDS_LOGIN:
         yield f"cannot list the members of etcd {etcd}, which allows that only to root: choose a later etcd patch"
-    elif _has(etcd, _NEEDS_LOGIN) and not _has(patroni, _LOGS_IN):
+    elif _includes_change(etcd, _NEEDS_LOGIN) and not _includes_change(patroni, _LOGS_IN):
         yield f"does not log in for all requests, as etcd {etcd} demands, and will demote its primary (#3573): {update}"
-    elif etcd >= Version(3, 5 if debians else 6, 0) and not _has(patroni, _LOGS_IN):
+    elif etcd >= Version(3, 5 if debians else 6, 0) and not _includes_change(patroni, _LOGS_IN):
         yield f"does not understand when this etcd {etcd} asks for a login, and will demote its primary (#3525): {update}"
 
 
@@ -142,13 +143,15 @@ def weaknesses(patroni: Version, *, auth: bool) -> Iterator[str]:
     """Say what may go wrong with this version, whatever etcd's is."""
     if auth and patroni < _RENEWS_TOKEN:
         yield _STAYS_DENIED
-    if not _has(patroni, _KEEPS_LEASE):
+    if not _includes_change(patroni, _KEEPS_LEASE):
         yield (
             "may demote its primary if etcd loses its leader during a lease renewal (#3407); "
             "3.3.10, 4.0.9 and 4.1.3 fix that"
         )
 
 
-def _has(version: Version, first: Sequence[Version]) -> bool:
+def _includes_change(version: Version, first_patches: Sequence[Version]) -> bool:
     """Whether a version has a change, given the first patch with it in each minor version."""
-    return version >= next((each for each in first if each.line == version.line), first[-1])
+    return version >= next(
+        (patch for patch in first_patches if patch.line == version.line), first_patches[-1]
+    )

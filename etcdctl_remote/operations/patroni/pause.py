@@ -50,13 +50,14 @@ class Pause:
         """List the changes to the snapshot. It is read again: the plan may have seen only a host's database file."""
         old = old_keys.in_file(snapshot)
         known = self.old if old.revision is None else old
-        for scope, record in replace(self, old=known, today=self.read_again() or self.today)._kept():
+        current = replace(self, old=known, today=self.read_again() or self.today)
+        for scope, record in current._kept():
             refuse_full(self.folder, 2 * snapshot.stat().st_size)
             values = {name: scope.value(name) for name in LASTING if name in scope.keys}
             if record:
                 values[CONFIG] = config_key(scope, paused=True).value
                 yield from (request("put", key, value) for key, value in record.as_keys(scope.prefix).items())
-            # Not as ranges: etcdctl 3.6 waits two seconds before it deletes one.
+            # Keys are deleted by prefix or name, because etcdctl 3.6 waits two seconds before it deletes a range.
             keys = selection(scope.prefix)
             yield from (request("del --prefix", prefix) for prefix in keys.prefixes)
             yield from (request("del", key) for key in keys.keys)
@@ -67,22 +68,23 @@ class Pause:
         yield from self.old.notes(with_patroni=False)
         for scope, record in self._kept():
             kept = scope is self.today.get(scope.prefix)
-            said = f"{scope} {'keeps its present' if kept else 'gets the restored'} configuration, and no old leader key"
+            note = f"{scope} {'keeps its present' if kept else 'gets the restored'} configuration, and no old leader key"
             if record:
                 yield (
-                    f"{said}. It is paused until its primary has taken that key again; a primary that has demoted "
+                    f"{note}. It is paused until its primary has taken that key again; a primary that has demoted "
                     "itself is promoted again, so Patroni must run on the last primary's host. If this run ends before "
                     "that, run `start`"
                 )
+            elif scope.paused:
+                yield f"{note}. It stays paused, until you run `patronictl resume`"
             else:
-                yield f"{said}. It stays paused, until you run `patronictl resume`" if scope.paused else said
+                yield note
 
     def _kept(self) -> Iterator[tuple[PatroniScope, PauseRecord | None]]:
         """Yield the keys of each scope in the new data, and the record of its pause; None if it is not to be paused."""
         for prefix in sorted({*self.old.scopes, *self.today}):
-            old, today = (
-                each.get(prefix, PatroniScope(prefix, {})) for each in (self.old.scopes, self.today)
-            )
+            old = self.old.scopes.get(prefix, PatroniScope(prefix, {}))
+            today = self.today.get(prefix, PatroniScope(prefix, {}))
             # An old `sync` calls a replica synchronous that may lag by now.
             restored = PatroniScope(prefix, {name: key for name, key in old.keys.items() if name != SYNC})
             scope = today if today.configured else restored
@@ -94,9 +96,10 @@ class Pause:
 def changed_leaders(old: OldKeys, later: OldKeys) -> Iterator[str]:
     """Name the scopes whose old leader key would depose a member that has led since."""
     for prefix in sorted(old.scopes.keys() & later.scopes.keys()):
-        was, since = (untrusted.key(each.scopes[prefix].value(LEADER)) for each in (old, later))
-        if was and since and was != since:
-            yield f"{old.scopes[prefix]} would promote {was}, although {since} has been the primary since"
+        old_leader = untrusted.key(old.scopes[prefix].value(LEADER))
+        new_leader = untrusted.key(later.scopes[prefix].value(LEADER))
+        if old_leader and new_leader and old_leader != new_leader:
+            yield f"{old.scopes[prefix]} would promote {old_leader}, although {new_leader} has been the primary since"
 
 
 def stale_leaders(old: OldKeys) -> Iterator[str]:

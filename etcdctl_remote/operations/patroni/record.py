@@ -13,7 +13,7 @@ from ...observed.data import keys
 from ...observed.data.keys import KeyValue, Selection
 
 OUR_PAUSE = "on"
-"""Patroni reads it as true. `patronictl` writes `true`, so an operator's pause is never taken for ours."""
+"""Our value of `pause`, which Patroni reads as true. `patronictl` writes `true`, so an operator's pause differs."""
 RECORD = PAUSE_RECORD.encode()
 """Followed by a scope's prefix, the key that lists its members until the pause has ended."""
 _PRIMARY = RECORD + b"-primary"
@@ -27,7 +27,7 @@ class PauseRecord:
     members: Collection[bytes]
     primary: bytes = b""
     timeline: int = 0
-    """On which the `primary` led. Every promotion begins a higher one."""
+    """The timeline on which `primary` led. Every promotion begins a higher one."""
 
     @classmethod
     def of(cls, *scopes: PatroniScope) -> PauseRecord:
@@ -48,12 +48,12 @@ class PauseRecord:
 
 
 def paused_by_us(scope: PatroniScope) -> bool:
-    """Whether a task has paused it."""
+    """Whether a task has paused the scope, and not the operator."""
     return scope.config.get("pause") == OUR_PAUSE
 
 
 def config_key(scope: PatroniScope, *, paused: bool) -> KeyValue:
-    """Return its configuration with or without our pause, for a compare-and-swap."""
+    """Return the scope's configuration with or without our pause, for a compare-and-swap."""
     config = {name: value for name, value in scope.config.items() if name != "pause"}
     if paused:
         config["pause"] = OUR_PAUSE

@@ -53,13 +53,13 @@ Records = Mapping[bytes, PauseRecord]
 def resume(session: Session) -> Plan:
     """Wait for each paused scope, and resume it. Return notes on those that stay paused; Failed if none can be read."""
     records, paused = ask(session, _read)
-    left = _end_pauses(session, records, paused)
-    _forget(session, records.keys() - left.keys())
+    remaining = _end_pauses(session, records, paused)
+    _forget(session, records.keys() - remaining.keys())
     notes = tuple(
         Coded("patroni-paused", f"{scope} is STILL PAUSED: {describe(scope, records[prefix])}")
-        for prefix, scope in left.items()
+        for prefix, scope in remaining.items()
     )
-    return Plan("", notes=notes, left_out=tuple(map(untrusted.key, left)), incomplete=bool(left))
+    return Plan("", notes=notes, left_out=tuple(map(untrusted.key, remaining)), incomplete=bool(remaining))
 
 
 def with_resume_notes(session: Session, plan: Plan) -> Plan:
@@ -89,8 +89,8 @@ def resume_led(session: Session) -> None:
     with suppress(Failed):
         records, paused = ask(session, _read, again=False)
         led = {prefix: scope for prefix, scope in paused.items() if scope.led}
-        left = _end_pauses(session, records, led)
-        _forget(session, led.keys() - left.keys())
+        remaining = _end_pauses(session, records, led)
+        _forget(session, led.keys() - remaining.keys())
 
 
 def still_paused(session: Session) -> Iterator[Coded]:
@@ -120,7 +120,7 @@ def _forget(session: Session, prefixes: Iterable[bytes]) -> None:
 
 
 def _end_pauses(session: Session, records: Records, paused: Scopes) -> Scopes:
-    """Return the scopes that are still paused at the deadline."""
+    """Resume each scope once its primary leads. Return the scopes that are still paused at the deadline."""
     if not paused:
         return {}
     try:
@@ -136,7 +136,7 @@ def _wait(session: Session, records: Records, paused: Scopes) -> Scopes:
     leases = LeaderLeases()
 
     def advance(etcd: MemberApi) -> Scopes:
-        left = {}
+        remaining = {}
         for prefix, scope in _paused(etcd, paused).items():
             if (
                 scope.led
@@ -149,8 +149,8 @@ def _wait(session: Session, records: Records, paused: Scopes) -> Scopes:
                 continue
             if request := failover_request(scope, records[prefix], time.monotonic() - began):
                 write_unchanged(etcd, [request])
-            left[prefix] = scope
-        return left
+            remaining[prefix] = scope
+        return remaining
 
     while True:
         with suppress(Failed):

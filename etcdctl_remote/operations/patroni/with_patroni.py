@@ -31,7 +31,7 @@ def with_patroni(operation: Operation, *, revives: bool) -> Operation:
         announcing = replace(consent, extend=lambda plan: consent.extend(outage.forecast(plan)))
         pausing = before_each_stage(session, outage.before_stage)
         try:
-            todo = operation(pausing, announcing).with_notes(outage.notes)
+            result = operation(pausing, announcing).with_notes(outage.notes)
         except Problem as problem:
             # A majority may serve, and PostgreSQL must not wait for the repair of one member or client.
             if outage.may_have_paused or (revives and isinstance(problem, Failed)):
@@ -42,17 +42,17 @@ def with_patroni(operation: Operation, *, revives: bool) -> Operation:
             if outage.may_have_paused:
                 session.ui.warn(MAY_BE_PAUSED)
             raise
-        expected = outage.may_have_paused or any(isinstance(step, EditSnapshot) for step in todo.steps)
+        expected = outage.may_have_paused or any(isinstance(step, EditSnapshot) for step in result.steps)
         if expected or revives:
-            return todo.then(_resume(session, expected=expected))
+            return result.then(_resume(session, expected=expected))
         resume_led(session)
-        return todo
+        return result
 
     return run
 
 
 def _resume(session: Session, *, expected: bool) -> Plan:
-    """Keys that cannot be read fail the task only if a pause is `expected`."""
+    """End our pauses. Keys that cannot be read fail the task only if a pause is `expected`."""
     try:
         return resume(session)
     except Failed as problem:
