@@ -14,7 +14,7 @@ from .our_pause import has_our_pause
 SECONDS = 8.0
 """How long the end of a task waits for a host that hangs."""
 PAUSE_SECONDS = 1.0
-"""The question for Patroni has had the whole task's time already."""
+"""How long the end of a task waits for `has_our_pause`, which has run since the task began."""
 
 
 @contextmanager
@@ -26,7 +26,7 @@ def reporting_unfinished(session: Session) -> Iterator[None]:
         return
     paused = started(has_our_pause, session)
 
-    def look(*, failed_half_way: bool) -> None:
+    def report_changes(*, failed_half_way: bool) -> None:
         if failed_half_way or _saw_traces(session) or result_within(PAUSE_SECONDS, paused):
             report(_unfinished_in_time(session))
         else:
@@ -35,14 +35,14 @@ def reporting_unfinished(session: Session) -> Iterator[None]:
     try:
         yield
     except Problem:
-        look(failed_half_way=session.journal is not None)
+        report_changes(failed_half_way=session.journal is not None)
         raise
-    look(failed_half_way=False)
+    report_changes(failed_half_way=False)
 
 
 def _saw_traces(session: Session) -> bool:
-    held = session.certs.readable()
-    if session.found_unfinished or (held and held.rotation):
+    generation = session.certs.readable()
+    if session.found_unfinished or (generation and generation.rotation):
         return True
     if not session.contact.listening:
         return False
@@ -52,7 +52,7 @@ def _saw_traces(session: Session) -> bool:
 
 
 def _unfinished_in_time(session: Session) -> list[Coded]:
-    """If a host hangs, judge by what the task has last seen. The task's own result matters more than this list."""
+    """List the unfinished changes, and never fail. If a host hangs, the task's last observation counts."""
     from .changes import unfinished_changes  # noqa: PLC0415 (slow to load)
     from .traces import trace_paths  # noqa: PLC0415
 

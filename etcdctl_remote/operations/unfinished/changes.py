@@ -24,7 +24,7 @@ from .in_store import ca_replacement
 
 
 def unfinished_changes(session: Session, state: ClusterState) -> list[Coded]:
-    """List them, the most urgent first. `state` needs `trace_paths` observed."""
+    """List the unfinished changes, the most urgent first. `state` needs `trace_paths` observed."""
     return [
         *_restore(session, state),
         *(still_paused(session) if state.has_quorum and not state.denied else ()),
@@ -48,11 +48,11 @@ def _restore(session: Session, state: ClusterState) -> Iterator[Coded]:
 
 def _adoption(state: ClusterState) -> Iterator[Coded]:
     if adoption := describe_adoption(state.hosts):
-        yield Coded("adoption-unfinished", f"{adoption}: {_when(state)}{CONTINUE}")
+        yield Coded("adoption-unfinished", f"{adoption}: {_precondition(state)}{CONTINUE}")
 
 
 def _member_changes(session: Session, state: ClusterState) -> Iterator[Coded]:
-    """A removal and a replacement leave a note. An addition leaves a learner."""
+    """List the open member changes. A removal and a replacement leave a note, and an addition leaves a learner."""
     cluster = session.cluster
     noted = pending_change.advice(cluster, state)
     yield from noted.values()
@@ -71,12 +71,14 @@ def _version_change(session: Session, state: ClusterState) -> Iterator[Coded]:
     if downgrades := list(downgrade_notes(state)):
         yield from coded("downgrade-unfinished", downgrades)
     elif len(set(versions.values())) > 1:
-        seen = ", ".join(f"{version} on {node}" for node, version in sorted(versions.items()))
+        by_node = ", ".join(f"{version} on {node}" for node, version in sorted(versions.items()))
         advice = advise_one_version(versions.values(), cluster.version)
-        yield Coded("mixed-versions", f"a change of etcd's version ({seen}): {_when(state)}{advice}")
+        yield Coded(
+            "mixed-versions", f"a change of etcd's version ({by_node}): {_precondition(state)}{advice}"
+        )
 
 
-def _when(state: ClusterState) -> str:
-    """A rolling change cannot continue before the repair of a member."""
+def _precondition(state: ClusterState) -> str:
+    """Return the words that postpone advice, if a member must be repaired before a rolling change can continue."""
     healthy = not state.unreachable and state.serving.keys() == state.hosts.keys()
     return "" if healthy else "once all members are healthy again, "

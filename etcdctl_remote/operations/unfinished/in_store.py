@@ -14,15 +14,15 @@ from ...values.codes import Coded, coded
 from ..session.user_interface import UserInterface
 
 
-def ca_replacement(held: Generation | None) -> Iterator[Coded]:
-    if held and held.rotation and held.rotation.state is State.NEW_LEAVES:
+def ca_replacement(generation: Generation | None) -> Iterator[Coded]:
+    if generation and generation.rotation and generation.rotation.state is State.NEW_LEAVES:
         yield Coded(
             "ca-replacement-unfinished",
             f"a CA is being replaced ({title(State.NEW_LEAVES)}), and the old CA is still trusted. When every "
             "client has a certificate from the new CA, run `rotate-certs --ca`",
         )
     else:
-        yield from coded("ca-replacement-unfinished", waits(held))
+        yield from coded("ca-replacement-unfinished", waits(generation))
 
 
 def report_from_store(cluster: ClusterSpec, ui: UserInterface) -> None:
