@@ -25,22 +25,22 @@ Files = Mapping[str, bytes]
 _NAMES = {CAS: BUNDLES, NODES: tuple(f"{kind.stem}.crt" for kind in Kind), REVOCATIONS: crl.FILES.values()}
 
 
-def directory(held: Generation, node: str) -> str:
+def directory(stored: Generation, node: str) -> str:
     """Name the directory in which a node gets these certificates; empty if it lacks one."""
     with suppress(Refused):
-        return generation(held.node_files(node))
+        return generation(stored.node_files(node))
     return ""
 
 
-def own_directories(store: Store, held: Generation, node: str) -> Iterator[str]:
+def own_directories(store: Store, stored: Generation, node: str) -> Iterator[str]:
     """Name the directories that this store has made for a node, the likeliest first."""
-    yield directory(held, node)
+    yield directory(stored, node)
     with suppress(UsageError):
-        for _, each in reading.with_leaves(store.root, store.keys.open):
-            secrets = (*each.shared.items(), *each.former_shared)
-            for count in range(len(each.shared) + 1):  # they belong to no generation
-                for some in combinations(secrets, count):
-                    yield directory(replace(each, shared=dict(some)), node)
+        for _, earlier in reading.with_leaves(store.root, store.keys.open):
+            secrets = (*earlier.shared.items(), *earlier.former_shared)
+            for count in range(len(earlier.shared) + 1):  # a generation does not record its secrets
+                for subset in combinations(secrets, count):
+                    yield directory(replace(earlier, shared=dict(subset)), node)
 
 
 def public_files(cluster: ClusterSpec, host: Host) -> Files:
@@ -51,41 +51,41 @@ def public_files(cluster: ClusterSpec, host: Host) -> Files:
     return {name: untrusted.decoded(content) or b"" for name, _, content in lines}
 
 
-def newer_parts(held: Generation, node: str, files: Files) -> set[str]:
+def newer_parts(stored: Generation, node: str, files: Files) -> set[str]:
     """Name the parts that differ, for files that this store has not made; none if they are only older."""
-    pairs = list(_leaves(held, node, files))
+    pairs = list(_leaves(stored, node, files))
     newer = any(theirs.not_before > ours.not_before for ours, theirs in pairs)
     older = any(theirs.not_before < ours.not_before for ours, theirs in pairs)
-    if not (pairs and directory(held, node)) or (older and not newer):
-        return {REVOCATIONS} if lost_revocations(held, files) else set()
-    own = held.node_files(node)
+    if not (pairs and directory(stored, node)) or (older and not newer):
+        return {REVOCATIONS} if lost_revocations(stored, files) else set()
+    own = stored.node_files(node)
     differ = {
         part for part, names in _NAMES.items() if any(own.get(name) != files.get(name) for name in names)
     }
     return differ or {SECRETS}
 
 
-def proves_renewal(held: Generation, node: str, files: Files) -> bool:
+def proves_renewal(stored: Generation, node: str, files: Files) -> bool:
     """Whether our CA has signed a later certificate for this node. A host cannot make that up."""
     return any(
         theirs.not_before > ours.not_before
         and (theirs.subject, theirs.names) == (ours.subject, ours.names)
-        and theirs.trusted_by(held.ca_bundle + held.peer_ca_bundle)
-        for ours, theirs in _leaves(held, node, files)
+        and theirs.trusted_by(stored.ca_bundle + stored.peer_ca_bundle)
+        for ours, theirs in _leaves(stored, node, files)
     )
 
 
-def lost_revocations(held: Generation, files: Files) -> set[str]:
+def lost_revocations(stored: Generation, files: Files) -> set[str]:
     """Return the serials that the host rejects, and would accept with this store."""
     lost: set[str] = set()
     for port, name in crl.FILES.items():
         with suppress(KeyError, ValueError):
-            lost |= held.revocations.forgotten(port, crl.serials(files[name]))
+            lost |= stored.revocations.forgotten(port, crl.serials(files[name]))
     return lost
 
 
-def _leaves(held: Generation, node: str, files: Files) -> Iterator[tuple[Leaf, Leaf]]:
+def _leaves(stored: Generation, node: str, files: Files) -> Iterator[tuple[Leaf, Leaf]]:
     """Pair the store's certificates of a node with those on its host."""
     for kind in Kind:
         with suppress(KeyError, ValueError):
-            yield held.leaves[node, kind], read_leaf(files[f"{kind.stem}.crt"])
+            yield stored.leaves[node, kind], read_leaf(files[f"{kind.stem}.crt"])

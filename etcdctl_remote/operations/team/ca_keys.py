@@ -23,12 +23,12 @@ NOT_LOCKED_OUT = Coded(
 )
 
 
-def trusted(held: Generation) -> list[Authority]:
+def trusted(generation: Generation) -> list[Authority]:
     """List the CAs that hosts trust with these certificates."""
-    authorities = [*held.authorities.distinct.values()]
-    if held.rotation:
-        authorities += held.rotation.other.distinct.values()
-    return [ca for ca in authorities if ca.trust in held.ca_bundle + held.peer_ca_bundle]
+    authorities = [*generation.authorities.distinct.values()]
+    if generation.rotation:
+        authorities += generation.rotation.other.distinct.values()
+    return [ca for ca in authorities if ca.trust in generation.ca_bundle + generation.peer_ca_bundle]
 
 
 def hashes(authorities: Iterable[Authority]) -> tuple[str, ...]:
@@ -36,16 +36,16 @@ def hashes(authorities: Iterable[Authority]) -> tuple[str, ...]:
     return tuple(sorted({history.digest([ca.trust]) for ca in authorities}))
 
 
-def has_new_key(session: Session, duties: Duties, held: Generation, record: Record) -> bool:
-    """Whether the store has the key of a CA that no host trusts yet. On blank hosts: that no cluster has used."""
+def has_new_key(session: Session, duties: Duties, generation: Generation, record: Record) -> bool:
+    """Whether the store has the key of a CA that no host trusts yet. On blank hosts, a CA used before is not new."""
     fleet = session.fleet
     answers = fleet.spread(fleet.hosts, lambda host: by_certificates.public_files(session.cluster, host))
-    hosts = answered(answers, "read certificates")[0].values()
-    bundles = b"".join(files.get(name, b"") for files in hosts for name in BUNDLES)
-    used_before = record.shared or (held.formed and not duties.adopts)
+    files_by_host, _ = answered(answers, "read certificates")
+    bundles = b"".join(files.get(name, b"") for files in files_by_host.values() for name in BUNDLES)
+    used_before = record.shared or (generation.formed and not duties.adopts)
     if used_before and not bundles:
         return False
-    return any(ca.key is not None and ca.trust not in bundles for ca in trusted(held))
+    return any(ca.key is not None and ca.trust not in bundles for ca in trusted(generation))
 
 
 def unshared_refusal(duties: Duties, reason: str) -> Refused:
@@ -59,16 +59,16 @@ def unshared_refusal(duties: Duties, reason: str) -> Refused:
     )
 
 
-def trusts_exposed_ca(held: Generation, record: Record) -> bool:
+def trusts_exposed_ca(generation: Generation, record: Record) -> bool:
     """Whether members trust a CA that a removed recipient of the shared store has."""
-    return not set(record.exposed).isdisjoint(hashes(trusted(held)))
+    return not set(record.exposed).isdisjoint(hashes(trusted(generation)))
 
 
 def pending_lockout(session: Session) -> list[Coded]:
     """Report a removed recipient who still has access. An outdated store does not show which CAs are trusted."""
-    held = session.certs.readable()
+    generation = session.certs.readable()
     record = session.records.last
-    if held and record and not session.access.behind and trusts_exposed_ca(held, record):
+    if generation and record and not session.access.behind and trusts_exposed_ca(generation, record):
         return [NOT_LOCKED_OUT]
     return []
 

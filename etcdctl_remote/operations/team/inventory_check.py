@@ -49,11 +49,12 @@ class Revert:
 
     @property
     def changes_access(self) -> bool:
-        """Whether it takes away TLS, auth or some access, or lets in again whom the other folder has removed."""
+        """Whether the revert takes away TLS, auth or some access, or gives access back to someone who was removed."""
         section = self.key.partition(".")[0]
         order = get_args(ClientTls)
         if section == "tls":
-            return self.applied in order[order.index(self.ours) + 1 :]
+            stricter = order[order.index(self.ours) + 1 :]
+            return self.applied in stricter
         if section == "clients":
             return not self.applied or not set(self.applied.split()) <= set(self.ours.split())
         return (self.key, self.applied) == ("auth", "true") or self.key.startswith(RECIPIENT)
@@ -75,45 +76,52 @@ def unseen(session: Session) -> list[Revert]:
     """List all keys in which this inventory differs from a change that it never saw, or names a removed recipient."""
     ours = summary(session.cluster)
     last = session.records.last
-    found = [
+    reverts = [
         Revert(key, ours.get(key, ""), entry.value, entry.by)
         for key, entry in sorted(last.inventory.items() if last else ())
         if entry.by and entry.value != ours.get(key, "") and (key in ours or not key.startswith("tls."))
     ]
-    seen = set[str]()
-    for past in session.past() if found else ():
-        seen |= {past["run"], *map(str, past.get("runs") or ())}
+    if not reverts:
+        return []
+    known_runs = set[str]()
+    for past in session.past():
+        known_runs |= {past["run"], *map(str, past.get("runs") or ())}
     return [
-        each for each in found if each.by.run not in seen or (each.key.startswith(RECIPIENT) and each.ours)
+        revert
+        for revert in reverts
+        if revert.by.run not in known_runs or (revert.key.startswith(RECIPIENT) and revert.ours)
     ]
 
 
-def reverted(duties: Duties, found: Sequence[Revert]) -> list[Revert]:
+def reverted(duties: Duties, reverts: Sequence[Revert]) -> list[Revert]:
     """Keep what this task would revert. New CAs or endpoints never reach a client that the inventory lacks."""
 
-    def misses_client(each: Revert) -> bool:
-        delivers = duties.clients is not None and each.key.startswith("clients.")
-        return delivers and (not each.applied or (duties.writes_units and not each.ours))
+    def misses_client(revert: Revert) -> bool:
+        delivers = duties.clients is not None and revert.key.startswith("clients.")
+        return delivers and (not revert.applied or (duties.writes_units and not revert.ours))
 
-    return [each for each in found if applies(duties, each.key) or misses_client(each)]
+    return [revert for revert in reverts if applies(duties, revert.key) or misses_client(revert)]
 
 
 def warnings(session: Session, duties: Duties, reverts: Sequence[Revert]) -> Plan:
-    """Return them for the plan. A task that needs the cluster's name anyway also needs `--outdated` to change access."""
-    severe = [each for each in reverts if each.changes_access]
+    """Return the reverts as notes and dangers of a plan.
+
+    A task that always needs the cluster's name is refused without `--outdated`, if a revert changes access.
+    """
+    severe = [revert for revert in reverts if revert.changes_access]
     if severe and duties.outdated is False:
-        said = f"{session.cluster.source.name} is an old copy: {'; '.join(map(str, severe))}"
+        message = f"{session.cluster.source.name} is an old copy: {'; '.join(map(str, severe))}"
         fix = f"{FETCH}. To go on with this one, add `--outdated --confirm {session.cluster.name}`"
-        raise unchanged(Refused(Coded("inventory-outdated", said), fix))
-    texts = {each: f"this plan REVERTS another folder's change: {each}" for each in reverts}
-    todo = Plan("").with_notes(text for each, text in texts.items() if each not in severe)
-    todo = todo.with_dangers(coded("inventory-outdated", (texts[each] for each in severe)))
-    return todo.with_notes([f"unless you mean to revert that, {FETCH} first"] if reverts else [])
+        raise unchanged(Refused(Coded("inventory-outdated", message), fix))
+    texts = {revert: f"this plan REVERTS another folder's change: {revert}" for revert in reverts}
+    plan = Plan("").with_notes(text for revert, text in texts.items() if revert not in severe)
+    plan = plan.with_dangers(coded("inventory-outdated", (texts[revert] for revert in severe)))
+    return plan.with_notes([f"unless you mean to revert that, {FETCH} first"] if reverts else [])
 
 
 @contextmanager
 def explaining(session: Session, reverts: Sequence[Revert]) -> Iterator[None]:
-    """Correct the advice of a refusal: it takes the inventory for what the operator wants."""
+    """Correct the advice of a refusal in the block, which assumes that the inventory is up to date."""
     try:
         yield
     except Refused as refusal:
@@ -121,8 +129,9 @@ def explaining(session: Session, reverts: Sequence[Revert]) -> Iterator[None]:
         if upgrade and "other-version" in map(code_of, refusal.hosts.values()):
             fix = f'{FETCH}, or set `version: "{upgrade.applied}"` in this one'
             raise unchanged(Refused(Coded("inventory-outdated", str(upgrade)), fix)) from refusal
-        for each in reverts if refusal.hosts else ():
-            session.ui.warn(f"{each}. Before you follow other advice, {FETCH}")
+        if refusal.hosts:
+            for revert in reverts:
+                session.ui.warn(f"{revert}. Before you follow other advice, {FETCH}")
         raise
 
 
@@ -133,6 +142,9 @@ def _is_upgrade(revert: Revert) -> bool:
 
 
 def matched_runs(ours: Mapping[str, str], applied: Mapping[str, Entry]) -> list[str]:
-    """Name the runs whose values this inventory has, all of them."""
-    runs = [(entry.by.run, entry.value == ours.get(key, "")) for key, entry in applied.items() if entry.by]
-    return sorted({run for run, _ in runs if (run, False) not in runs})
+    """Name the runs of which this inventory has every value."""
+    runs = {entry.by.run for entry in applied.values() if entry.by}
+    differing = {
+        entry.by.run for key, entry in applied.items() if entry.by and entry.value != ours.get(key, "")
+    }
+    return sorted(runs - differing)

@@ -27,23 +27,24 @@ COMES_BACK = {
 
 def dangers(session: Session) -> Plan:
     """Name each part that is behind. Hosts that still have their files also show the CAs and serials."""
-    parts = (said for part, said in COMES_BACK.items() if part in session.access.behind)
-    found = coded("store-outdated", (store_check.describe(session), *parts))
-    return Plan("").with_dangers(found).with_notes(_details(session))
+    parts = (consequence for part, consequence in COMES_BACK.items() if part in session.access.behind)
+    warnings = coded("store-outdated", (store_check.describe(session), *parts))
+    return Plan("").with_dangers(warnings).with_notes(_details(session))
 
 
 def _details(session: Session) -> Iterator[str]:
-    held = require_certificates(session)
+    generation = require_certificates(session)
     fleet = session.fleet
     answers = fleet.spread(fleet.hosts, lambda host: by_certificates.public_files(session.cluster, host))
-    hosts = answered(answers, "read certificates")[0].values()
-    names = {one.leaf.serial: one.name for one in issued(session.certs.store().root)}
-    for serial in sorted(
-        {serial for files in hosts for serial in by_certificates.lost_revocations(held, files)}
-    ):
+    files_by_host, _ = answered(answers, "read certificates")
+    names = {certificate.leaf.serial: certificate.name for certificate in issued(session.certs.store().root)}
+    serials: set[str] = set()
+    for files in files_by_host.values():
+        serials |= by_certificates.lost_revocations(generation, files)
+    for serial in sorted(serials):
         holder = f" of {names[serial]}" if serial in names else ""
         yield f"the revoked certificate{holder} works again, until you run `certs.revoke --serial {serial}`"
-    trusted = b"".join(files.get(name, b"") for files in hosts for name in BUNDLES)
-    for ca in dict.fromkeys(chain.load(held.ca_bundle + held.peer_ca_bundle)):
+    trusted = b"".join(files.get(name, b"") for files in files_by_host.values() for name in BUNDLES)
+    for ca in dict.fromkeys(chain.load(generation.ca_bundle + generation.peer_ca_bundle)):
         if trusted and chain.pem([ca]).strip() not in trusted:
             yield f"the dropped CA {plain_name(ca.subject)!r} is trusted again"

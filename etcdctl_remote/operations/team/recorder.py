@@ -51,13 +51,13 @@ class Recorder:
         self._admitted: tuple[str, ...] = ()
         self._started = False
         self._summary = summary(session.cluster)
-        self._unseen = {each.key for each in inventory_check.unseen(session)}
-        held = session.certs.readable()
+        self._unseen = {revert.key for revert in inventory_check.unseen(session)}
+        generation = session.certs.readable()
         root = session.certs.store().root
-        self._first = history.parts(root, held) if held and duties.installs else {}
-        self._first_held = held
-        self._first_content = content_of(root) if self._shares and held else ""
-        if (state := self._record.store) and state.digests == self._first:
+        self._first_parts = history.parts(root, generation) if generation and duties.installs else {}
+        self._first_generation = generation
+        self._first_content = content_of(root) if self._shares and generation else ""
+        if (state := self._record.store) and state.digests == self._first_parts:
             self._remember(state.stamp)
 
     def guarded(self) -> Session:
@@ -75,7 +75,7 @@ class Recorder:
                 raise unchanged(ca_keys.unshared_refusal(self._duties, self._share_failure))
 
     def before_steps(self) -> None:
-        """Call it once the plan is confirmed, before each part of it."""
+        """Share the store and write the record. This runs before each part of a confirmed plan."""
         self._started = True
         self._update()
         if self._share_failure and not self._duties.unshared:
@@ -83,7 +83,7 @@ class Recorder:
         self._write([name for name, host in self._session.records.hosts.items() if host.directory])
 
     def finish(self) -> None:
-        """Record what the task did last. One that had nothing to do only makes up for what a record lacks."""
+        """Record the task's last changes. A task that had nothing to do only adds what the record lacks."""
         last = self._session.records.last
         before = self._record
         if self._started:
@@ -94,22 +94,25 @@ class Recorder:
             self._write(self._session.fleet.hosts)
         if self._started or last:
             self._journal.saw(inventory_check.matched_runs(self._summary, self._record.inventory))
-        held = self._session.certs.readable()
+        generation = self._session.certs.readable()
         newly_exposed = last is not None and last.exposed != self._record.exposed
-        if newly_exposed and held and ca_keys.trusts_exposed_ca(held, self._record):
+        if newly_exposed and generation and ca_keys.trusts_exposed_ca(generation, self._record):
             self._session.ui.warn(ca_keys.NOT_LOCKED_OUT)
-        for part in (self._unshared(), ca_keys.exposed_by_replacement(self._first_held, held, self._record)):
+        for part in (
+            self._unshared(),
+            ca_keys.exposed_by_replacement(self._first_generation, generation, self._record),
+        ):
             if part.incomplete:
                 self._session.ui.undone.append(part)
 
     def _refuse_unshared_ca(self) -> None:
-        """Ask the hosts once for each set of CAs."""
-        held = self._session.certs.readable()
-        if held is None or is_shared(self._session, self._record):
+        """Refuse to install a new CA whose key is not shared. The hosts are asked once for each set of CAs."""
+        generation = self._session.certs.readable()
+        if generation is None or is_shared(self._session, self._record):
             return
-        authorities = ca_keys.hashes(ca_keys.trusted(held))
+        authorities = ca_keys.hashes(ca_keys.trusted(generation))
         if authorities != self._admitted and ca_keys.has_new_key(
-            self._session, self._duties, held, self._record
+            self._session, self._duties, generation, self._record
         ):
             raise ca_keys.unshared_refusal(self._duties, self._share_failure)
         self._admitted = authorities
@@ -126,7 +129,7 @@ class Recorder:
         return Plan("")
 
     def _follow_own_edits(self) -> None:
-        """`upgrade` and `remove-node` edit the inventory. Other edits during the run were not applied."""
+        """Record what `upgrade` and `remove-node` edit in the inventory. Other edits during the run were not applied."""
         with suppress(UsageError):
             edited = summary(reader.load(self._session.cluster.source))
             keys = {key for key in self._summary.keys() - edited.keys() if key.startswith("nodes.")}
@@ -137,58 +140,60 @@ class Recorder:
     def _update(self, *, again: bool = False) -> None:
         recipients = self._record.recipients
         self._record = replace(self._record, inventory=self._inventory())
-        if self._first_held and recipients - self._record.recipients:
-            self._record = replace(self._record, exposed=ca_keys.hashes(ca_keys.trusted(self._first_held)))
-        if (
-            self._duties.installs
-            and (self._started or self._shares)
-            and (held := self._session.certs.readable())
-        ):
-            state = self._state(held)
-            self._record = replace(self._record, token=token_of(held), store=state)
+        if self._first_generation and recipients - self._record.recipients:
+            self._record = replace(
+                self._record, exposed=ca_keys.hashes(ca_keys.trusted(self._first_generation))
+            )
+        if not (self._duties.installs and (self._started or self._shares)):
+            return
+        if generation := self._session.certs.readable():
+            state = self._state(generation)
+            self._record = replace(self._record, token=token_of(generation), store=state)
             self._record = replace(self._record, shared=self._share(state, again=again))
 
     def _inventory(self) -> Mapping[str, Entry]:
         """Take the keys that this task applies. Another folder's change is reverted only by a confirmed plan."""
-        found = dict(self._record.inventory)
-        for key in {*found, *self._summary}:
+        entries = dict(self._record.inventory)
+        for key in {*entries, *self._summary}:
             value = self._summary.get(key, "")
             applies = inventory_check.applies(self._duties, key)
             taken = (
                 (applies and self._started) if key in self._unseen else (applies or key.startswith(RECIPIENT))
             )
-            if taken and (key not in found or found[key].value != value):
-                found[key] = Entry(value, self._by)
-        return found
+            if taken and (key not in entries or entries[key].value != value):
+                entries[key] = Entry(value, self._by)
+        return entries
 
-    def _state(self, held: Generation) -> StoreState:
+    def _state(self, generation: Generation) -> StoreState:
         root = self._session.certs.store().root
         before = self._record.store
-        parts = history.parts(root, held)
+        parts = history.parts(root, generation)
         if before and before.digests == parts:
             return before
 
         def entry(name: str, value: str) -> Entry:
             if before and before.digests.get(name) == value:
                 return before.parts[name]
-            return Entry(value, self._by if before or self._first.get(name) != value else None)
+            return Entry(value, self._by if before or self._first_parts.get(name) != value else None)
 
-        directories = {node: by_certificates.directory(held, node) for node, _ in held.credentials}
+        directories = {
+            node: by_certificates.directory(generation, node) for node, _ in generation.credentials
+        }
         state = StoreState(
             max(history.read(root).number, before.number if before else 0) + 1,
             {name: entry(name, value) for name, value in parts.items()},
             {node: name for node, name in directories.items() if name},
         )
-        self._remember(Stamp.of(0, self._first), state.stamp)
+        self._remember(Stamp.of(0, self._first_parts), state.stamp)
         return state
 
     def _remember(self, *states: Stamp) -> None:
-        """A CI job may have its store read-only. Such a store cannot change, so its content proves it current."""
+        """Add states to the store's history. A read-only store, as in CI, needs none, because it cannot change."""
         with suppress(Failed):
             history.extend(self._session.certs.store().root, states)
 
     def _share(self, state: StoreState, *, again: bool) -> SharedCopy | None:
-        """A location that fails is tried only once. The warning is for a run that never reaches `finish`."""
+        """Publish the store, unless that has failed before. Warn at once, because the run may never reach `finish`."""
         if self._shares and not self._share_failure:
             try:
                 return publish(self._session, self._record, state.number, again=again)
@@ -199,29 +204,31 @@ class Recorder:
                 )
         return self._record.shared
 
-    def _for(self, name: str) -> Record:
-        """A task that installs nothing, perhaps from an old copy, changes only the author of each host's record."""
+    def _record_for(self, name: str) -> Record:
+        """Return a host's new record. A task that installs nothing may have an old store, and changes only the author."""
         if self._duties.installs:
             return self._record
         host = self._session.records.hosts.get(name)
         return replace(host.record if host and host.record else self._blank, by=self._by)
 
     def _write(self, names: Collection[str]) -> None:
-        """A host with a full disk must not hold up its own repair. It is then judged by its certificates."""
+        """Write the record to these hosts. A failure only warns, so that a full disk does not block its own repair."""
         fleet = self._session.fleet
         link = self._session.cluster.paths.certificates
 
         def write(host: Host) -> Record:
-            text = self._for(host.name).encode()
+            text = self._record_for(host.name).encode()
             values = link, Layout.LAST_CHANGE, str(len(text))
             command = Command(
                 scripts.load("record/write"), values, about="record the change", timeout=SECONDS
             )
             host.run(command, text.encode())
-            return self._for(host.name)
+            return self._record_for(host.name)
 
         due = [
-            name for name in names if name not in self._failed and self._written.get(name) != self._for(name)
+            name
+            for name in names
+            if name not in self._failed and self._written.get(name) != self._record_for(name)
         ]
         written, failed = answered(fleet.spread({name: fleet.hosts[name] for name in due}, write), "record")
         self._written |= written
@@ -231,7 +238,7 @@ class Recorder:
 
 
 def _inherited(session: Session, blank: Record) -> Record:
-    """Continue the hosts' record. It may be one lying host's, and what this run writes will have a majority."""
+    """Continue the hosts' record, without the parts that a single host could forge: this run writes it to all."""
     last = session.records.last or blank
     plausible = last.store and last.store.number < PLAUSIBLE
     return replace(last, by=blank.by, store=last.store if plausible else None, shared=session.records.shared)

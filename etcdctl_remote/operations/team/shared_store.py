@@ -47,11 +47,11 @@ def publish(session: Session, record: Record, number: int, *, again: bool = Fals
 
     With `again` it is written in that case too, which proves that the location takes files.
     """
-    location = _location(session)[1]
+    _, location = _location(session)
     store = session.certs.store()
     last = record.shared
     if last and last.number == number and last.name not in history.read(store.root).copies:
-        return last  # it could not be taken, and may have more than this store
+        return last  # this folder has not taken that file, which may have more than this store
     recipients = _recipients(session, record)
     if not recipients:
         raise Failed("another folder has removed all recipients that this inventory lists")
@@ -106,7 +106,7 @@ def _files(root: Path, *, requests: bool = False) -> archive.Tree:
 def content_of(root: Path) -> str:
     """Hash all of a store that is shared, except its history."""
     files = _files(root).items()
-    return history.digest(repr(file).encode() for file in files if file[0] != history.FILE)
+    return history.digest(repr((name, content)).encode() for name, content in files if name != history.FILE)
 
 
 def catch_up(session: Session, duties: Duties, records: Records) -> None:
@@ -138,7 +138,7 @@ def restore_from_shared(session: Session, duties: Duties) -> str:
 
 
 def _vouched(duties: Duties, records: Records) -> SharedCopy | None:
-    """Return the file that most hosts name, or else a manifest with our signature."""
+    """Return the shared file that most hosts name, or else the one that a manifest with our signature names."""
     signed = [each.record for each in records.backup.values() if duties.backup and duties.backup.proven]
     return records.shared or next((record.shared for record in signed if record), None)
 
@@ -150,42 +150,45 @@ def _is_needed(session: Session, records: Records, copy: SharedCopy) -> bool:
     """
     if copy.name not in history.read(session.certs.store().root).copies:
         return True
-    held = session.certs.readable()
-    if held is None or held.leaves or records.last is None:
+    generation = session.certs.readable()
+    if generation is None or generation.leaves or records.last is None:
         return False
     installed = any(host.directory for host in records.hosts.values())
-    return installed and records.last.token != token_of(held)
+    return installed and records.last.token != token_of(generation)
 
 
 def _only_here(session: Session, records: Records) -> bool:
     """Whether this store has the hosts' state, and the location does not."""
     last = records.last
-    held = session.certs.readable()
-    if not (last and last.store and last.unshared and held):
+    generation = session.certs.readable()
+    if not (last and last.store and last.unshared and generation):
         return False
-    return last.store.digests == history.parts(session.certs.store().root, held)
+    return last.store.digests == history.parts(session.certs.store().root, generation)
 
 
 def _unvouched(session: Session, records: Records) -> Refused:
-    url = _location(session)[1].url
+    _, location = _location(session)
+    url = location.url
     last = records.last
-    take = (
+    command = (
         Certificates(url, last.shared.name).command if last and last.shared else "`certs.restore --from FILE`"
     )
     return Refused(
         f"no majority of the hosts vouches for a readable certificate store in {url}; nothing was changed",
-        f"if only people you trust can write to that location, run {take}. Or create new CAs with `certs.init`: every "
+        f"if only people you trust can write to that location, run {command}. Or create new CAs with `certs.init`: every "
         "client then needs a new certificate",
     )
 
 
 def _take(session: Session, records: Records, copy: SharedCopy, *, replacing: bool = False) -> str:
     store = session.certs.store()
-    found = _fetch(session, copy)
+    fetched = _fetch(session, copy)
     with staged(store) as newer:
         if not replacing and not _is_needed(session, records, copy):
             return "another run was faster"
-        archive.write(replace(found, tree={**found.tree, **_files(store.root, requests=True)}), newer.root)
+        archive.write(
+            replace(fetched, tree={**fetched.tree, **_files(store.root, requests=True)}), newer.root
+        )
         if not replacing and (own := ", ".join(_unshared(store, newer))):
             raise Refused(
                 f"this folder and another have both changed, and only {store.root} has {own}",
@@ -202,8 +205,8 @@ def _fetch(session: Session, copy: SharedCopy) -> archive.StoreArchive:
         location.get(copy.name, folder / copy.name, at_most(archive.LARGEST, copy.name, lambda size: None))
         sealed = (folder / copy.name).read_bytes()
     if hashlib.sha256(sealed).hexdigest() != copy.sha256:
-        said = f"{copy.name} in {location.url} is not the file that the hosts have recorded"
-        raise unchanged(Refused(said, "delete it, then deploy from a folder that is up to date"))
+        message = f"{copy.name} in {location.url} is not the file that the hosts have recorded"
+        raise unchanged(Refused(message, "delete it, then deploy from a folder that is up to date"))
     try:
         return archive.unpack(decrypt(sealed, copy.name, spec.identity, session.ui.password), copy.name)
     except UsageError as problem:
@@ -215,15 +218,19 @@ def _fetch(session: Session, copy: SharedCopy) -> archive.StoreArchive:
 
 def _unshared(store: Store, newer: Store) -> Iterator[str]:
     """Name what this store has, and the newer one never had."""
-    held = store.load()
-    theirs = newer.load()
-    if held is None:
+    generation = store.load()
+    newer_generation = newer.load()
+    if generation is None:
         return
-    own = Stamp.of(0, history.parts(store.root, held)).content
+    own = Stamp.of(0, history.parts(store.root, generation)).content
     # After a destroy, a store has a state of its own, but no host depends on that.
-    if held.leaves and own not in {state.content for state in history.read(newer.root).states}:
+    if generation.leaves and own not in {state.content for state in history.read(newer.root).states}:
         yield "its present certificates and passwords"
-    if theirs and theirs.authorities.client.key_lost and not held.authorities.client.key_lost:
+    if (
+        newer_generation
+        and newer_generation.authorities.client.key_lost
+        and not generation.authorities.client.key_lost
+    ):
         yield "a CA's key"
 
 

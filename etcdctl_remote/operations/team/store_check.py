@@ -50,15 +50,14 @@ def read_records(session: Session, duties: Duties) -> Records:
 
 def judged(session: Session, duties: Duties, records: Records) -> Session:
     """Return the session with the hosts' records and the verdict. Refused if the task must not use this store."""
-    held = session.certs.readable()
+    generation = session.certs.readable()
     session = replace(session, records=records)
-    if held is None or (duties.store is StoreUse.REPLACES and not session.access.proven):
+    if generation is None or (duties.store is StoreUse.REPLACES and not session.access.proven):
         return session
     try:
-        session = replace(session, records=_of_this_cluster(session, duties, held))
-        session = replace(
-            session, access=replace(session.access, behind=_behind(session, held, session.records))
-        )
+        session = replace(session, records=_of_this_cluster(session, duties, generation))
+        behind = _behind(session, generation, session.records)
+        session = replace(session, access=replace(session.access, behind=behind))
     except UsageError as damage:
         if duties.installs:
             raise
@@ -90,38 +89,38 @@ def _forbids(duties: Duties, behind: Behind) -> bool:
     return duties.installs and bool(behind)
 
 
-def token_of(held: Generation) -> str:
+def token_of(generation: Generation) -> str:
     """Return what a record has in place of the cluster token."""
-    return history.digest([held.token.encode()])
+    return history.digest([generation.token.encode()])
 
 
-def _of_this_cluster(session: Session, duties: Duties, held: Generation) -> Records:
+def _of_this_cluster(session: Session, duties: Duties, generation: Generation) -> Records:
     """Drop the records that a destroyed cluster of this name has left, unless it had this store or a later one."""
     records = session.records
     known = history.read(session.certs.store().root)
-    revives = duties.outdated is not None and held.formed is not None
+    revives = duties.outdated is not None and generation.formed is not None
 
     def ours(record: Record | None) -> bool:
         state = record.store if record else None
         if state and (state.stamp in known.states or (revives and state.number > known.number)):
             return True
-        return record is not None and record.token in ("", token_of(held))
+        return record is not None and record.token in ("", token_of(generation))
 
     return replace(
         records,
         hosts={
-            name: each if ours(each.record) else replace(each, record=None)
-            for name, each in records.hosts.items()
+            name: host if ours(host.record) else replace(host, record=None)
+            for name, host in records.hosts.items()
         },
-        backup={name: each for name, each in records.backup.items() if ours(each.record)},
+        backup={name: host for name, host in records.backup.items() if ours(host.record)},
     )
 
 
-def _behind(session: Session, held: Generation, records: Records) -> Behind:
-    """Let each host vote: by its record, or else by its certificates."""
+def _behind(session: Session, generation: Generation, records: Records) -> Behind:
+    """Find the outdated parts of the store. Each host votes by its record, or else by its certificates."""
     store = session.certs.store()
     voters = records.voters
-    parts = history.parts(store.root, held)
+    parts = history.parts(store.root, generation)
     known = history.read(store.root).states
     states = {name: host.record.store for name, host in voters.items() if host.record and host.record.store}
     votes = {name: _changes(parts, state) for name, state in states.items() if state.stamp not in known}
@@ -129,24 +128,27 @@ def _behind(session: Session, held: Generation, records: Records) -> Behind:
         name: host
         for name, host in session.fleet.hosts.items()
         if session.access.proven and name in voters.keys() - states.keys()
-        if voters[name].directory not in by_certificates.own_directories(store, held, name)
+        if voters[name].directory not in by_certificates.own_directories(store, generation, name)
     }
     answers = session.fleet.spread(unknown, lambda host: by_certificates.public_files(session.cluster, host))
     files, failed = answered(answers, "read certificates")
     votes |= {
-        name: dict.fromkeys(by_certificates.newer_parts(held, name, each)) for name, each in files.items()
+        name: dict.fromkeys(by_certificates.newer_parts(generation, name, host_files))
+        for name, host_files in files.items()
     }
     votes |= {name: {history.NODES: None} for name in failed}
     against = {name: vote for name, vote in votes.items() if vote}
-    proven = any(by_certificates.proves_renewal(held, name, each) for name, each in files.items())
+    proven = any(
+        by_certificates.proves_renewal(generation, name, host_files) for name, host_files in files.items()
+    )
     if against and records.majority(len(voters) - len(against)) and not proven:
         session.ui.warn(
             f"{', '.join(against)}: its certificates are from an unknown state of certs/{session.cluster.name}. The "
             "other hosts agree with this folder, and outvote it"
         )
         return {}
-    found = list(against.values())
-    return max(found, key=found.count, default={})
+    objections = list(against.values())
+    return max(objections, key=objections.count, default={})
 
 
 def _changes(parts: Mapping[str, str], state: StoreState) -> Behind:
