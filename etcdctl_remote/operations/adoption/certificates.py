@@ -32,51 +32,65 @@ from .survey import Found, refusing
 TAKEN = ("the certificates of the adopted members",)
 
 
-def certificates(session: Session, state: ClusterState, found: Found, imports: Imports) -> Generation:
-    """Work out the store in memory. Once all hosts have our copies, these count, so any computer can continue."""
+def certificates(session: Session, state: ClusterState, running: Found, imports: Imports) -> Generation:
+    """Build the store in memory. Once all hosts have our files, it is read from those, so any computer can continue."""
     cluster = session.cluster
-    held = session.certs.held()
+    current = session.certs.held()
     clock = datetime.now(UTC)
-    if held and held.formed and held.formed.cluster_id not in state.cluster_ids and state.cluster_ids:
+    if (
+        current
+        and current.formed
+        and current.formed.cluster_id not in state.cluster_ids
+        and state.cluster_ids
+    ):
         raise Refused(
-            f"certs/{cluster.name} belongs to another {held.formed}; nothing was changed",
+            f"certs/{cluster.name} belongs to another {current.formed}; nothing was changed",
             "use another `cluster:` name, or put this inventory into its own folder. If this cluster was "
             f"restored or recovered during an adoption, run `adopt --undo`, move certs/{cluster.name} aside, and run "
             "`adopt` again",
         )
     keys = imported(cluster, imports, clock)[0]
     if not all(host.token for host in state.hosts.values()):
-        return _from_installations(
-            session, found, {**(held.authorities.by_port if held else {}), **keys}, keys
-        )
-    if held is None or any(host.token != held.token for host in state.hosts.values()):
-        held = from_hosts.read_generation(session, state.hosts)
-    cas = {port: _with_key(port, ca, keys, keys) for port, ca in held.authorities.distinct.items()}
-    if cas == held.authorities.distinct:
-        return held
+        stored = current.authorities.by_port if current else {}
+        return _from_installations(session, running, known={**stored, **keys}, given=keys)
+    if current is None or any(host.token != current.token for host in state.hosts.values()):
+        current = from_hosts.read_generation(session, state.hosts)
+    cas = {port: _with_key(port, ca, keys, keys) for port, ca in current.authorities.distinct.items()}
+    if cas == current.authorities.distinct:
+        return current
     return replace(
-        held, authorities=Authorities(cas["client"], cas.get("peer")), issued=("the key of the CA",)
+        current, authorities=Authorities(cas["client"], cas.get("peer")), issued=("the key of the CA",)
     )
 
 
 def _from_installations(
-    session: Session, found: Found, known: Mapping[Port, Authority], given: Mapping[Port, Authority]
+    session: Session, running: Found, known: Mapping[Port, Authority], given: Mapping[Port, Authority]
 ) -> Generation:
-    """`known` are the CAs whose keys may be here: from an earlier run, or `given` with --import."""
+    """Build the store from the certificates of the old installations.
+
+    `known` are the CAs whose keys may be here: those of an earlier run, and those `given` with --import.
+    """
     cluster = session.cluster
     clock = datetime.now(UTC)
-    trusted = next(iter(found.values())).certificates.trusted
+    trusted = next(iter(running.values())).certificates.trusted
     with refusing("issue new certificates with the tool that installed the cluster, then run the task again"):
         read = session.fleet.each(
-            lambda host: _credentials(host, found[host.name]), doing="read the members' keys"
+            lambda host: _credentials(host, running[host.name]), doing="read the members' keys"
         )
-        credentials = {(node, kind): each for node, own in read.items() for kind, each in own.items()}
-        leaves = {slot: read_leaf(each.certificate_pem, each.key_pem) for slot, each in credentials.items()}
+        credentials = {
+            (node, kind): credential for node, own in read.items() for kind, credential in own.items()
+        }
+        leaves = {
+            slot: read_leaf(credential.certificate_pem, credential.key_pem)
+            for slot, credential in credentials.items()
+        }
         cas: dict[Port, Authority] = {}
         for port, kind in PORTS.items():
             if port in trusted:
                 signed = [
-                    leaf for slot, leaf in leaves.items() if slot[1] is kind or cluster.pki.peer_ca == "same"
+                    leaf
+                    for (_, leaf_kind), leaf in leaves.items()
+                    if leaf_kind is kind or cluster.pki.peer_ca == "same"
                 ]
                 cas[port] = _with_key(port, from_nodes.authority_of(signed, trusted[port]), known, given)
             else:
@@ -85,20 +99,23 @@ def _from_installations(
                     name, cluster.pki.key, cluster.pki.ca_days, clock
                 )
     begun = from_cas(Authorities(cas["client"], None if cluster.pki.peer_ca == "same" else cas["peer"]))
-    bundles = trusted.get("client", begun.ca_bundle), trusted.get("peer", begun.peer_ca_bundle)
     taken = replace(
-        begun, ca_bundle=bundles[0], peer_ca_bundle=bundles[1], credentials=credentials, leaves=leaves
+        begun,
+        ca_bundle=trusted.get("client", begun.ca_bundle),
+        peer_ca_bundle=trusted.get("peer", begun.peer_ca_bundle),
+        credentials=credentials,
+        leaves=leaves,
     )
     return renewed(replace(taken, issued=TAKEN, seen=("-",)), cluster, clock)
 
 
-def _credentials(host: Host, found: RunningEtcd) -> dict[Kind, Credential]:
+def _credentials(host: Host, etcd: RunningEtcd) -> dict[Kind, Credential]:
     """Read the keys of a member's own certificates."""
-    files = found.certificates.leaves
+    files = etcd.certificates.leaves
     if files:
         from_hosts.refuse_logged_output(host)
     with refusing():
-        keys = read_files(host, found.pid, [file.key_path for file in files.values()])
+        keys = read_files(host, etcd.pid, [file.key_path for file in files.values()])
     try:
         pems = [key_pem(load_key(Secret(key))) for key in keys]
     except (ValueError, TypeError):  # its text could contain a key
@@ -123,8 +140,8 @@ def _with_key(
 def save(session: Session, generation: Generation) -> None:
     """Make these the certificates on this computer. A store with other ones is moved aside."""
     store = session.certs.store()
-    held = session.certs.held()
-    if held and held.token == generation.token:
+    current = session.certs.held()
+    if current and current.token == generation.token:
         session.certs.save(generation)
         return
     with staged(store) as new:

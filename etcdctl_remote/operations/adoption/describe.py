@@ -1,6 +1,6 @@
 """Describe what was found as an inventory, so that our unit runs each member exactly as it runs now. Pure.
 
-Listeners that an inventory cannot express raise ValueError, with one sentence. `obstacles` finds what else it would lose.
+Listeners that an inventory cannot express raise ValueError, with one sentence. Other obstacles are not checked here.
 """
 
 from __future__ import annotations
@@ -31,81 +31,79 @@ LOCAL = ("localhost", "127.0.0.1", "::1")
 _EVERYWHERE = tuple(each.strip("[]") for each in words.EVERYWHERE)
 
 
-def describe(found: RunningEtcd) -> Data:
+def describe(etcd: RunningEtcd) -> Data:
     """Return the inventory of this member alone, without `cluster` and `ssh`."""
-    flags = found.flags
-    member = own_entry(found)
+    flags = etcd.flags
+    member = own_entry(etcd)
     peer = urlsplit(member.peer_urls[0])
     client = urlsplit(member.client_urls[0])
-    address = _address(found, client.hostname or "")
+    address = _address(etcd, client.hostname or "")
+    node: Data = {"address": address}
+    if address != client.hostname:
+        node["advertise"] = client.hostname
+    paths = {"config": Layout.ADOPTED_CONFIG, "data": flags["data-dir"]}
+    if etcd.wal:
+        paths["wal"] = etcd.wal
     sections: Data = {
-        "version": str(found.version),
-        "nodes": {
-            member.name: {"address": address}
-            | ({} if address == client.hostname else {"advertise": client.hostname})
-        },
-        "user": found.user,
-        "paths": {"config": Layout.ADOPTED_CONFIG, "data": flags["data-dir"]}
-        | ({"wal": found.wal} if found.wal else {}),
+        "version": str(etcd.version),
+        "nodes": {member.name: node},
+        "user": etcd.user,
+        "paths": paths,
         "ports": {
             kind: url.port
             for kind, url, usual in (("client", client, 2379), ("peer", peer, 2380))
             if url.port != usual
         },
-        "listen": _listen(found, address, client, peer),
+        "listen": _listen(etcd, address, client, peer),
         "tls": {kind: "off" for kind, url in (("clients", client), ("peers", peer)) if url.scheme == "http"},
-        "pki": _pki(found),
-        "release": {"from": "distribution"} if found.build else {},
-        "service": _service(found),
-        "settings": _settings(found),
+        "pki": _pki(etcd),
+        "release": {"from": "distribution"} if etcd.build else {},
+        "service": _service(etcd),
+        "settings": _settings(etcd),
     }
     return {key: value for key, value in sections.items() if value}
 
 
-def own_entry(found: RunningEtcd) -> Member:
+def own_entry(etcd: RunningEtcd) -> Member:
     """Return the member's entry in the member list, which counts: its `initial-*` settings may be stale."""
-    mine = [each for each in found.member.members or () if each.id == found.member.member_id]
-    if not mine or mine[0].name != found.flags["name"]:
+    members = etcd.member.members or ()
+    entry = next((member for member in members if member.id == etcd.member.member_id), None)
+    if entry is None or entry.name != etcd.flags["name"]:
         raise ValueError("another member answers at its client URL, or its name was changed since it started")
-    if not (mine[0].peer_urls and mine[0].client_urls):
+    if not (entry.peer_urls and entry.client_urls):
         raise ValueError("it advertises no URL for clients or for peers")
-    return mine[0]
+    return entry
 
 
-def _urls(found: RunningEtcd, kind: str) -> list[SplitResult]:
+def _urls(etcd: RunningEtcd, kind: str) -> list[SplitResult]:
     default = {"client": "http://localhost:2379", "peer": "http://localhost:2380"}.get(kind, "")
     texts = [
-        text.strip().rstrip("/")
-        for text in found.flags.get(f"listen-{kind}-urls", default).split(",")
-        if text
+        text.strip().rstrip("/") for text in etcd.flags.get(f"listen-{kind}-urls", default).split(",") if text
     ]
-    if odd := [
-        text
-        for text in texts
-        if not (untrusted.url(text) and text.startswith("http") and urlsplit(text).port)
-    ]:
-        raise ValueError(f"it listens on {odd[0]}, which is not an http or https URL with a port")
+    for text in texts:
+        if not (untrusted.url(text) and text.startswith("http") and urlsplit(text).port):
+            raise ValueError(f"it listens on {text}, which is not an http or https URL with a port")
     return list(map(urlsplit, texts))
 
 
-def _address(found: RunningEtcd, advertised: str) -> str:
-    """Return the address that it binds. If it listens everywhere, the advertised address or name will do."""
-    bound = [url.hostname or "" for kind in ("peer", "client") for url in _urls(found, kind)]
+def _address(etcd: RunningEtcd, advertised: str) -> str:
+    """Return the address that the member binds. If it listens everywhere, the advertised address or name will do."""
+    bound = [url.hostname or "" for kind in ("peer", "client") for url in _urls(etcd, kind)]
     own = [host for host in bound if host not in (*LOCAL, *_EVERYWHERE)]
     if advertised == "localhost":
         return "127.0.0.1"
     return advertised if advertised in own or not own else own[0]
 
 
-def _listen(found: RunningEtcd, address: str, client: SplitResult, peer: SplitResult) -> Data:
+def _listen(etcd: RunningEtcd, address: str, client: SplitResult, peer: SplitResult) -> Data:
     """Write the listeners that differ from our defaults, the node's own first."""
     local = "[::1]" if ":" in address else "127.0.0.1"
     defaults = {"client": {words.OWN_ADDRESS} | ({local} - {address}), "peer": {words.OWN_ADDRESS}}
     first = (words.OWN_ADDRESS, *words.EVERYWHERE)
-    section = {"metrics": [_entry(url, address, None) for url in _urls(found, "metrics")]}
+    section = {"metrics": [_entry(url, address, None) for url in _urls(etcd, "metrics")]}
     for kind, main in (("client", client), ("peer", peer)):
         entries = sorted(
-            {_entry(url, address, main) for url in _urls(found, kind)},
+            {_entry(url, address, main) for url in _urls(etcd, kind)},
             key=lambda each: (each not in first, each),
         )
         if entries[0] not in first or any(
@@ -122,46 +120,50 @@ def _listen(found: RunningEtcd, address: str, client: SplitResult, peer: SplitRe
 
 
 def _entry(url: SplitResult, address: str, main: SplitResult | None) -> str:
-    """Leave out the scheme and the port where they are the advertised ones."""
+    """Write one listener as in `listen`, without a scheme or port that the advertised URL `main` has too."""
     host = url.hostname or ""
     own = host == address or (host, address) == ("localhost", "127.0.0.1")
     scheme = "" if main and url.scheme == main.scheme else f"{url.scheme}://"
     port = "" if main and url.port == main.port else f":{url.port}"
-    return scheme + (words.OWN_ADDRESS if own else f"[{host}]" if ":" in host else host) + port
+    if own:
+        host = words.OWN_ADDRESS
+    elif ":" in host:
+        host = f"[{host}]"
+    return scheme + host + port
 
 
-def _pki(found: RunningEtcd) -> Data:
-    """Later certificates get the key type of the present ones: clients, or `cipher-suites`, may allow no other."""
-    trusted = found.certificates.trusted
-    server = found.certificates.leaves.get(Kind.SERVER)
+def _pki(etcd: RunningEtcd) -> Data:
+    """Return the section `pki`. It keeps the key type, because clients or `cipher-suites` may allow no other."""
+    trusted = etcd.certificates.trusted
+    server = etcd.certificates.leaves.get(Kind.SERVER)
     shared = {"peer_ca": "same"} if trusted.get("client", b"") == trusted.get("peer") else {}
-    fitting = fitting_key([found.flags])
+    fitting = fitting_key([etcd.flags])
     key = server.leaf.key_type if server and server.leaf.key_type in get_args(KeyType) else fitting
     return shared | ({} if key == fitting == PkiSpec().key else {"key": key})
 
 
-def _service(found: RunningEtcd) -> Data:
+def _service(etcd: RunningEtcd) -> Data:
     options: Data = {}
-    if found.open_files > int(service.DEFAULTS["LimitNOFILE"][0]):
-        options["LimitNOFILE"] = found.open_files
+    if etcd.open_files > int(service.DEFAULTS["LimitNOFILE"][0]):
+        options["LimitNOFILE"] = etcd.open_files
     if kept := [
-        each for each in found.runtime if not (found.counts_processors and each.startswith("GOMAXPROCS="))
+        each for each in etcd.runtime if not (etcd.counts_processors and each.startswith("GOMAXPROCS="))
     ]:
         options["Environment"] = kept
-    if any(path.startswith(("/home/", "/root/")) for path in (found.flags["data-dir"], found.wal or "")):
+    if any(path.startswith(("/home/", "/root/")) for path in (etcd.flags["data-dir"], etcd.wal or "")):
         options["ProtectHome"] = False
     return options
 
 
-def _settings(found: RunningEtcd) -> Data:
-    """Keep every setting, and switch off each of our defaults that it does not have: unset is a value too."""
-    kept: Data = {name: value for name, value in sorted(found.flags.items()) if name not in OWNED}
+def _settings(etcd: RunningEtcd) -> Data:
+    """Keep every setting of the member, and switch off each of our defaults that the member does not have."""
+    kept: Data = {name: value for name, value in sorted(etcd.flags.items()) if name not in OWNED}
     for port, prefix in (("client", ""), ("peer", "peer-")):
-        if kept.pop(f"{prefix}client-cert-auth", "") != "true" and port in found.certificates.trusted:
+        if kept.pop(f"{prefix}client-cert-auth", "") != "true" and port in etcd.certificates.trusted:
             kept[f"{prefix}client-cert-auth"] = "false"
-    unset = dict.fromkeys(name for name in settings.defaults(found.version) if name not in kept)
+    unset = dict.fromkeys(name for name in settings.defaults(etcd.version) if name not in kept)
     if settings.GATES in kept:
-        ours = settings.split_gates(settings.resolve(found.version, kept)[settings.GATES])
+        ours = settings.split_gates(settings.resolve(etcd.version, kept)[settings.GATES])
         kept[settings.GATES] = dict.fromkeys(ours, "false") | settings.split_gates(kept[settings.GATES])
     return unset | {name: _plain(value) for name, value in kept.items()}
 
@@ -170,47 +172,46 @@ def _plain(value: Any) -> Any:
     """Write booleans and numbers without quotes, as a person would."""
     if isinstance(value, dict):
         return {gate: _plain(state) for gate, state in value.items()}
-    return (
-        int(value)
-        if re.fullmatch("0|[1-9][0-9]{0,18}", value)
-        else {"true": True, "false": False}.get(value, value)
-    )
+    if re.fullmatch("0|[1-9][0-9]{0,18}", value):
+        return int(value)
+    return {"true": True, "false": False}.get(value, value)
 
 
-def differences(each: Mapping[str, Data]) -> Iterator[str]:
-    """Say where the inventories of single members differ, but a common one has one value. They are given by host."""
+def differences(inventories: Mapping[str, Data]) -> Iterator[str]:
+    """Compare the inventories of single members, by host, in the keys that a common inventory has only once."""
     values: dict[str, dict[str, str]] = {}
-    for host, data in each.items():
+    for host, data in inventories.items():
         for key in data.keys() - {"nodes", "settings"}:
-            for inner, value in data[key].items() if isinstance(data[key], dict) else [("", data[key])]:
+            section = data[key] if isinstance(data[key], dict) else {"": data[key]}
+            for inner, value in section.items():
                 values.setdefault(f"{key}.{inner}".rstrip("."), {})[host] = settings.as_text(value)
     for key, by_host in sorted(values.items()):
-        if len({by_host.get(host) for host in each}) > 1:
-            seen = ", ".join(f"{host} has {by_host.get(host, 'the default')}" for host in each)
-            yield f"the hosts differ in `{key}`: {seen}"
+        if len({by_host.get(host) for host in inventories}) > 1:
+            listed = ", ".join(f"{host} has {by_host.get(host, 'the default')}" for host in inventories)
+            yield f"the hosts differ in `{key}`: {listed}"
 
 
 def merged(members: Mapping[SshTarget, RunningEtcd]) -> Data:
     """Return the inventory of members without `differences`, which are given by SSH host."""
-    each = {host: describe(found) for host, found in members.items()}
-    common = next(iter(each.values()))
+    inventories = {host: describe(etcd) for host, etcd in members.items()}
+    common = next(iter(inventories.values()))
     shared = {
         name: value
         for name, value in common.get("settings", {}).items()
-        if all(data.get("settings", {}).get(name, ...) == value for data in each.values())
+        if all(data.get("settings", {}).get(name, ...) == value for data in inventories.values())
     }
-    names = _names(members, each)
+    names = _names(members, inventories)
     everywhere = sorted(set.intersection(*names.values()))
     nodes = {}
-    for host, data in each.items():
+    for host, data in inventories.items():
         ((name, node),) = data["nodes"].items()
         own = {key: value for key, value in data.get("settings", {}).items() if key not in shared}
-        more = {
+        optional = {
             **host.node_keys(node["address"]),
             "names": sorted(names[host] - {*everywhere}),
             "settings": own,
         }
-        nodes[name] = node | {key: value for key, value in more.items() if value}
+        nodes[name] = node | {key: value for key, value in optional.items() if value}
     pki = common.get("pki", {}) | ({"names": everywhere} if everywhere else {})
     whole = {
         **common,
@@ -220,15 +221,21 @@ def merged(members: Mapping[SshTarget, RunningEtcd]) -> Data:
 
 
 def _names(
-    members: Mapping[SshTarget, RunningEtcd], each: Mapping[SshTarget, Data]
+    members: Mapping[SshTarget, RunningEtcd], inventories: Mapping[SshTarget, Data]
 ) -> dict[SshTarget, set[str]]:
     """List the further names in each server certificate. Clients may use them, so later certificates get them too."""
-    nodes = [(name.lower(), *node.values()) for data in each.values() for name, node in data["nodes"].items()]
+    nodes = [
+        (name.lower(), *node.values())
+        for data in inventories.values()
+        for name, node in data["nodes"].items()
+    ]
     known = {*LOCAL, *(word for node in nodes for word in node)}
-    found: dict[SshTarget, set[str]] = {host: set() for host in members}
-    for host, one in members.items():
-        server = one.certificates.leaves.get(Kind.SERVER)
-        for name in {name.lower() for name in server.leaf.names} - known if server else ():
+    names: dict[SshTarget, set[str]] = {host: set() for host in members}
+    for host, etcd in members.items():
+        server = etcd.certificates.leaves.get(Kind.SERVER)
+        if server is None:
+            continue
+        for name in {name.lower() for name in server.leaf.names} - known:
             with suppress(ValueError):
-                found[host].add(words.alternative(name))
-    return found
+                names[host].add(words.alternative(name))
+    return names

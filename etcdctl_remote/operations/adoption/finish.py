@@ -16,7 +16,7 @@ from ..carry_out import carry_out
 from ..rollout.checks.safety import refuse_unreachable
 from ..session.consent import Consent
 from ..session.session import Session
-from . import state
+from .state import observe, old_files, old_unit, taken_over
 
 NOTE = "afterwards `adopt --undo` is no longer possible. The old certificate folders and etcdctl stay"
 
@@ -24,26 +24,24 @@ NOTE = "afterwards `adopt --undo` is no longer possible. The old certificate fol
 def finish(session: Session, consent: Consent) -> Plan:
     """Remove the old program and configuration, and what was kept for an undo; return the plan."""
     cluster = session.cluster
-    now = state.observe(session)
-    refuse_unreachable(now)
-    if old := [
-        name for name, host in now.hosts.items() if not state.taken_over(host) or not host.unit.digest
-    ]:
-        said = (
+    state = observe(session)
+    refuse_unreachable(state)
+    if old := [name for name, host in state.hosts.items() if not taken_over(host) or not host.unit.digest]:
+        message = (
             f"{', '.join(old)} {'does' if len(old) == 1 else 'do'} not run from our unit; nothing was changed"
         )
-        raise Refused(Coded("adoption-unfinished", said), "run `adopt` first")
-    recorded = [name for name, host in now.hosts.items() if state.old_unit(host)]
+        raise Refused(Coded("adoption-unfinished", message), "run `adopt` first")
+    recorded = [name for name, host in state.hosts.items() if old_unit(host)]
     files = session.fleet.each(
-        lambda host: state.old_files(host, now.hosts[host.name]).unowned, recorded, doing="list old files"
+        lambda host: old_files(host, state.hosts[host.name]).unowned, recorded, doing="list old files"
     )
     steps = tuple(
         Remove(name, f"remove {', '.join((*files[name], Layout.ADOPTION))}", (*files[name], Layout.ADOPTION))
         for name in recorded
     )
-    todo = Plan(f"finish the adoption of {cluster.name}")
+    plan = Plan(f"finish the adoption of {cluster.name}")
     if steps:
-        stage = Stage("Remove the old installation", steps, gate=conditions.all_serve(now.hosts))
-        todo = with_package_warnings(Plan(todo.title, (stage,), (NOTE,)), cluster, session.fleet)
-        carry_out(session, consent, todo, now)
-    return todo
+        stage = Stage("Remove the old installation", steps, gate=conditions.all_serve(state.hosts))
+        plan = with_package_warnings(Plan(plan.title, (stage,), (NOTE,)), cluster, session.fleet)
+        carry_out(session, consent, plan, state)
+    return plan

@@ -13,31 +13,34 @@ from ...remote.fleet import Fleet
 from ...remote.host import Command, Host
 from ...values import untrusted
 from ...values.codes import Coded
-from . import state
+from .state import old_unit, text
 from .survey import Found
 
 
 def forced_start(host: Host, unit: str, files: Iterable[str]) -> str:
-    """Search these files and the unit's drop-ins. Return a sentence if one has the setting."""
+    """Search these files and the unit's drop-ins. Return a sentence if one sets `force-new-cluster`."""
     paths = (f"{Layout.UNITS}/{unit}.d", f"/run/systemd/system/{unit}.d", *files)
     command = Command(scripts.load("adoption/forced"), paths, about="read the old settings", writes=False)
-    found = set(host.run(command).text.splitlines())
-    unread = {file for file in found if ".service.d/" in file and not file.endswith(".conf")}
-    named = untrusted.line(" and ".join(sorted(found - unread)))
-    return named and f"{named} sets force-new-cluster, which {NEVER['force-new-cluster']}"
+    matches = set(host.run(command).text.splitlines())
+    unread = {file for file in matches if ".service.d/" in file and not file.endswith(".conf")}
+    named = untrusted.line(" and ".join(sorted(matches - unread)))
+    if not named:
+        return ""
+    return f"{named} sets force-new-cluster, which {NEVER['force-new-cluster']}"
 
 
-def refuse_forced_start(fleet: Fleet, now: ClusterState, found: Found) -> None:
+def refuse_forced_start(fleet: Fleet, state: ClusterState, running: Found) -> None:
     """Search the files of each old installation: those in use, or else those in its record."""
 
     def search(host: Host) -> str:
-        if old := found.get(host.name):
+        if old := running.get(host.name):
             return forced_start(host, old.unit, old.files())
-        seen = now.hosts[host.name]
-        files = (f"{Layout.ADOPTION}/units", *state.text(seen, Layout.OBSOLETE).split())
-        return state.old_unit(seen) and forced_start(host, state.old_unit(seen), files)
+        host_state = state.hosts[host.name]
+        files = (f"{Layout.ADOPTION}/units", *text(host_state, Layout.OBSOLETE).split())
+        unit = old_unit(host_state)
+        return forced_start(host, unit, files) if unit else ""
 
-    answers = fleet.each(search, tuple(now.hosts), doing="read the old settings")
-    if forced := {name: said for name, said in answers.items() if said}:
-        said = Coded("needs-repair", f"the old unit of {', '.join(forced)} must not be started")
-        raise unchanged(Refused(said, "remove that setting, then run the task again", forced))
+    answers = fleet.each(search, tuple(state.hosts), doing="read the old settings")
+    if forced := {name: message for name, message in answers.items() if message}:
+        message = Coded("needs-repair", f"the old unit of {', '.join(forced)} must not be started")
+        raise unchanged(Refused(message, "remove that setting, then run the task again", forced))

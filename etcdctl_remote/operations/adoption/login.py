@@ -18,24 +18,24 @@ from ..session.session import Session
 
 
 def create(session: Session, state: ClusterState, ours: Login, root: Login) -> None:
-    """Create it, before any host gets its password."""
-    found = admin.find(session, state, [ours], root)
-    if found is None:
+    """Create our user in etcd, before any host gets its password."""
+    access = admin.find(session, state, [ours], root)
+    if access is None:
         raise Failed(
             f"the etcd user {ours.user} was not created, because no member serves", "run the task again"
         )
-    changes = granting([Account(ours.user, password=ours.password)], found.accounts)
-    announced(session, ChangeAuth).execute(Plan("adopt", found.stages("Create our user in etcd", changes)))
+    changes = granting([Account(ours.user, password=ours.password)], access.accounts)
+    announced(session, ChangeAuth).execute(Plan("adopt", access.stages("Create our user in etcd", changes)))
 
 
 def deletion(session: Session, state: ClusterState) -> tuple[Stage, ...]:
-    """Plan to delete it. That ends our access, so the role that marks it goes first."""
+    """Plan to delete our user in etcd. The role that marks the user goes first, because our access ends with the user."""
     ours = session.certs.login()
     try:
-        found = admin.find(session, state) if ours and not state.denied else None
+        access = admin.find(session, state) if ours and not state.denied else None
     except admin.NoRootAccess:
         return ()
-    if ours is None or found is None or found.accounts.ours != [ours.user]:
+    if ours is None or access is None or access.accounts.ours != [ours.user]:
         return ()
     requests = (("role/delete", {"role": MARK}), ("user/delete", {"name": ours.user}))
-    return found.stages("Delete our user in etcd", [Change(f"delete the user {ours.user}", requests)])
+    return access.stages("Delete our user in etcd", [Change(f"delete the user {ours.user}", requests)])

@@ -1,4 +1,4 @@
-"""Look at a running cluster, and write its inventory for review. No host is changed, and only the named are contacted."""
+"""Look at a running cluster, and write its inventory for review. Only the named hosts are contacted, and none changes."""
 
 from __future__ import annotations
 
@@ -59,10 +59,10 @@ def look(path: Path, asked: LookRequest, ui: UserInterface, *, dry_run: bool) ->
     """Write the inventory of the cluster on these hosts. An existing file is never overwritten."""
     named = named_hosts("adopt", path, asked)
     refuse_existing(path)
-    found = _look_at(named, asked, ui)
+    discovered = _look_at(named, asked, ui)
     if not dry_run:
-        write_new(path, found.text)
-    return found
+        write_new(path, discovered.text)
+    return discovered
 
 
 def look_attached(
@@ -72,18 +72,18 @@ def look_attached(
     path = attached.source
     nodes = tuple(replace(node, name=SshTarget.of(node).endpoint) for node in attached.nodes)
     named = replace(attached, nodes=nodes)
-    found = _look_at(named, LookRequest(attached.name, (), SshFlags(), root), ui)
-    if {each.member.cluster_id for each in found.members.values()} != {attached.cluster_id}:
+    discovered = _look_at(named, LookRequest(attached.name, (), SshFlags(), root), ui)
+    if {each.member.cluster_id for each in discovered.members.values()} != {attached.cluster_id}:
         raise Refused(
             f"the hosts have another cluster than {path} names; nothing was changed",
             "if it was restored, set `cluster_id` there to the ID that `status` shows",
         )
     before = editing.read_document(path).text
     old = reader.read_tree(before).data
-    new = yaml.safe_load(found.text)
+    new = yaml.safe_load(discovered.text)
     new |= {key: old[key] for key in ("ssh", "backup", "release") if key in old and key not in new}
     logins = {SshTarget.of(node).endpoint: mapping(old["nodes"][node.name], "ssh") for node in attached.nodes}
-    for node in found.cluster.nodes:
+    for node in discovered.cluster.nodes:
         new["nodes"][node.name] = _with_login(new["nodes"][node.name], logins[SshTarget.of(node).endpoint])
     text = HEAD + yaml.safe_dump(new, sort_keys=False, width=1000)
     cluster = parsed(text, path)
@@ -91,7 +91,7 @@ def look_attached(
     if not dry_run:
         editing.rewrite(path, text, copy)
     back = f"other tasks refuse this inventory until the adoption; meanwhile they work with {copy}, the former one"
-    return replace(found, cluster=cluster, text=text, notes=(*found.notes, back))
+    return replace(discovered, cluster=cluster, text=text, notes=(*discovered.notes, back))
 
 
 def _with_login(entry: Data | str, ssh: Mapping[str, object]) -> Data | str:
@@ -108,19 +108,19 @@ def _look_at(named: ClusterSpec, asked: LookRequest, ui: UserInterface) -> Found
     path = named.source
     fleet, _ = Fleet.connect(named, read_only=True, password=ui.password, tell=ui.tell)
     with closing(fleet):
-        seen = survey(fleet, hosts, asked.root_password)
-        found = seen.found
-        state = ClusterState({host: each.member for host, each in found.items() if not each.unasked})
+        surveyed = survey(fleet, hosts, asked.root_password)
+        running = surveyed.running
+        state = ClusterState({host: each.member for host, each in running.items() if not each.unasked})
         unnamed = (
             _other_members(state, asked.name, asked.hosts, asked.login)
             if len(state.serving) == len(hosts)
             else ()
         )
-        obstacles.refuse(named, fleet, seen, (*obstacles.unhealthy(state), *unnamed))
+        obstacles.refuse(named, fleet, surveyed, (*obstacles.unhealthy(state), *unnamed))
     targets = asked.targets or {node.name: SshTarget.of(node) for node in named.nodes}
-    described = merged({targets[host]: etcd for host, etcd in found.items()})
+    described = merged({targets[host]: etcd for host, etcd in running.items()})
     text = inventory_text(asked.name, described, anchored(asked.login, path))
-    members = {own_entry(each).name: each for each in found.values()}
+    members = {own_entry(each).name: each for each in running.values()}
     cluster = parsed(text, path)
     return FoundCluster(cluster, members, (*dangers(members), *findings(cluster, members)), text)
 
@@ -139,9 +139,8 @@ def named_hosts(task: str, path: Path, asked: LookRequest) -> ClusterSpec:
         targets = asked.targets
     except ValueError as error:
         raise UsageError(str(error), example) from None
-    key, known = (
-        Path(file).expanduser().absolute() if file else None for file in (login.key, login.known_hosts)
-    )
+    key = Path(login.key).expanduser().absolute() if login.key else None
+    known = Path(login.known_hosts).expanduser().absolute() if login.known_hosts else None
     ssh = SshSpec(login.user or None, key=key, known_hosts=known)
     nodes = tuple(
         NodeSpec(name, target.host, ssh=replace(ssh, user=target.user or ssh.user, port=target.port))
@@ -159,6 +158,6 @@ def _other_members(state: ClusterState, name: str, hosts: Sequence[str], login: 
         more = [urlsplit(url).hostname or "" for member in others for url in member.peer_urls[:1]]
         flags = [*ssh_section(login).items(), *(("host", host) for host in (*hosts, *more))]
         command = shlex.join(word for flag, value in flags for word in (f"--{flag.replace('_', '-')}", value))
-        said = f"the cluster has more members: {', '.join(member.name for member in others)}"
+        message = f"the cluster has more members: {', '.join(member.name for member in others)}"
         fix = f"run `adopt --cluster {name} {command}`" if hosts else "add them under `nodes`"
-        yield Coded("not-in-inventory", f"{said}. If their hosts are yours too, {fix}")
+        yield Coded("not-in-inventory", f"{message}. If their hosts are yours too, {fix}")

@@ -29,39 +29,39 @@ OPTIONS = {
 IO_CLASSES = {"0": "best-effort", "1": "realtime", "2": "best-effort", "3": "idle"}
 
 
-def findings(cluster: ClusterSpec, found: Found) -> Iterator[str]:
+def findings(cluster: ClusterSpec, running: Found) -> Iterator[str]:
     """Say what the old installation has that our unit will not, or that stays."""
     return _by_hosts(
-        {name: (*_findings(each), *_unit_changes(cluster, each)) for name, each in found.items()}
+        {name: (*_findings(etcd), *_unit_changes(cluster, etcd)) for name, etcd in running.items()}
     )
 
 
-def dangers(found: Found) -> tuple[Coded, ...]:
+def dangers(running: Found) -> tuple[Coded, ...]:
     """Warn of Puppet and the like."""
-    said = {
+    lines_by_host = {
         name: [
-            f"a configuration manager may maintain {each.unit} ({', '.join(each.agents)}). Its next run would put the old "
+            f"a configuration manager may maintain {etcd.unit} ({', '.join(etcd.agents)}). Its next run would put the old "
             "unit back, and could restart all members at once. First take etcd out of its configuration"
         ]
-        for name, each in found.items()
-        if each.agents
+        for name, etcd in running.items()
+        if etcd.agents
     }
-    return tuple(Coded("other-manager", line) for line in _by_hosts(said))
+    return tuple(Coded("other-manager", line) for line in _by_hosts(lines_by_host))
 
 
-def _by_hosts(said: Mapping[str, Iterable[str]]) -> Iterator[str]:
-    """Let hosts share a line."""
+def _by_hosts(lines_by_host: Mapping[str, Iterable[str]]) -> Iterator[str]:
+    """Yield each sentence once, after the names of all hosts that have it."""
     hosts: dict[str, list[str]] = {}
-    for name in sorted(said):
-        for line in said[name]:
+    for name in sorted(lines_by_host):
+        for line in lines_by_host[name]:
             hosts.setdefault(line, []).append(name)
     return (f"{', '.join(names)}: {line}" for line, names in hosts.items())
 
 
-def _unit_changes(cluster: ClusterSpec, found: RunningEtcd) -> Iterator[str]:
+def _unit_changes(cluster: ClusterSpec, etcd: RunningEtcd) -> Iterator[str]:
     changes = []
     for option, (shown, default) in OPTIONS.items():
-        old = "".join(found.shown(shown)) or default
+        old = "".join(etcd.shown(shown)) or default
         new = "".join(cluster.service.get(option, ())) or default
         if option == "IOSchedulingClass":
             old = IO_CLASSES.get(old, old)
@@ -71,34 +71,34 @@ def _unit_changes(cluster: ClusterSpec, found: RunningEtcd) -> Iterator[str]:
     yield f"our unit runs etcd in a sandbox{also}. `service` in the inventory can set other values"
 
 
-def _findings(found: RunningEtcd) -> Iterator[str]:
-    if found.ignored:
-        yield f"etcd {found.version} ignores these settings here, so they are left out: {', '.join(found.ignored)}"
-    if found.counts_processors:
+def _findings(etcd: RunningEtcd) -> Iterator[str]:
+    if etcd.ignored:
+        yield f"etcd {etcd.version} ignores these settings here, so they are left out: {', '.join(etcd.ignored)}"
+    if etcd.counts_processors:
         yield "GOMAXPROCS is left out: etcd counts the processors by itself"
-    if found.lacks_etcdutl:
-        yield f"there is no etcdutl, so it comes from the release of etcd {found.version}. Without internet, set `release`"
-    for key in found.ca_keys:
+    if etcd.lacks_etcdutl:
+        yield f"there is no etcdutl, so it comes from the release of etcd {etcd.version}. Without internet, set `release`"
+    for key in etcd.ca_keys:
         yield (
             f"{key} is probably the key of the CA. It is not taken: it may sign for Kubernetes or PostgreSQL too. To "
             "use it, copy it and the CA's certificate here, and give `--import CERT,KEY`"
         )
-    if found.auth:
+    if etcd.auth:
         yield f"etcd's auth is on: it stays as it is, but gets the user {USER} with the role root, for our tasks"
-    if found.timers:
-        yield f"scheduled jobs of the old installation stay as they are: {', '.join(found.timers)}"
-    if found.flags.get("enable-v2") == "true":
+    if etcd.timers:
+        yield f"scheduled jobs of the old installation stay as they are: {', '.join(etcd.timers)}"
+    if etcd.flags.get("enable-v2") == "true":
         yield "`enable-v2` stays on, but backups hold no keys of the v2 API"
-    if found.version.line == "3.4":
+    if etcd.version.line == "3.4":
         yield f"if Patroni uses this cluster: {PAUSE_FOR_3_4}"
-    if hooks := [name for name in HOOKS if found.shown(name)]:
-        yield f"{found.unit} has {' and '.join(hooks)}, which our unit will not run unless you add that under `service`"
+    if hooks := [name for name in HOOKS if etcd.shown(name)]:
+        yield f"{etcd.unit} has {' and '.join(hooks)}, which our unit will not run unless you add that under `service`"
     dropins = [
-        path for value in found.shown("DropInPaths") for path in value.split() if "/service.d/" not in path
+        path for value in etcd.shown("DropInPaths") for path in value.split() if "/service.d/" not in path
     ]
     if dropins:
         yield f"drop-ins no longer apply, except for the etcd settings in them: {', '.join(dropins)}"
-    if needing := found.dependents:
+    if needing := etcd.dependents:
         yield f"systemd restarts {', '.join(needing)} whenever etcd restarts, because of `Requires=` or `BindsTo=`"
 
 
@@ -113,7 +113,7 @@ def additions(desired: DesiredState) -> Iterator[str]:
     yield f"etcd's programs in {cluster.paths.bin} become links to their copies in {Layout.RELEASES}; the old files are kept"
 
 
-def next_steps(cluster: ClusterSpec, held: Generation) -> Iterator[str]:
+def next_steps(cluster: ClusterSpec, generation: Generation) -> Iterator[str]:
     """List what can be improved now, each with one command or one line of the inventory."""
     yield "a copy of the certificates, for another computer: run `certs.backup`"
     if cluster.tls.plain_peers:
@@ -126,9 +126,9 @@ def next_steps(cluster: ClusterSpec, held: Generation) -> Iterator[str]:
         yield f"our certificates have other names, so first remove {', '.join(pinned)} from `settings`, and run `deploy`"
     if cluster.pki.peer_ca == "same":
         yield "a CA for peers, so that no client can act as a member: set `pki.peer_ca: separate` before the next step"
-    if cluster.pki.peer_ca == "same" or any(ca.key_lost for ca in held.authorities.distinct.values()):
+    if cluster.pki.peer_ca == "same" or any(ca.key_lost for ca in generation.authorities.distinct.values()):
         yield "CAs of our own, so that certificates can be issued and renewed: run `rotate-certs --ca`"
-    if any(ca.key_lost for ca in held.authorities.distinct.values()):
+    if any(ca.key_lost for ca in generation.authorities.distinct.values()):
         yield "or keep the present CA, if you have its key: run `adopt --import CERT,KEY`"
     if cluster.user == "root":
         yield "a user of its own instead of root: set `user: etcd`, then run `deploy`"

@@ -8,7 +8,7 @@ from urllib.parse import urlsplit
 
 from ...desired.host.hostspec import BOOTSTRAP_ONLY, Membership, flags
 from ...desired.inventory.init import SshFlags
-from ...desired.inventory.model import ClusterSpec
+from ...desired.inventory.model import ClusterSpec, NodeSpec
 from ...desired.layout import Layout
 from ...errors import Refused
 from ...observed.state import ClusterState
@@ -16,21 +16,21 @@ from ...values.codes import Coded
 from ..rollout.checks import host_setup
 from ..rollout.checks.identity import look_command
 from ..rollout.desired_state import DesiredState
-from . import state
 from .describe import describe
 from .inventory import inventory_text, parsed
 from .obstacles import lacking_addresses
 from .running_etcd import RunningEtcd
+from .state import taken_over
 from .survey import Found, refusing
 
 
-def refuse(cluster: ClusterSpec, now: ClusterState, found: Found) -> None:
-    """Refuse before any change."""
-    new = [name for name, host in now.hosts.items() if not host.token]
-    others = [member for member in now.members if member.name not in now.hosts]
+def refuse(cluster: ClusterSpec, state: ClusterState, running: Found) -> None:
+    """Refuse an inventory that lacks members, or would run one differently than it runs now."""
+    new = [name for name, host in state.hosts.items() if not host.token]
+    others = [member for member in state.members if member.name not in state.hosts]
     more = [urlsplit(url).hostname or "" for member in others for url in member.peer_urls[:1]]
     with refusing(f"to have a new inventory written, run {look_command(cluster, more)}"):
-        if new and (ours := [name for name, host in now.hosts.items() if state.taken_over(host)]):
+        if new and (ours := [name for name, host in state.hosts.items() if taken_over(host)]):
             raise ValueError(
                 f"etcdctl-remote manages {', '.join(ours)} already, but has never seen {', '.join(new)}"
             )
@@ -38,13 +38,13 @@ def refuse(cluster: ClusterSpec, now: ClusterState, found: Found) -> None:
             raise ValueError(
                 f"the cluster has members that the inventory lacks: {', '.join(m.name for m in others)}"
             )
-        changes = {name: "; ".join(_changes(cluster, name, each)) for name, each in found.items()}
+        changes = {name: "; ".join(_changes(cluster, name, etcd)) for name, etcd in running.items()}
     if any(changes.values()):
         raise Refused(
             Coded("not-adoptable", "the inventory differs from what runs; nothing was changed"),
             "an adoption changes only the manager: make the inventory match, and change it afterwards. To have a new one "
             f"written, run {look_command(cluster)}",
-            {name: said for name, said in changes.items() if said},
+            {name: message for name, message in changes.items() if message},
         )
 
 
@@ -57,26 +57,29 @@ def refuse_shared_config(desired: DesiredState, state: ClusterState) -> None:
         for name, host in state.hosts.items()
     }
     if unfit := host_setup.shared_directory_unfit(desired, replace(state, hosts=hosts)):
-        said = Coded(
+        message = Coded(
             "not-adoptable", "etcdctl-remote cannot have its directories to itself; nothing was changed"
         )
-        raise Refused(said, "follow the advice for each host", unfit)
+        raise Refused(message, "follow the advice for each host", unfit)
 
 
-def _changes(cluster: ClusterSpec, name: str, found: RunningEtcd) -> Iterator[str]:
+def _settings(cluster: ClusterSpec, node: NodeSpec) -> dict[str, str]:
+    """Return all that an adoption must not change in how a member runs."""
+    common = {"version": str(cluster.version), "user": cluster.user, "pki.peer_ca": cluster.pki.peer_ca}
+    return common | flags(cluster, node, Membership("", "existing", {}))
+
+
+def _changes(cluster: ClusterSpec, name: str, etcd: RunningEtcd) -> Iterator[str]:
     """Compare how the inventory would run a member with how it runs."""
     node = cluster.node(name)
-    running = parsed(inventory_text(cluster.name, describe(found), SshFlags()), cluster.source)
+    running = parsed(inventory_text(cluster.name, describe(etcd), SshFlags()), cluster.source)
     running = replace(running, paths=replace(cluster.paths, data=running.paths.data, wal=running.paths.wal))
     (member,) = running.with_addresses({running.nodes[0].name: node.bind}).nodes
-    has, wants = (
-        {"version": str(each.version), "user": each.user, "pki.peer_ca": each.pki.peer_ca}
-        | flags(each, one, Membership("", "existing", {}))
-        for each, one in ((running, member), (cluster, node))
-    )
-    yield from lacking_addresses(cluster, name, found)
+    present = _settings(running, member)
+    planned = _settings(cluster, node)
+    yield from lacking_addresses(cluster, name, etcd)
     if cluster.pki.external:
         yield "`pki.external` is set"
-    for key in sorted({*has, *wants} - BOOTSTRAP_ONLY):
-        if {*has.get(key, "").split(",")} != {*wants.get(key, "").split(",")}:
-            yield f"{key} is {has.get(key, 'not set')}, but would be {wants.get(key, 'not set')}"
+    for key in sorted({*present, *planned} - BOOTSTRAP_ONLY):
+        if {*present.get(key, "").split(",")} != {*planned.get(key, "").split(",")}:
+            yield f"{key} is {present.get(key, 'not set')}, but would be {planned.get(key, 'not set')}"

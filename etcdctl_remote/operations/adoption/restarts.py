@@ -33,10 +33,11 @@ def _stage(title: str, step: Step, back: Gate, state: ClusterState, repaired: Co
     name = step.host
     move = move_leader_steps(name, state) if name in state.serving else ()
     gate = planned(Intent(Act.RESTART, name), state=state, repaired=repaired)
+    moves = [Intent(Act.MOVE_LEADER, name) for _ in move]
     return Stage(
         title,
         (*move, step),
-        gate=replace(gate, intents=(*gate.intents, *(Intent(Act.MOVE_LEADER, name) for _ in move))),
+        gate=replace(gate, intents=(*gate.intents, *moves)),
         until=conditions.every(back, conditions.linked(name)),
         deadline=RESTART_DEADLINE,
         dials=(name,),

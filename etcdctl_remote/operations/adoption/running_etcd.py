@@ -1,7 +1,7 @@
 """Look at the etcd of another installation on one host: its process, unit, settings, certificates and member.
 
 Nothing is changed. Its files are read, and its etcdctl is run, as the user that it runs as. A host without one etcd
-in a unit of its own raises Refused. `obstacles` judges all else.
+in a unit of its own raises Refused. Other obstacles are not checked here.
 """
 
 from __future__ import annotations
@@ -65,7 +65,7 @@ class RunningEtcd:
     agents: tuple[str, ...] = ()
     """Signs of Puppet or the like: services, and files that they maintain."""
     releases: tuple[str, ...] = ()
-    """What has the name of one of our releases, in the directory for those."""
+    """The paths in `Layout.RELEASES` that are named like one of our releases."""
     certificates: CertificateFiles = field(default_factory=CertificateFiles)
     ca_keys: tuple[str, ...] = ()
     """Files beside its CAs that are named like their keys. They are never read."""
@@ -129,38 +129,40 @@ def look(host: Host, root: Login | None = None) -> RunningEtcd:
         describe = Command(
             scripts.load("adoption/describe"), values, "look at the running etcd", writes=False
         )
-        found = read_process(etcd, host.run(describe).text)
-        if path := found.config_file:
-            (text,) = read_files(host, found.pid, [path])
-            found = replace(found, flags=config.from_file(text.decode("utf-8", "replace")))
+        running = read_process(etcd, host.run(describe).text)
+        if path := running.config_file:
+            (text,) = read_files(host, running.pid, [path])
+            running = replace(running, flags=config.from_file(text.decode("utf-8", "replace")))
     except ValueError as error:
         raise Refused(Coded("not-adoptable", f"{host.name}: {error}")) from None
-    ignored = tuple(config.ignored(found.flags, found.version, in_file=bool(found.config_file)))
+    ignored = tuple(config.ignored(running.flags, running.version, in_file=bool(running.config_file)))
     flags = config.absolute(
-        {name: value for name, value in found.flags.items() if name not in ignored}, found.cwd
+        {name: value for name, value in running.flags.items() if name not in ignored}, running.cwd
     )
-    found = _with_access(host, replace(found, flags=flags, ignored=ignored, agents=_agents(host, found)))
-    return found if found.unasked else _asked(host, found, root)
+    running = _with_access(
+        host, replace(running, flags=flags, ignored=ignored, agents=_agents(host, running))
+    )
+    return running if running.unasked else _ask_member(host, running, root)
 
 
-def _agents(host: Host, found: RunningEtcd) -> tuple[str, ...]:
+def _agents(host: Host, running: RunningEtcd) -> tuple[str, ...]:
     about = "look for Puppet and the like"
-    command = Command(scripts.load("adoption/agents"), tuple(found.files()), about=about, writes=False)
+    command = Command(scripts.load("adoption/agents"), tuple(running.files()), about=about, writes=False)
     return tuple(map(untrusted.clean, host.run(command).text.splitlines()))
 
 
-def _with_access(host: Host, found: RunningEtcd) -> RunningEtcd:
+def _with_access(host: Host, running: RunningEtcd) -> RunningEtcd:
     """Add the certificates with which the member can be asked, or the reasons why it cannot."""
     reasons = []
-    if "etcdctl" not in found.tools:
+    if "etcdctl" not in running.tools:
         reasons.append(
-            f"there is no etcdctl {found.version.line} beside etcd or in /usr/local/bin: copy one there"
+            f"there is no etcdctl {running.version.line} beside etcd or in /usr/local/bin: copy one there"
         )
     try:
-        files = certificate_files(found.flags, lambda paths: read_files(host, found.pid, paths))
+        files = certificate_files(running.flags, lambda paths: read_files(host, running.pid, paths))
     except ValueError as error:
-        return replace(found, unasked=(*reasons, str(error)))
-    return replace(found, certificates=files, unasked=tuple(reasons))
+        return replace(running, unasked=(*reasons, str(error)))
+    return replace(running, certificates=files, unasked=tuple(reasons))
 
 
 def read_files(host: Host, pid: int, paths: Sequence[str]) -> list[bytes]:
@@ -176,7 +178,7 @@ def read_files(host: Host, pid: int, paths: Sequence[str]) -> list[bytes]:
 
 
 def only_running(output: str) -> FoundEtcd:
-    """Choose from what `search` has printed; ValueError says why this host cannot be adopted."""
+    """Return the only etcd in the output of `search`; ValueError says why this host cannot be adopted."""
     drills = f"{Layout.OWN}/"
     running = [
         each for each in etcd_processes(output) if not each.facts.get("database", "").startswith(drills)
@@ -246,33 +248,33 @@ def _unit_properties(text: str) -> dict[str, list[str]]:
 
 def _tools(version: Version, lines: str) -> dict[str, str]:
     """Choose the first etcdctl and etcdutl of etcd's minor version. In 3.5, etcdctl can stand in for etcdutl."""
-    found: dict[str, str] = {}
+    tools: dict[str, str] = {}
     for path, name in re.findall(
         rf"^(/\S*/(etcd[cu]tl)) \w+ version: {re.escape(version.line)}[.]", lines, re.M
     ):
-        found.setdefault(name, words.remote_path(path))
-    if version.line == "3.5" and "etcdctl" in found:
-        found.setdefault("etcdutl", found["etcdctl"])
-    return found
+        tools.setdefault(name, words.remote_path(path))
+    if version.line == "3.5" and "etcdctl" in tools:
+        tools.setdefault("etcdutl", tools["etcdctl"])
+    return tools
 
 
-def _asked(host: Host, found: RunningEtcd, root: Login | None) -> RunningEtcd:
+def _ask_member(host: Host, running: RunningEtcd, root: Login | None) -> RunningEtcd:
     """Ask the member, if it really runs with the data and the log that its settings name."""
-    data = found.flags["data-dir"]
-    keys = key_names(found.certificates.ca_paths.values())
-    log = found.wal or Layout(data=data).log
-    values = (str(found.pid), data, log, *keys, "--", *found.etcdctl)
+    data = running.flags["data-dir"]
+    keys = key_names(running.certificates.ca_paths.values())
+    log = running.wal or Layout(data=data).log
+    values = (str(running.pid), data, log, *keys, "--", *running.etcdctl)
     command = Command(scripts.load("adoption/ask"), values, about="ask the member", writes=False, timeout=90)
     login = b"%s:%s\n" % (root.user.encode(), root.password.reveal) if root else b""
-    said = sections(host.run(replace(command, secret=bool(login)), login).text)
+    answer = sections(host.run(replace(command, secret=bool(login)), login).text)
     if unused := [
-        path for kind, path in (("database", data), ("log", log)) if kind not in said.get("open", [])
+        path for kind, path in (("database", data), ("log", log)) if kind not in answer.get("open", [])
     ]:
         reason = f"its settings name {unused[0]}, but it runs with another directory: undo that edit before it restarts"
-        return replace(found, unasked=(reason,))
-    unit = UnitState(active="active", sub="running", pid=found.pid)
-    member = with_answers(HostState(host.name, unit=unit), said)
-    ca_keys = tuple(key for key in keys if key in said.get("exist", []))
+        return replace(running, unasked=(reason,))
+    unit = UnitState(active="active", sub="running", pid=running.pid)
+    member = with_answers(HostState(host.name, unit=unit), answer)
+    ca_keys = tuple(key for key in keys if key in answer.get("exist", []))
     return replace(
-        found, member=member, ca_keys=ca_keys, auth=bool(DENIAL.search(" ".join(said.get("login", []))))
+        running, member=member, ca_keys=ca_keys, auth=bool(DENIAL.search(" ".join(answer.get("login", []))))
     )

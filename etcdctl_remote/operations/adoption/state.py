@@ -42,12 +42,12 @@ def in_turn(
     session: Session, names: Iterable[str], desired: DesiredState | None = None
 ) -> Iterator[tuple[str, ClusterState]]:
     """Yield each of these nodes once, with a new observation. Whichever leads by then comes last."""
-    left = set(names)
-    while left:
+    remaining = set(names)
+    while remaining:
         state = observe(session, desired)
         refuse_unreachable(state)
-        name = order(left, state)[0]
-        left.remove(name)
+        name = order(remaining, state)[0]
+        remaining.remove(name)
         yield name, state
 
 
@@ -63,8 +63,8 @@ def old_unit(host: HostState) -> str:
 
 def digest(host: HostState, path: str) -> str:
     """Return the digest in a unit file; empty if it is not ours."""
-    found = re.search(r"^Environment=ETCDCTL_REMOTE_DIGEST=(\w+)$", text(host, path), re.M)
-    return found[1] if found else ""
+    match = re.search(r"^Environment=ETCDCTL_REMOTE_DIGEST=(\w+)$", text(host, path), re.M)
+    return match[1] if match else ""
 
 
 def log_linked(host: HostState, paths: Layout) -> bool:
@@ -83,22 +83,21 @@ class OldFiles:
 
     missing: tuple[str, ...]
     unowned: tuple[str, ...]
-    """Those that are there, and that no package owns."""
+    """The files that exist, and that no package owns."""
     version: str
-    """Of the old etcd program, if that is among them and says it."""
+    """The version of the old etcd program; empty if the record lacks that program, or it reports no version."""
 
 
-def old_files(host: Host, seen: HostState) -> OldFiles:
+def old_files(host: Host, host_state: HostState) -> OldFiles:
     """Look at the files in a host's record."""
-    paths = [line for line in text(seen, Layout.OBSOLETE).splitlines() if REMOTE_PATH.fullmatch(line)]
+    paths = [line for line in text(host_state, Layout.OBSOLETE).splitlines() if REMOTE_PATH.fullmatch(line)]
     command = Command(
         scripts.load("adoption/old_files"), tuple(paths), about="look at the old files", writes=False
     )
-    said = host.run(command).text.splitlines()
-    missing, unowned = (
-        tuple(path for path in paths if f"{key}={path}" in said) for key in ("missing", "unowned")
-    )
-    version = next((line[8:] for line in said if line.startswith("version=")), "")
+    answer = host.run(command).text.splitlines()
+    missing = tuple(path for path in paths if f"missing={path}" in answer)
+    unowned = tuple(path for path in paths if f"unowned={path}" in answer)
+    version = next((line.removeprefix("version=") for line in answer if line.startswith("version=")), "")
     return OldFiles(missing, unowned, untrusted.matching(untrusted.RELEASE, version))
 
 

@@ -17,30 +17,30 @@ from ..rollout.stability import look_again
 from .running_etcd import RunningEtcd, look
 
 Found = Mapping[str, RunningEtcd]
-"""By node; by SSH host while there is no inventory."""
+"""The running members by node, or by SSH host while there is no inventory."""
 
 
 @dataclass(frozen=True)
 class HostSurvey:
     """What was found on the hosts."""
 
-    found: Found
+    running: Found
     unfit: Mapping[str, str]
     """For each other host, why it has no etcd that could be examined."""
 
 
 def survey(fleet: Fleet, names: Collection[str], password: Passphrase) -> HostSurvey:
     """Look at these hosts. If etcd's auth is on, get root's `password`, and look again with it."""
-    seen = _survey(fleet, names, None)
-    if not any(each.auth for each in seen.found.values()):
-        return seen
-    seen = _survey(fleet, names, root_login(password))
-    if any(each.member.denied for each in seen.found.values()):
+    surveyed = _survey(fleet, names, None)
+    if not any(each.auth for each in surveyed.running.values()):
+        return surveyed
+    surveyed = _survey(fleet, names, root_login(password))
+    if any(each.member.denied for each in surveyed.running.values()):
         raise UsageError(
             "etcd does not accept that password of its root user; nothing was changed",
             f"run the task again with the right one; `--root-password` says where it is read from. {LOST_PASSWORD}",
         )
-    return seen
+    return surveyed
 
 
 def _survey(fleet: Fleet, names: Collection[str], root: Login | None) -> HostSurvey:

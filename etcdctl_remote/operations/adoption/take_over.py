@@ -7,7 +7,7 @@ Dangers, and what is done about them:
 - The inventory differs from what runs, for example by our default compaction: refused, with the difference.
 - A member does not start in our sandbox: a trial start comes first. One that still does not come back is given back to
   its old unit, and the run stops.
-- The run is killed: each host records how far it is (`state`), and the next run continues or undoes it.
+- The run is killed: each host records how far it is, and the next run continues or undoes it.
 - Data is never copied, moved or deleted.
 """
 
@@ -41,10 +41,11 @@ from ..rollout.restart_member import order
 from ..rollout.trials.new_settings import refuse_unstartable
 from ..session.consent import Consent
 from ..session.session import Session, resolved
-from . import certificates, login, notes, obstacles, refusals, state
+from . import certificates, login, notes, obstacles, refusals
 from .forced_start import refuse_forced_start
 from .restarts import give_back_stage, take_over_stage
 from .running_etcd import RunningEtcd
+from .state import digest, in_turn, log_linked, observe, old_unit, programs, taken_over
 from .survey import Found, survey
 
 BACKUP = "a backup with a test restore is taken before the first member restarts; it includes the canary's test keys"
@@ -60,74 +61,74 @@ def take_over(
 ) -> Plan:
     """Adopt the cluster, or continue where an earlier run stopped; return the plan."""
     cluster = resolved(session.cluster)
-    first, found = _adoptable(session, root_password)
-    auth = any(each.auth for each in found.values())
-    held = certificates.certificates(session, first, found, imports)
+    first_state, running = _adoptable(session, root_password)
+    auth = any(etcd.auth for etcd in running.values())
+    generation = certificates.certificates(session, first_state, running, imports)
     if auth:
-        held = held.with_shared(Layout.LOGIN)
-    desired = DesiredState(cluster, held)
-    now = _with_old_members(session, state.observe(session, desired), found)
-    refusals.refuse_shared_config(desired, now)
-    if lacking := {name: now.hosts[name] for name, each in found.items() if each.lacks_etcdutl}:
+        generation = generation.with_shared(Layout.LOGIN)
+    desired = DesiredState(cluster, generation)
+    state = _with_old_members(session, observe(session, desired), running)
+    refusals.refuse_shared_config(desired, state)
+    if lacking := {name: state.hosts[name] for name, each in running.items() if each.lacks_etcdutl}:
         archives = apply.archives(session, cluster.version, ClusterState(lacking), consent.dry_run)
         desired = replace(desired, archives=archives)
-    todo = plan(desired, now, found)
-    if not todo:
-        return _save_certificates(session, consent, held) if held.issued else todo
-    todo = with_package_warnings(todo, cluster, session.fleet)
+    adoption = plan(desired, state, running)
+    if not adoption:
+        return _save_certificates(session, consent, generation) if generation.issued else adoption
+    adoption = with_package_warnings(adoption, cluster, session.fleet)
 
     def run(session: Session) -> None:
-        certificates.save(session, held)
-        session.certs.remember(held, now)
-        if auth and held.login:  # before the canary starts, which logs in as that user
-            login.create(confirmed(session, todo), now, held.login, root_login(root_password))
-        session.execute(Plan(todo.title, tuple(_preparation(desired, now, found))))
+        certificates.save(session, generation)
+        session.certs.remember(generation, state)
+        if auth and generation.login:  # before the canary starts, which logs in as that user
+            login.create(confirmed(session, adoption), state, generation.login, root_login(root_password))
+        session.execute(Plan(adoption.title, tuple(_preparation(desired, state, running))))
         backup(session)
-        refuse_unstartable(session, desired, state.observe(session, desired), _pending(desired, now))
-        for name, seen in state.in_turn(session, _pending(desired, now), desired):
-            _take_member(session, desired, seen, name)
+        refuse_unstartable(session, desired, observe(session, desired), _pending(desired, state))
+        for name, current in in_turn(session, _pending(desired, state), desired):
+            _take_member(session, desired, current, name)
         apply.verify(session, desired)
 
-    if carry_out(session, consent, todo, now, run):
-        for line in (WARNING, *notes.next_steps(cluster, held)):
+    if carry_out(session, consent, adoption, state, run):
+        for line in (WARNING, *notes.next_steps(cluster, generation)):
             session.ui.tell(f"→ {line}")
-    return todo
+    return adoption
 
 
 def _adoptable(session: Session, root_password: Passphrase) -> tuple[ClusterState, Found]:
     """Observe the hosts and their old installations. Refused if they cannot be adopted as they are."""
-    now = state.observe(session)
-    refuse_unreachable(now)
-    old = [name for name, host in now.hosts.items() if not host.installed or _runs_old(host)]
-    seen = survey(session.fleet, old, root_password)
-    begun = [name for name, host in now.hosts.items() if host.token]
-    now = _with_old_members(session, now, seen.found)
-    refuse_forced_start(session.fleet, now, seen.found)
+    state = observe(session)
+    refuse_unreachable(state)
+    old = [name for name, host in state.hosts.items() if not host.installed or _runs_old(host)]
+    surveyed = survey(session.fleet, old, root_password)
+    begun = [name for name, host in state.hosts.items() if host.token]
+    state = _with_old_members(session, state, surveyed.running)
+    refuse_forced_start(session.fleet, state, surveyed.running)
     # Once all hosts have our files, the gate judges the members' health instead.
-    unhealthy = obstacles.unhealthy(now) if len(begun) < len(now.hosts) else ()
-    obstacles.refuse(session.cluster, session.fleet, seen, unhealthy, begun)
-    refusals.refuse(session.cluster, now, seen.found)
-    return now, seen.found
+    unhealthy = obstacles.unhealthy(state) if len(begun) < len(state.hosts) else ()
+    obstacles.refuse(session.cluster, session.fleet, surveyed, unhealthy, begun)
+    refusals.refuse(session.cluster, state, surveyed.running)
+    return state, surveyed.running
 
 
-def _save_certificates(session: Session, consent: Consent, held: Generation) -> Plan:
+def _save_certificates(session: Session, consent: Consent, generation: Generation) -> Plan:
     """Save what is new in the certificate store, when the hosts need no change."""
     if not consent.dry_run:
-        certificates.save(session, held)
+        certificates.save(session, generation)
     saved = "would be saved" if consent.dry_run else "saved"
-    session.ui.tell(f"{saved} in certs/{session.cluster.name}: {', '.join(held.news)}")
+    session.ui.tell(f"{saved} in certs/{session.cluster.name}: {', '.join(generation.news)}")
     return Plan(f"adopt {session.cluster.name}, on its hosts")
 
 
-def plan(desired: DesiredState, now: ClusterState, found: Found) -> Plan:
+def plan(desired: DesiredState, state: ClusterState, running: Found) -> Plan:
     """Plan the whole adoption. It is a forecast: each member's turn is planned again."""
     cluster = desired.cluster
-    names = order(_pending(desired, now), now)
+    names = order(_pending(desired, state), state)
     turns = (
         take_over_stage(
-            _spec(desired, now.hosts[name]),
-            now.hosts[name].old_unit or state.old_unit(now.hosts[name]),
-            now,
+            _spec(desired, state.hosts[name]),
+            state.hosts[name].old_unit or old_unit(state.hosts[name]),
+            state,
             names,
         )
         for name in names
@@ -135,9 +136,9 @@ def plan(desired: DesiredState, now: ClusterState, found: Found) -> Plan:
     title = f"adopt {cluster.name}: etcd {cluster.version} on {counted(len(cluster.nodes), 'node')}"
     if not names:
         return Plan(title)
-    stages = (*_preparation(desired, now, found), *turns)
-    todo = Plan(title, stages, (*notes.findings(cluster, found), *notes.additions(desired), BACKUP))
-    return todo.with_dangers(notes.dangers(found))
+    stages = (*_preparation(desired, state, running), *turns)
+    adoption = Plan(title, stages, (*notes.findings(cluster, running), *notes.additions(desired), BACKUP))
+    return adoption.with_dangers(notes.dangers(running))
 
 
 def _runs_old(host: HostState) -> bool:
@@ -145,45 +146,45 @@ def _runs_old(host: HostState) -> bool:
         bool(host.old_unit)
         and host.unit.running
         and host.unit.digest is None
-        and not state.digest(host, Layout.UNIT)
+        and not digest(host, Layout.UNIT)
     )
 
 
-def _pending(desired: DesiredState, now: ClusterState) -> list[str]:
-    """Name the members that do not run from our unit yet. One that was adopted and has changed since is `deploy`'s.
+def _pending(desired: DesiredState, state: ClusterState) -> list[str]:
+    """Name the members that do not run from our unit yet. Changes after a takeover are left to `deploy`.
 
     Once systemd has seen a member ready, it is adopted, however slowly it answers now.
     """
 
     def done(host: HostState) -> bool:
         spec = _spec(desired, host)
-        as_staged = state.digest(host, Layout.ADOPTED_UNIT) == spec.digest
+        as_staged = digest(host, Layout.ADOPTED_UNIT) == spec.digest
         ready = host.health.ok or host.unit.active == "active"
-        return state.taken_over(host) and not (as_staged and (stale(spec, host.unit) or not ready))
+        return taken_over(host) and not (as_staged and (stale(spec, host.unit) or not ready))
 
-    return [name for name, host in now.hosts.items() if not done(host)]
+    return [name for name, host in state.hosts.items() if not done(host)]
 
 
 def _spec(desired: DesiredState, host: HostState) -> HostSpec:
     return desired.spec(desired.cluster.node(host.node), host, formed=True)
 
 
-def _with_old_members(session: Session, state: ClusterState, found: Found) -> ClusterState:
+def _with_old_members(session: Session, state: ClusterState, running: Found) -> ClusterState:
     """Describe the hosts that have none of our files yet as if they had: with their member, and the unit to come."""
     paths = session.cluster.paths
     hosts = dict(state.hosts)
-    for name, each in found.items():
+    for name, etcd in running.items():
         if hosts[name].installed is None:
             endpoint = session.cluster.endpoint(session.cluster.node(name).bind)
-            member = each.member
-            version = str(each.version)
+            member = etcd.member
+            version = str(etcd.version)
             hosts[name] = replace(
                 hosts[name],
                 **{key: getattr(member, key) for key in _ANSWERS},
                 installed=UnitConfig(paths.data, paths.wal or "", paths.config, paths.etcdctl, endpoint),
                 data=Data.MEMBER,  # it runs with its log, which we may see only after `LinkLog`
-                old_unit=each.unit,
-                builds={version: each.build} if each.build else {},
+                old_unit=etcd.unit,
+                builds={version: etcd.build} if etcd.build else {},
             )
     return replace(state, hosts=hosts)
 
@@ -191,24 +192,25 @@ def _with_old_members(session: Session, state: ClusterState, found: Found) -> Cl
 _ANSWERS = ("unit", "endpoint", "endpoint_error", "members", "members_error", "listed_by")
 
 
-def _preparation(desired: DesiredState, state: ClusterState, found: Found) -> Iterator[Stage]:
+def _preparation(desired: DesiredState, state: ClusterState, running: Found) -> Iterator[Stage]:
     """Give the hosts our files, all at once. No member notices."""
     hosts = [host for _, host in sorted(state.hosts.items()) if host.old_unit]
-    if steps := tuple(step for host in hosts for step in _preparing(desired, host, found.get(host.node))):
+    if steps := tuple(step for host in hosts for step in _preparing(desired, host, running.get(host.node))):
         yield Stage("Write our files beside the old installation", steps)
 
 
-def _preparing(desired: DesiredState, host: HostState, found: RunningEtcd | None) -> Iterator[Step]:
-    """The staged unit comes after all that it names, and before the marker, which other tasks take as proof."""
+def _preparing(desired: DesiredState, host: HostState, etcd: RunningEtcd | None) -> Iterator[Step]:
+    """Plan to give one host our files.
+
+    The staged unit follows the files that it names. The marker comes last, because it makes the host ours.
+    """
     cluster = desired.cluster
     name = host.node
     spec = _spec(desired, host)
-    if found and not host.token:
-        yield BeginRecord(
-            name, found.unit, _obsolete(found, state.programs(cluster)), state.programs(cluster)
-        )
-        yield from _copying(desired, host, found)
-    if cluster.paths.wal and not state.log_linked(host, cluster.paths):
+    if etcd and not host.token:
+        yield BeginRecord(name, etcd.unit, _obsolete(etcd, programs(cluster)), programs(cluster))
+        yield from _copying(desired, host, etcd)
+    if cluster.paths.wal and not log_linked(host, cluster.paths):
         yield LinkLog(name, cluster.paths.wal)
     if not host.user_exists:
         yield CreateUser(name, cluster.user, cluster.paths.data)
@@ -222,17 +224,22 @@ def _preparing(desired: DesiredState, host: HostState, found: RunningEtcd | None
     yield from writing(name, host, [identity], links=[marker])
 
 
-def _copying(desired: DesiredState, host: HostState, found: RunningEtcd) -> Iterator[Step]:
+def _copying(desired: DesiredState, host: HostState, etcd: RunningEtcd) -> Iterator[Step]:
     """Make a release of the programs that run. A missing etcdutl comes from the official one, unpacked for a moment."""
     name = host.node
-    version = str(found.version)
-    release = Layout.release(found.version)
-    if (top := host.paths.get(Layout.RELEASES)) and not top.holds_files_for(""):
+    version = str(etcd.version)
+    release = Layout.release(etcd.version)
+    if (directory := host.paths.get(Layout.RELEASES)) and not directory.holds_files_for(""):
         yield SecureReleases(name)
     copy = CopyRelease(
-        name, version, found.build, found.pid, found.tools["etcdctl"], found.tools.get("etcdutl", "")
+        name,
+        version,
+        build=etcd.build,
+        pid=etcd.pid,
+        etcdctl=etcd.tools["etcdctl"],
+        etcdutl=etcd.tools.get("etcdutl", ""),
     )
-    if not found.lacks_etcdutl:
+    if not etcd.lacks_etcdutl:
         yield copy
         return
     for step in release_steps(desired, host):
@@ -245,29 +252,29 @@ def _copying(desired: DesiredState, host: HostState, found: RunningEtcd) -> Iter
             yield step
 
 
-def _obsolete(found: RunningEtcd, ours: tuple[str, ...]) -> tuple[str, ...]:
+def _obsolete(etcd: RunningEtcd, ours: tuple[str, ...]) -> tuple[str, ...]:
     """List the files that only the old unit needs. One without etcd in its path, such as /etc/environment, may be shared."""
-    units = [path for path in found.shown("FragmentPath") if not path.startswith(f"{Layout.UNITS}/")]
-    files = (found.program, found.config_file, *found.environment_files(), *units)
+    units = [path for path in etcd.shown("FragmentPath") if not path.startswith(f"{Layout.UNITS}/")]
+    files = (etcd.program, etcd.config_file, *etcd.environment_files(), *units)
     return tuple(path for path in files if "etcd" in path and path not in ours)
 
 
-def _take_member(session: Session, desired: DesiredState, now: ClusterState, name: str) -> None:
+def _take_member(session: Session, desired: DesiredState, state: ClusterState, name: str) -> None:
     """Take over one member. If it does not come back, give it back and raise."""
-    if name not in _pending(desired, now):  # a start that an interrupted run began has succeeded
+    if name not in _pending(desired, state):  # a start that an interrupted run began has succeeded
         return
-    host = now.hosts[name]
+    host = state.hosts[name]
     stages = (
-        *_preparation(desired, now, {}),
-        take_over_stage(_spec(desired, host), state.old_unit(host), now),
+        *_preparation(desired, state, {}),
+        take_over_stage(_spec(desired, host), old_unit(host), state),
     )
     try:
-        session.execute(Plan(f"take over {name}", stages), now)
+        session.execute(Plan(f"take over {name}", stages), state)
     except Problem as problem:
-        now = state.observe(session, desired)
-        if name not in now.hosts or not state.taken_over(now.hosts[name]) or now.hosts[name].health.ok:
+        state = observe(session, desired)
+        if name not in state.hosts or not taken_over(state.hosts[name]) or state.hosts[name].health.ok:
             raise
-        take_back(session, Plan(f"give {name} back", (give_back_stage(name, state.old_unit(host), now),)))
+        take_back(session, Plan(f"give {name} back", (give_back_stage(name, old_unit(host), state),)))
         raise Failed(
             f"{name} did not come back from our unit, so it runs from its old unit again: {problem.message}",
             f"see `logs --node {name}`. Fix the cause and run `adopt` again, or run `adopt --undo`",
