@@ -33,20 +33,18 @@ def refuse_status_denied(session: Session, state: ClusterState, stops: Collectio
     configs = state.installed
     if not hiding or not configs:
         return
-    said = session.fleet.each(
+    errors = session.fleet.each(
         lambda host: _denied(host, configs[host.name]), tuple(configs), doing="checking permissions in etcd"
     )
-    if denied := {name: why for name, why in sorted(said.items()) if why}:
+    if denied := {name: why for name, why in sorted(errors.items()) if why}:
         better = versions.newest(hiding[0].line)
-        other = (
-            ""
-            if advisories.hides_status(better)
-            else f"; or choose etcd {better}, which does not have this problem"
-        )
+        alternative = ""
+        if not advisories.hides_status(better):
+            alternative = f"; or choose etcd {better}, which does not have this problem"
         raise Refused(
             f"etcd's authentication is enabled, and etcd {hiding[0]} denies `endpoint status` to users without the root "
             f"role ({advisory_table.HIDDEN}), so the health of its members could not be checked; nothing was changed",
-            f"{auth.advise_users(denied, session.cluster.paths.etcdctl)}{other}",
+            f"{auth.advise_users(denied, session.cluster.paths.etcdctl)}{alternative}",
             {name: f"{auth.user(name)} does not have the root role ({why})" for name, why in denied.items()},
         )
 
@@ -57,7 +55,7 @@ def _denied(host: Host, config: UnitConfig) -> str:
     try:
         host.run(Command(scripts.load("etcdctl/read"), words, about="list etcd's users", writes=False))
     except CommandFailed as error:
-        if found := DENIAL.search(error.stderr):
-            return found[1]
+        if denial := DENIAL.search(error.stderr):
+            return denial[1]
         raise
     return ""

@@ -1,6 +1,6 @@
 """Make every member write a snapshot of its log, before the first one runs 3.7.0 to 3.7.3.
 
-Those read the log from the last snapshot on, and crash on entries that 3.5 wrote ("unmarshal should never fail":
+These versions read the log from the last snapshot on, and crash on entries of 3.5 ("unmarshal should never fail":
 seen with 3.7.1). Later patches skip such entries but leave them in the log, so the way back from there needs the
 snapshot too. A quiet cluster writes no snapshot for 10,000 entries, but etcd writes one when a downgrade starts. So a
 downgrade is started and cancelled at once.
@@ -27,7 +27,7 @@ def needed(release: Version, running: Collection[Version]) -> bool:
     if not advisories.has(advisory_table.OLD_LOG, release):
         return False
     if any(advisories.has(advisory_table.OLD_LOG, version) for version in running):
-        return False  # it was made before that member started
+        return False  # the checkpoint was made before that member started
     if min(running).line != max(running).line:
         raise unchanged(
             Refused(
@@ -56,18 +56,18 @@ def plan(change: ReleaseChange, state: ClusterState, runs: Version) -> Plan:
     return Plan(f"checkpoint {cluster.name} on {runs.line}", stages)
 
 
-def execute(session: Session, todo: Plan) -> None:
+def execute(session: Session, checkpoint: Plan) -> None:
     """Run a checkpoint. If it fails, cancel the downgrade that it started.
 
     A run that was interrupted or has lost its lock does not cancel: the next run does that first.
     """
     try:
-        session.execute(todo)
+        session.execute(checkpoint)
     except (Interrupted, Locked):
         raise
     except Problem as problem:
         try:
-            session.execute(Plan("cancel the downgrade", (replace(todo.stages[-1], until=None),)))
+            session.execute(Plan("cancel the downgrade", (replace(checkpoint.stages[-1], until=None),)))
         except Problem as second:
             kind = Unreachable if isinstance(problem, Unreachable) else Failed
             raise kind(

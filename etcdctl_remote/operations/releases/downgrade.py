@@ -42,7 +42,7 @@ from .upgrade import UpgradeRequest, upgrade
 
 
 def downgrade(session: Session, consent: Consent, newest: Version, *, exact: bool = False) -> Plan:
-    """Downgrade to the minor version of `newest`: unless that is `exact`, to a patch that members still run."""
+    """Downgrade to the minor version of `newest`. Without `exact`, a patch that some members still run is preferred."""
     cluster = resolved(session.cluster)
     change = ReleaseChange(cluster, steps.certificates(session))
     desired = change.desired(newest)
@@ -68,24 +68,24 @@ def downgrade(session: Session, consent: Consent, newest: Version, *, exact: boo
     change = replace(
         change, releases=(target,), archives=all_archives(session, (target,), state, consent.dry_run)
     )
-    first = _preparation(change, target, state)
-    todo = plan(change, first, state)
-    change = replace(change, agreed=risks(todo))
+    preparation = _preparation(change, target, state)
+    whole_plan = plan(change, preparation, state)
+    change = replace(change, agreed=risks(whole_plan))
 
     def run(session: Session) -> None:
         with progress_reported(session, cluster, state):
             steps.refuse_different_data(session, state)
-            session.execute(first)
+            session.execute(preparation)
             restart_members(session, change, target)
             verify(session, change, target)
 
-    if todo and carry_out(session, consent, todo, state, run):
+    if whole_plan and carry_out(session, consent, whole_plan, state, run):
         record_version(session, target)
-    return todo
+    return whole_plan
 
 
-def plan(change: ReleaseChange, first: Plan, state: ClusterState) -> Plan:
-    """Plan the whole downgrade: the `first` stages, then the restarts."""
+def plan(change: ReleaseChange, preparation: Plan, state: ClusterState) -> Plan:
+    """Plan the whole downgrade: the `preparation` stages, then the restarts."""
     (target,) = change.releases
     restarts = rolling(change.desired(target), steps.as_installed(state, change.releases))
     highest = max(steps.running_releases(change.cluster, state).values())
@@ -95,12 +95,12 @@ def plan(change: ReleaseChange, first: Plan, state: ClusterState) -> Plan:
     )
     return Plan(
         f"downgrade {change.cluster.name}: {highest} → {target}",
-        (*first.stages, *restarts.stages),
+        (*preparation.stages, *restarts.stages),
         (
             undo,
             f"etcd {target.line} cannot restore backups of {highest.line}: run `backup` afterwards",
             *advisories.known(target),
-            *first.notes,
+            *preparation.notes,
         ),
     )
 
@@ -111,13 +111,13 @@ def _preparation(change: ReleaseChange, target: Version, state: ClusterState) ->
     After a half-done upgrade that stage is left out. The cluster version is still the older one, so the older
     binaries work, and etcd would refuse to enable a downgrade.
     """
-    first = steps.preparation(change, state, datetime.now(UTC))
+    preparation = steps.preparation(change, state, datetime.now(UTC))
     running = steps.running_releases(change.cluster, state)
     if min(running.values()).line == target.line and version_conditions.no_downgrade(state) is None:
-        return first
+        return preparation
     newer = [name for name, version in running.items() if version.line != target.line]
     node, etcdctl = steps.newest_etcdctl(change.cluster, state)
-    announce = Stage(
+    convert = Stage(
         f"Convert the data to the format of {target.line}",
         (EnableDowngrade(node, target.line, etcdctl),),
         until=conditions.every(
@@ -126,4 +126,4 @@ def _preparation(change: ReleaseChange, target: Version, state: ClusterState) ->
         ),
         dials=change.nodes,
     )
-    return replace(first, stages=(*first.stages, announce))
+    return replace(preparation, stages=(*preparation.stages, convert))

@@ -94,7 +94,7 @@ def _clear(session: Session, change: ReleaseChange, usage: V2Usage, runs: Versio
 
 
 def _with_v2(change: ReleaseChange, *, enabled: bool) -> ReleaseChange:
-    """These restarts never pause: the low `snapshot-count` is not meant to stay."""
+    """Return the change with the temporary settings. It never pauses, so that the low `snapshot-count` does not stay."""
     temporary = {"enable-v2": "true" if enabled else "false", "snapshot-count": str(SNAPSHOT_COUNT)}
     return replace(change, temporary=temporary, pause=False)
 

@@ -88,8 +88,8 @@ def stranded(
     back = _left_down(change, state, target)
     if back is None or not replaceable(change.cluster, state):
         return back
-    last = all(has.line != back.old.line for has in installed(change.cluster, state).values())
-    return back if last and not _too_late(_observe(session, change, back), back) else None
+    is_last = all(version.line != back.old.line for version in installed(change.cluster, state).values())
+    return back if is_last and not _too_late(_observe(session, change, back), back) else None
 
 
 def _left_down(change: ReleaseChange, state: ClusterState, target: Version) -> Fallback | None:
@@ -99,34 +99,34 @@ def _left_down(change: ReleaseChange, state: ClusterState, target: Version) -> F
     downgrade. Otherwise the operator wrote it there in advance, and only a full upgrade may go to it.
     """
     old = change.cluster.version
-    for node, has in installed(change.cluster, state).items():
+    for node, version in installed(change.cluster, state).items():
         host = state.hosts[node]
         stopped = (host.unit.active, host.unit.result) == ("inactive", "success")
         failed = not (host.unit.running or stopped)
-        downgrading = target <= has or version_conditions.going_back(state)
-        allowed = old < has or (old > has and downgrading)
+        downgrading = target <= version or version_conditions.going_back(state)
+        allowed = old < version or (old > version and downgrading)
         if failed and allowed and str(old) in host.releases:
-            return Fallback(has, old, change.spec(old, state, node))
+            return Fallback(version, old, change.spec(old, state, node))
     return None
 
 
 def put_back_stranded(session: Session, consent: Consent, change: ReleaseChange, back: Fallback) -> Plan:
-    """Show the rollback plan for a `stranded` member and ask. Unless it is a dry run, the run ends with the result."""
+    """Show the rollback plan for a stranded member and ask. Unless it is a dry run, the run ends with the result."""
     state = _observe(session, change, back)
     refuse_unreachable(state)
     note = f"{back.node} does not start with etcd {back.new} and will be rolled back. Afterwards, {RERUN}"
-    todo = replace(plan(change, back, state), notes=(note,))
-    change = replace(change, agreed=risks(todo))
+    rollback = replace(plan(change, back, state), notes=(note,))
+    change = replace(change, agreed=risks(rollback))
     problem = Failed(f"`logs --node {back.node}` shows why")
     carry_out(
         session,
         consent,
-        todo,
+        rollback,
         state,
-        lambda each: _start_old(each, change, back, state, problem),
+        lambda ready: _start_old(ready, change, back, state, problem),
         canary=False,
     )
-    return todo
+    return rollback
 
 
 def plan(change: ReleaseChange, back: Fallback, state: ClusterState) -> Plan:
@@ -172,7 +172,7 @@ def _start_new(session: Session, change: ReleaseChange, back: Fallback) -> bool:
     """Give a member the new version again after the old one failed too; return whether it is healthy.
 
     If the cluster version has risen unnoticed, the old version never starts again, but the new one starts as soon
-    as the cause is fixed. With the new version the member also counts as `stranded`, so the next run tries again.
+    as the cause is fixed. With the new version the member also counts as stranded, so the next run tries again.
     """
     session.ui.tell(f"{back.node} did not come back with etcd {back.old} either; trying {back.new} again")
     try:
@@ -222,25 +222,29 @@ def _files_in_use(spec: HostSpec, host: HostState, version: Version) -> HostSpec
     The inventory may have changed since then, and its new settings were never tested with this version. The content
     of certificates and keys is not needed: each set has its own directory, which stays.
     """
-    seen = host.paths
-    files = [
-        FileSpec(each.path, was.text.encode(), was.mode, was.owner, was.group)
-        for each in spec.files
-        if (was := seen.get(each.path)) and was.text is not None
-    ]
-    links = [
-        LinkSpec(each.path, was.target) for each in spec.links if (was := seen.get(each.path)) and was.target
-    ]
-    dirs = [
-        DirSpec(each.path, was.mode, was.owner, was.group)
-        for each in spec.dirs
-        if (was := seen.get(each.path)) and was.kind == "directory"
-    ]
+    observed = host.paths
+    files = []
+    for wanted_file in spec.files:
+        present = observed.get(wanted_file.path)
+        if present and present.text is not None:
+            files.append(
+                FileSpec(wanted_file.path, present.text.encode(), present.mode, present.owner, present.group)
+            )
+    links = []
+    for wanted_link in spec.links:
+        present = observed.get(wanted_link.path)
+        if present and present.target:
+            links.append(LinkSpec(wanted_link.path, present.target))
+    dirs = []
+    for wanted_dir in spec.dirs:
+        present = observed.get(wanted_dir.path)
+        if present and present.kind == "directory":
+            dirs.append(DirSpec(wanted_dir.path, present.mode, present.owner, present.group))
     digest = host.unit.digest
-    unit = seen.get(Layout.UNIT)
+    unit = observed.get(Layout.UNIT)
     started = digest and unit and digest in (unit.text or "") and _has_flags_of(unit.text or "", host.unit)
     linked = f"{Layout.release(version)}/etcd" in [link.target for link in links]
-    whole = all(file.sha256 == seen[file.path].sha256 for file in files)
+    whole = all(file.sha256 == observed[file.path].sha256 for file in files)
     if not (digest and started and linked and whole):
         return None
     return HostSpec(spec.node, tuple(dirs), tuple(files), tuple(links), digest)
@@ -251,5 +255,5 @@ def _has_flags_of(text: str, process: UnitState) -> bool:
     if process.flags is None:
         return True
     written = (line.strip().removesuffix(" \\") for line in text.splitlines())
-    there = without_bootstrap_flags(line for line in written if line.startswith(("--", '"--')))
-    return there == set(map(systemd, without_bootstrap_flags(process.flags)))
+    unit_flags = without_bootstrap_flags(line for line in written if line.startswith(("--", '"--')))
+    return unit_flags == set(map(systemd, without_bootstrap_flags(process.flags)))

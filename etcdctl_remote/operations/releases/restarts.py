@@ -30,24 +30,29 @@ def restart_members(session: Session, change: ReleaseChange, version: Version) -
 
     Each restart is planned from a new observation. A member that does not come back is rolled back, and the run ends.
     """
-    last: Plan | None = None
+    previous: Plan | None = None
     while True:
         state = observe_serving(session, change, version)
-        todo = _next_restart(change, version, state)
-        if not todo:
+        plan = _next_restart(change, version, state)
+        if not plan:
             return True
-        if last and change.pause:
-            session.ui.tell(f"paused after {last.stages[-1].hosts[0]}")
+        if previous and change.pause:
+            session.ui.tell(f"paused after {_restarted_node(previous)}")
             return False
-        _refuse_repeated(todo, last)
-        back = fallback(change, version, state, todo.stages[-1].hosts[0])
+        _refuse_repeated(plan, previous)
+        back = fallback(change, version, state, _restarted_node(plan))
         try:
-            session.execute(todo, state)
+            session.execute(plan, state)
         except Interrupted:
             raise
         except Problem as problem:
             put_back(session, change, back, problem)
-        last = todo
+        previous = plan
+
+
+def _restarted_node(plan: Plan) -> str:
+    """Name the node of the last stage, with which a plan from `_next_restart` restarts its member."""
+    return plan.stages[-1].hosts[0]
 
 
 def observe_serving(session: Session, change: ReleaseChange, version: Version) -> ClusterState:
@@ -75,13 +80,13 @@ def verify(session: Session, change: ReleaseChange, version: Version) -> None:
 
 def _next_restart(change: ReleaseChange, version: Version, state: ClusterState) -> Plan:
     """Plan up to the end of the next restart, with no risks but those that were agreed to."""
-    todo = within(rolling(change.desired(version), state), change.agreed)
+    plan = within(rolling(change.desired(version), state), change.agreed)
     kept: list[Stage] = []
-    for stage in todo.stages:
+    for stage in plan.stages:
         kept.append(stage)
         if any(isinstance(step, RestartEtcd) for step in stage.steps):
             break
-    return replace(todo, title=f"bring {change.cluster.name} to etcd {version}", stages=tuple(kept))
+    return replace(plan, title=f"bring {change.cluster.name} to etcd {version}", stages=tuple(kept))
 
 
 @contextmanager
@@ -98,17 +103,20 @@ def progress_reported(session: Session, cluster: ClusterSpec, before: ClusterSta
             raise problem from None
         old = _releases(cluster, before)
         new = _releases(cluster, state)
-        back = version_conditions.going_back(state)
-        if all(old[name] == new[name] for name in new) and back == version_conditions.going_back(before):
+        downgrade_target = version_conditions.going_back(state)
+        if all(old[name] == new[name] for name in new) and downgrade_target == version_conditions.going_back(
+            before
+        ):
             raise
         kind = Unreachable if isinstance(problem, Unreachable) else Failed
         # Where an error claims that nothing was changed, that is true only of its own step.
         refused = isinstance(problem, Refused | UsageError)
-        said = f"a later step was refused ({problem.what})" if refused else problem.what
+        message = f"a later step was refused ({problem.what})" if refused else problem.what
+        message += f"; current state: {_by_release(installed(cluster, state), state.unreachable)}"
+        if downgrade_target:
+            message += f", and a downgrade to {downgrade_target} is in progress"
         raise kind(
-            f"{said}; current state: "
-            + _by_release(installed(cluster, state), state.unreachable)
-            + (f", and a downgrade to {back} is in progress" if back else ""),
+            message,
             problem.with_rerun(RERUN),
             problem.hosts,
             rerun=True,
@@ -124,19 +132,19 @@ def _releases(cluster: ClusterSpec, state: ClusterState) -> dict[str, tuple[Vers
 
 def _by_release(runs: Mapping[str, Version], unseen: Collection[str]) -> str:
     """Say which member has which release, the oldest first."""
-    by = {
-        version: [name for name in sorted(runs) if runs[name] == version] for version in sorted(runs.values())
-    }
-    said = [f"etcd {version} on {' '.join(names)}" for version, names in by.items()]
-    return ", ".join([*said, *(f"{name} is unreachable" for name in sorted(unseen))])
+    parts = []
+    for version in sorted(set(runs.values())):
+        names = sorted(name for name in runs if runs[name] == version)
+        parts.append(f"etcd {version} on {' '.join(names)}")
+    return ", ".join([*parts, *(f"{name} is unreachable" for name in sorted(unseen))])
 
 
-def _refuse_repeated(todo: Plan, last: Plan | None) -> None:
+def _refuse_repeated(plan: Plan, previous: Plan | None) -> None:
     """End the run if the same steps are needed again right after they ran: it would loop forever."""
-    if last and [stage.steps for stage in todo.stages] == [stage.steps for stage in last.stages]:
+    if previous and [stage.steps for stage in plan.stages] == [stage.steps for stage in previous.stages]:
         raise Failed(
             "the changes were reverted right after they were made",
             f"find out what reverts them, then {RERUN}",
-            todo.by_host,
+            plan.by_host,
             rerun=True,
         )

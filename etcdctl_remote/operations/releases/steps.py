@@ -47,7 +47,7 @@ class ReleaseChange:
     releases: tuple[Version, ...] = ()
     """The releases that all members run one after the other, the target last."""
     archives: Mapping[tuple[str, Version], Source] = field(default_factory=dict)
-    """By architecture and release, where some host lacks it."""
+    """The archives that some host lacks, by architecture and release."""
     agreed: tuple[Risk, ...] = ()
     """The risks that the operator saw in the plan and accepted."""
     pause: bool = False
@@ -62,10 +62,10 @@ class ReleaseChange:
 
     def desired(self, version: Version) -> DesiredState:
         """Return the desired state at a release."""
-        there = {arch: archive for (arch, release), archive in self.archives.items() if release == version}
+        archives = {arch: archive for (arch, release), archive in self.archives.items() if release == version}
         cluster = settings.at_release(self.cluster, version)
         nodes = tuple(replace(node, settings={**node.settings, **self.temporary}) for node in cluster.nodes)
-        return DesiredState(replace(cluster, nodes=nodes), self.generation, there)
+        return DesiredState(replace(cluster, nodes=nodes), self.generation, archives)
 
     def spec(self, version: Version, state: ClusterState, node: str) -> HostSpec:
         """Say what the host of a member holds at a release."""
@@ -78,31 +78,33 @@ def certificates(session: Session) -> Generation:
 
     `deploy` would issue them too, but it refuses while the members' versions differ.
     """
-    found = session.certs.prepare()
-    if found.issued or found.pending:
+    generation = session.certs.prepare()
+    if generation.issued or generation.pending:
         raise Refused(
             f"{session.cluster.name} needs new certificates first; nothing was changed",
             "run `rotate-certs`, then run the task again",
-            dict.fromkeys(found.news, "needs new certificates"),
+            dict.fromkeys(generation.news, "needs new certificates"),
         )
-    return found
+    return generation
 
 
 def running_releases(cluster: ClusterSpec, state: ClusterState) -> dict[str, Version]:
     """Return each member's version; Refused if a member is unhealthy or its version is unknown."""
-    if hosts := {name: why for name in sorted(state.hosts) if (why := conditions.why_unhealthy(state, name))}:
-        fix = (
-            "run " + " and ".join(f"`replace-node --name {name}`" for name in hosts)
-            if replaceable(cluster, state)
-            else "repeat the command that installed that version. This rolls the member back to the inventory's "
-            "`version`, which must be the last version that all members ran"
-        )
+    reasons = {name: conditions.why_unhealthy(state, name) for name in sorted(state.hosts)}
+    if unhealthy := {name: reason for name, reason in reasons.items() if reason}:
+        if replaceable(cluster, state):
+            fix = "run " + " and ".join(f"`replace-node --name {name}`" for name in unhealthy)
+        else:
+            fix = (
+                "repeat the command that installed that version. This rolls the member back to the inventory's "
+                "`version`, which must be the last version that all members ran"
+            )
         raise unchanged(
             Refused(
                 f"not every member of {cluster.name} is healthy",
                 "check `health` and `logs`, and run `start` to start stopped members. If a member does not start with its "
                 f"etcd version, {fix}. Then run the task again",
-                hosts,
+                unhealthy,
                 rerun=True,
             )
         )
@@ -114,14 +116,14 @@ def running_releases(cluster: ClusterSpec, state: ClusterState) -> dict[str, Ver
                 f"finish with {fixes}, or cancel with `remove-node --name NODE`; then run the task again",
             )
         )
-    found = installed(cluster, state)
+    versions = installed(cluster, state)
     if unknown := {
-        name: "its etcd version cannot be determined" for name in state.hosts if name not in found
+        name: "its etcd version cannot be determined" for name in state.hosts if name not in versions
     }:
         raise unchanged(
             Refused(f"the etcd version of some members of {cluster.name} is unknown", "see `status`", unknown)
         )
-    return found
+    return versions
 
 
 def replaceable(cluster: ClusterSpec, state: ClusterState) -> bool:
@@ -130,14 +132,14 @@ def replaceable(cluster: ClusterSpec, state: ClusterState) -> bool:
     During a downgrade etcd accepts no new member ("incompatible with current running cluster": seen with 3.6.14).
     3.5 members do not report a downgrade, so a minor version below the inventory's counts as one.
     """
-    below = any(has.minor < cluster.version.minor for has in installed(cluster, state).values())
+    below = any(version.minor < cluster.version.minor for version in installed(cluster, state).values())
     return state.has_quorum and len(cluster.nodes) > 2 and not (below or version_conditions.going_back(state))
 
 
 def installed(cluster: ClusterSpec, state: ClusterState) -> dict[str, Version]:
     """Return the version that each member runs, or would start with if it is down. Unknown ones are left out."""
-    found = {name: version_of(cluster.paths.etcd, host) for name, host in state.hosts.items()}
-    return {name: version for name, version in found.items() if version}
+    versions = {name: version_of(cluster.paths.etcd, host) for name, host in state.hosts.items()}
+    return {name: version for name, version in versions.items() if version}
 
 
 def refuse_unsafe_change(desired: DesiredState, state: ClusterState) -> None:
@@ -150,21 +152,21 @@ def refuse_unsafe_change(desired: DesiredState, state: ClusterState) -> None:
 
 def _refuse_alarmed(state: ClusterState) -> None:
     """Refuse to start while an alarm is active: the cluster accepts no writes, and another version fixes no alarm."""
-    if found := rows.raised(state):
+    if alarms := rows.raised(state):
         names = {host.member_id: name for name, host in state.hosts.items()}
-        kinds = sorted({kind for each in found.values() for kind in each})
+        kinds = sorted({kind for member_alarms in alarms.values() for kind in member_alarms})
         raise Refused(
             f"the alarm {' and '.join(kinds)} is active; nothing was changed",
             "follow the advice of `status`, then run the task again",
             {
-                names.get(id) or (f"{id:x}" if id else "no specific member"): ", ".join(each)
-                for id, each in found.items()
+                names.get(id) or (f"{id:x}" if id else "no specific member"): ", ".join(member_alarms)
+                for id, member_alarms in alarms.items()
             },
         )
 
 
 def refuse_different_data(session: Session, state: ClusterState) -> None:
-    """Refuse members that hold different data. It is compared once, before the first member has another release."""
+    """Refuse members that hold different data. The data is compared once, before the first member has another release."""
     if len(set(running_releases(session.cluster, state).values())) == 1:
         refuse_different(session, state)
 
@@ -244,10 +246,10 @@ def snapshot_folder(cluster: ClusterSpec) -> Path:
 
 def as_installed(state: ClusterState, releases: Iterable[Version]) -> ClusterState:
     """Return the state as if every host had these versions installed."""
-    there = frozenset(map(str, releases))
+    added = frozenset(map(str, releases))
     return replace(
         state,
-        hosts={name: replace(host, releases=host.releases | there) for name, host in state.hosts.items()},
+        hosts={name: replace(host, releases=host.releases | added) for name, host in state.hosts.items()},
     )
 
 

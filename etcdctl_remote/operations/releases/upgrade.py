@@ -84,27 +84,27 @@ def upgrade(session: Session, consent: Consent, request: UpgradeRequest) -> Plan
     archives = all_archives(session, releases, state, consent.dry_run, intermediates)
     change = replace(change, releases=releases, archives=archives)
     usage = _v2_usage(session, change, state)
-    first = _preparation(change, state, usage)
-    todo = plan(change, first, state, usage)
-    if todo:
-        todo = todo.then(client_warnings(session, target))
-    change = replace(change, agreed=risks(todo))
+    preparation = _preparation(change, state, usage)
+    whole_plan = plan(change, preparation, state, usage)
+    if whole_plan:
+        whole_plan = whole_plan.then(client_warnings(session, target))
+    change = replace(change, agreed=risks(whole_plan))
     finished = True
 
     def run(session: Session) -> None:
         nonlocal finished
         with progress_reported(session, cluster, state):
             steps.refuse_different_data(session, state)  # as late as possible: it compares live data
-            session.execute(first)
+            session.execute(preparation)
             finished = _through_releases(session, change, usage)
 
-    if todo:
-        carry_out(session, consent, todo, state, run)
+    if whole_plan:
+        carry_out(session, consent, whole_plan, state, run)
     if finished and not consent.dry_run:
         record_version(session, target)
         if usage:
             _tell_paused_patroni(session)
-    return todo if finished else _paused(todo)
+    return whole_plan if finished else _paused(whole_plan)
 
 
 def _v2_usage(session: Session, change: ReleaseChange, state: ClusterState) -> V2Usage | None:
@@ -123,7 +123,7 @@ def _v2_usage(session: Session, change: ReleaseChange, state: ClusterState) -> V
 
 
 def _tell_paused_patroni(session: Session) -> None:
-    """The steps to the v3 API leave Patroni paused until now."""
+    """Remind the operator of a paused Patroni: our advice for the move to the v3 API begins with a pause."""
     for scope in patroni.in_cluster(session).values():
         if scope.paused:
             session.ui.tell(f"→ {scope} is paused, so it does not fail over: run `patronictl resume`")
@@ -141,45 +141,44 @@ def _through_releases(session: Session, change: ReleaseChange, usage: V2Usage | 
     return True
 
 
-def plan(change: ReleaseChange, first: Plan, state: ClusterState, usage: V2Usage | None = None) -> Plan:
-    """Plan the whole upgrade: the `first` stages, then each version as if the earlier ones were reached."""
+def plan(change: ReleaseChange, preparation: Plan, state: ClusterState, usage: V2Usage | None = None) -> Plan:
+    """Plan the whole upgrade: the `preparation` stages, then each version as if the earlier ones were reached."""
     name = change.cluster.name
     releases = change.releases
     if not releases:
-        return replace(first, title=f"upgrade {name}")
+        return replace(preparation, title=f"upgrade {name}")
     running = sorted(set(steps.running_releases(change.cluster, state).values()))
-    stages = [*first.stages]
-    then = steps.as_installed(state, releases)
+    stages = [*preparation.stages]
+    expected = steps.as_installed(state, releases)
     before = running
     v2 = Plan("no v2 API")
     for release in releases:
         desired = change.desired(release)
         if _enters_3_6(release, before):
             if usage:
-                v2 = leave_v2.plan(change, usage, then, max(before))
-            stages += (*v2.stages, *_rewrite_members(then).stages)
+                v2 = leave_v2.plan(change, usage, expected, max(before))
+            stages += (*v2.stages, *_rewrite_members(expected).stages)
         if checkpoint.needed(release, before):
-            stages += checkpoint.plan(change, then, max(before)).stages
-        restarts = rolling(desired, then).stages
+            stages += checkpoint.plan(change, expected, max(before)).stages
+        restarts = rolling(desired, expected).stages
         stages += [replace(stage, title=f"etcd {release}: {stage.title}") for stage in restarts]
-        then = as_deployed(desired, then)
+        expected = as_deployed(desired, expected)
         before = [release]
     verb = "downgrade" if releases[-1] < running[-1] else "upgrade"
     via = " → ".join(dict.fromkeys(map(str, (*running, *releases))))
     dangers = tuple(coded("known-bugs", filter(None, [advisories.cost(releases[-1])])))
-    notes = (*_notes(change, state), *first.notes, *v2.notes)
+    notes = (*_notes(change, state), *preparation.notes, *v2.notes)
     return Plan(f"{verb} {name}: {via}", tuple(stages), notes, dangers=(*dangers, *v2.dangers))
 
 
 def _preparation(change: ReleaseChange, state: ClusterState, usage: V2Usage | None) -> Plan:
     """Plan the stages before the first restart. A downgrade in progress is cancelled, even if no restart follows."""
-    first = (
-        steps.preparation(change, state, datetime.now(UTC), has_v2=bool(usage))
-        if change.releases
-        else Plan("no member restarts")
-    )
+    if change.releases:
+        preparation = steps.preparation(change, state, datetime.now(UTC), has_v2=bool(usage))
+    else:
+        preparation = Plan("no member restarts")
     if version_conditions.no_downgrade(state) is None:
-        return first
+        return preparation
     lowest = min(steps.running_releases(change.cluster, state).values())
     cancel = Stage(
         "Cancel the downgrade in progress",
@@ -187,7 +186,7 @@ def _preparation(change: ReleaseChange, state: ClusterState, usage: V2Usage | No
         until=version_conditions.agreed_on(lowest.line, change.nodes),
         dials=change.nodes,
     )
-    return replace(first, stages=(*first.stages, cancel))
+    return replace(preparation, stages=(*preparation.stages, cancel))
 
 
 def _notes(change: ReleaseChange, state: ClusterState) -> Iterator[str]:
@@ -247,5 +246,5 @@ def _pass_intermediate(session: Session, change: ReleaseChange, release: Version
     return not change.pause
 
 
-def _paused(todo: Plan) -> Plan:
-    return replace(todo, title=f"{todo.title} (paused: run the same command to continue)")
+def _paused(whole_plan: Plan) -> Plan:
+    return replace(whole_plan, title=f"{whole_plan.title} (paused: run the same command to continue)")

@@ -61,21 +61,19 @@ class V2Usage:
 
 
 def look(session: Session, state: ClusterState, into: Path) -> V2Usage | None:
-    """Return None if nothing of the v2 API is on or left."""
+    """Find the keys of the v2 API. Return None if that API is off, and none of its data is left."""
     serving = [name for name, host in state.hosts.items() if serves_v2(host)]
     node = min(serving or state.hosts)
     api = V2Api(node, partial(admin.http_as_node, session, node))
     if serving:
         session.ui.tell(f"watching the v2 API for {WATCH} s")
-        return V2Usage(api, into, True, _unused_keys(api))
+        return V2Usage(api, into, enabled=True, keys=_read_unused_keys(api))
     files = stored(session, state.hosts)
     keys = {key.key: key for each in files for key in each.keys}
     wanted = any(each.settings.get("enable-v2") == "true" for each in session.cluster.nodes)
-    return (
-        V2Usage(api, into, False, tuple(keys.values()))
-        if keys or wanted or any(each.logged or each.accounts for each in files)
-        else None
-    )
+    if keys or wanted or any(member.logged or member.accounts for member in files):
+        return V2Usage(api, into, enabled=False, keys=tuple(keys.values()))
+    return None
 
 
 def stored(session: Session, nodes: Iterable[str]) -> list[V2Files]:
@@ -84,16 +82,16 @@ def stored(session: Session, nodes: Iterable[str]) -> list[V2Files]:
     return list(session.fleet.each(read, tuple(nodes), doing="look for v2 data").values())
 
 
-def _unused_keys(api: V2Api) -> tuple[V2Key, ...]:
-    """Refuse whatever was confirmed: without its keys, Patroni demotes its primary."""
+def _read_unused_keys(api: V2Api) -> tuple[V2Key, ...]:
+    """List the keys. Refused, even with `--confirm`, while a client writes: Patroni would demote its primary."""
     before = api.listed()
-    writes = api.writes()
+    writes_before = api.writes()
     time.sleep(WATCH)
     keys = api.listed()
-    writes = api.writes() - writes
+    writes = api.writes() - writes_before
     patroni = _patroni_members(keys)
     if writes or patroni:
-        said = (
+        message = (
             f"etcd 3.6 has no v2 API, and clients still write through it ({writes} times in {WATCH} s); "
             "nothing was changed\n"
             f"  in use: {named({*written(before, keys), *patroni}) or 'keys that are hidden, or deleted again'}\n"
@@ -102,12 +100,12 @@ def _unused_keys(api: V2Api) -> tuple[V2Key, ...]:
         hint = (
             PATRONI if patroni else "move those clients to the v3 API, or stop them. Then run the task again"
         )
-        raise Refused(Coded("v2-clients", said), hint)
+        raise Refused(Coded("v2-clients", message), hint)
     return keys
 
 
 def _patroni_members(keys: Iterable[V2Key]) -> list[V2Key]:
-    """A Patroni that runs keeps such a key from expiring."""
+    """Find the keys of Patroni's members. They expire unless a Patroni still runs."""
     members = (each for each in keys if each.expires and re.search("/members/[^/]+$", each.key))
     return [each for each in members if "api_url" in str(each.value)]
 
