@@ -20,7 +20,10 @@ from ..session.consent import Consent
 
 
 def restore_certificates(cluster: ClusterSpec, backup: FetchedBackup, consent: Consent) -> str:
-    """Import them and say what was done. Refused if only another backup has them: a new CA would lock out clients."""
+    """Import the backup's certificates, and say what was done.
+
+    Refused if only another backup has certificates, because a new CA would lock out clients.
+    """
     store = Store.beside(cluster)
     if store.load() is not None:
         return ""
