@@ -98,6 +98,8 @@ class Stage:
     dials: tuple[str, ...] = ()
     """Nodes whose ports get a new connection for `until`, which checks what they present."""
     kind: StageKind = StageKind.OTHER
+    outlined: bool = False
+    """Whether the title says enough, so that the plan lists the steps only with --diff."""
 
     @property
     def hosts(self) -> tuple[str, ...]:
@@ -115,6 +117,21 @@ class Fact(str):
 
 class Detail(str):
     """A note that no decision depends on. A terminal shows it only with --diff."""
+
+
+class Loss(str):
+    """A note on data, access or service that the plan can cost. It is shown last, with the plan's dangers.
+
+    Unlike a danger, it does not make the plan ask for the cluster's name.
+    """
+
+    restates: str
+    """A danger that this note says in other words. The screen then shows only the note; JSON has both."""
+
+    def __new__(cls, text: str, *, restates: str = "") -> Loss:
+        note = super().__new__(cls, text)
+        note.restates = restates
+        return note
 
 
 def as_shown(note: str) -> str:
@@ -149,9 +166,13 @@ class Plan:
         return replace(self, notes=(*self.notes, *notes))
 
     def with_dangers(self, dangers: Iterable[Coded]) -> Plan:
-        """Return the plan with more dangers. They are shown as notes too."""
+        """Return the plan with more dangers. JSON lists them among the notes too."""
         added = tuple(dangers)
         return replace(self.with_notes(added), dangers=(*self.dangers, *added))
+
+    def as_outline(self) -> Plan:
+        """Return the plan with all its stages `outlined`."""
+        return replace(self, stages=tuple(replace(stage, outlined=True) for stage in self.stages))
 
     def then(self, other: Plan) -> Plan:
         """Return this plan followed by another one, under this title."""

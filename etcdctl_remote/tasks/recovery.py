@@ -154,8 +154,7 @@ def _fetch_and_accept(asked: ChangeFlags, source: str, folder: Path, *, foreign:
     backup = fetched(asked.inventory, out, source, folder, foreign=foreign, with_pki=with_pki)
 
     def show(plan: Plan) -> None:
-        if asked.confirm:  # without --confirm, the question shows it
-            out.warn(plan.title)
+        out.warn(plan.title)
 
     consent = consent_on(out, yes=asked.yes, dry_run=asked.dry_run)
     out.note(

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 from ...plan.permit import dangers, risks
-from ...plan.step import Detail, PlainLines, Plan, Stage, as_shown
+from ...plan.step import Detail, Loss, PlainLines, Plan, Stage, as_shown
 from ...values.quantities import counted
 from ..terminal.clean import clean, one_line
 from ..terminal.lines import wrapped
@@ -23,6 +23,8 @@ LISTED = 30
 UNFOLDED = 6
 """With more stages than this, a terminal shows a repeated stage as one line."""
 
+HOW_TO_CONFIRM = "to confirm this plan, type the cluster's name when asked, or give `--confirm CLUSTER`"
+
 _STYLES = {"+": "green", "-": "red", "@": "cyan"}
 
 
@@ -32,30 +34,54 @@ class PlanView:
 
     plan: Plan
     diffs: bool = True
+    explains_confirm: bool = False
+    """Whether to say how a dangerous plan is confirmed. Only a dry run without --confirm needs that."""
 
     def text(self, paint: Paint = plain, width: int | None = None) -> str:
-        """Render it all. On a terminal the notes come last, where they cannot scroll away."""
+        """Render the plan, and last what can be lost. On a terminal the notes follow the steps, to stay in sight."""
         brief = bool(width) and not self.diffs
         stages = [stage for stage in self.plan.stages if stage.steps]
         repeated = repeats(stages) if brief and len(stages) > UNFOLDED else {}
-        notes = list(self._notes(paint, brief=brief, folded=bool(repeated)))
-        lines = [paint(one_line(self.plan.title), "bold"), *([] if width else notes)]
-        for number, stage in enumerate(stages, 1):
-            heading = paint(f"{number}. {one_line(stage.title)}", "bold")
-            if number in repeated:
-                lines.append(f"{heading} {paint(f'(like {repeated[number]})', 'dim')}")
-            else:
-                lines += ["", heading, *self._stage(stage, paint, width)]
-        return "\n".join([*lines, *([""] if stages else []), summary(self.plan), *(notes if width else [])])
+        folded = bool(repeated) or any(map(self._is_outlined, stages))
+        title = paint(one_line(self.plan.title), "bold")
+        steps = [*self._stages(stages, repeated, paint, width), summary(self.plan)]
+        notes = list(self._notes(paint, brief=brief, folded=folded))
+        lines = [title, *steps, *notes] if width else [title, *notes, *steps]
+        if warnings := losses(self.plan):
+            lines.append("")
+            lines += [paint(f"warning: {one_line(as_shown(warning))}", "red") for warning in warnings]
+        return "\n".join(lines)
 
     def _notes(self, paint: Paint, *, brief: bool, folded: bool) -> Iterator[str]:
-        notes = (*self.plan.notes, *costs(self.plan))
+        notes = _plain_notes(self.plan)
+        if self.explains_confirm and dangers(self.plan):
+            notes.append(HOW_TO_CONFIRM)
         shown = [note for note in notes if not (brief and isinstance(note, Detail))]
-        yield from (paint(f"note: {one_line(as_shown(note))}", "yellow") for note in shown)
+        yield from (paint(f"note: {one_line(note)}", "yellow") for note in shown)
         if hidden := len(notes) - len(shown):
             yield paint(f"--diff shows every step, and {counted(hidden, 'more note')}", "dim")
         elif folded:
             yield paint("--diff shows every step", "dim")
+
+    def _stages(
+        self, stages: list[Stage], repeated: dict[int, int], paint: Paint, width: int | None
+    ) -> Iterator[str]:
+        for number, stage in enumerate(stages, 1):
+            heading = paint(f"{number}. {one_line(stage.title)}", "bold")
+            if self._is_outlined(stage):
+                yield f"{heading} ({paint(' '.join(stage.hosts), 'cyan')})"
+            elif number in repeated:
+                yield f"{heading} {paint(f'(like {repeated[number]})', 'dim')}"
+            else:
+                yield from ("", heading, *self._stage(stage, paint, width))
+        if stages:
+            yield ""
+
+    def _is_outlined(self, stage: Stage) -> bool:
+        """Whether only the stage's title is shown. A stage that changes a setting always shows its steps."""
+        if self.diffs or not stage.outlined:
+            return False
+        return not any(list(step_in_words(step)) for step in stage.steps)
 
     def _stage(self, stage: Stage, paint: Paint, width: int | None) -> Iterator[str]:
         """Render equal steps of several hosts as one line, in the order of their first mention.
@@ -92,11 +118,25 @@ def _beginning(lines: list[str]) -> str:
     return "\n".join([*lines[:LISTED], *more])
 
 
-def costs(plan: Plan) -> Iterator[str]:
-    """Yield the plan's risks that its notes do not mention, and how to confirm them."""
-    yield from (risk.value for risk in risks(plan) if risk.value not in plan.notes)
-    if dangers(plan):
-        yield "to confirm this plan, type the cluster's name when asked, or give `--confirm CLUSTER`"
+def losses(plan: Plan) -> list[str]:
+    """List what can be lost, each once: first the quorum, and last the plan's own dangers, such as lost writes."""
+    severe = [risk.value for risk in risks(plan) if risk.severe]
+    notes = [note for note in plan.notes if isinstance(note, Loss)]
+    standalone = [note for note in notes if note.restates not in dangers(plan)]
+    lines: list[str] = []
+    for loss in (*severe, *standalone, *plan.dangers):
+        if restatements := [note for note in notes if note.restates == loss]:
+            lines += restatements
+        else:
+            lines.append(loss)
+    return list(dict.fromkeys(lines))
+
+
+def _plain_notes(plan: Plan) -> list[str]:
+    """List the notes and routine risks that `losses` does not cover."""
+    covered = {*dangers(plan), *losses(plan)}
+    notes = dict.fromkeys((*plan.notes, *(risk.value for risk in risks(plan))))
+    return [note for note in notes if note not in covered]
 
 
 def summary(plan: Plan) -> str:

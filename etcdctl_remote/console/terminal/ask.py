@@ -38,7 +38,7 @@ class TerminalAsker:
         return False
 
     def typed(self, cluster: str, cost: str) -> bool:
-        """Ask for the cluster's name before a risky plan; --yes is never enough."""
+        """Ask for the cluster's name below a risky plan, which ends with the `cost`; --yes is never enough."""
         if not self.present:
             raise NoTerminal(
                 "this plan needs your confirmation, and there is no terminal; nothing was changed. "
@@ -46,7 +46,6 @@ class TerminalAsker:
                 f"to confirm, give --confirm {cluster} (--yes is not enough)",
             )
         self._leave()
-        self.output.warn(cost)
         answer = self._answer(f"Type the name of the cluster ({cluster}) to continue: ")
         if answer == cluster:
             return True

@@ -22,7 +22,7 @@ from ...observed.clients.delivered import Delivered
 from ...observed.state import ClusterState, Data
 from ...plan.events import Waiting
 from ...plan.permit import disturbance
-from ...plan.step import Fact, Plan, Stage
+from ...plan.step import Fact, Loss, Plan, Stage
 from ...plan.steps.membership import MoveMember, RemoveMember
 from ...plan.steps.node import InstallUnit, RestartEtcd, StartEtcd
 from ...plan.steps.restore import SwapData
@@ -97,9 +97,9 @@ class EndpointChange:
         danger = Coded("locks-out", f"{why}. {RESTART}")
         if seconds or any(client.kind == "patroni" for client in session.cluster.clients):
             return Plan("").with_dangers([danger])
-        return Plan(
-            "", notes=() if patroni.serving(session) else (danger,)
-        )  # a stopped cluster shows no keys
+        if patroni.serving(session):
+            return Plan("")
+        return Plan("", notes=(Loss(danger),))  # a stopped cluster shows no keys
 
     def before_stage(self, stage: Stage) -> None:
         """Take a member's clients along, if this stage is the first that touches it."""

@@ -11,7 +11,7 @@ from ...observed.clients.accounts import MARK, ROLE_PREFIX, Accounts
 from ...observed.clients.connections import connected, is_this_computer
 from ...observed.member import auth
 from ...observed.member.ports import ports_of
-from ...plan.step import Fact, Plan
+from ...plan.step import Fact, Loss, Plan
 from ...remote.host import Host
 from ...values import untrusted
 from ...values.codes import Coded
@@ -73,7 +73,7 @@ def _lost_access(desired: DesiredClients, accounts: Accounts) -> Iterator[str]:
     for role, permissions in sorted(accounts.roles.items()):
         if lost := sorted(grant.prefix for grant in permissions if grant.key not in wanted.get(role, ())):
             client = role.removeprefix(ROLE_PREFIX)
-            yield untrusted.line(f"the client {client} LOSES its access to {', '.join(lost)}")
+            yield Loss(untrusted.line(f"the client {client} LOSES its access to {', '.join(lost)}"))
 
 
 def dangers(desired: DesiredClients, observed: ClientState) -> Iterator[Coded]:
@@ -130,7 +130,7 @@ def shut_out(
         if places and not reasons:
             names = ", ".join(map(str, places))
             plan = plan.with_notes(
-                [f"{address} is taken to be {names}: other programs on that host are shut out"]
+                [Loss(f"{address} is taken to be {names}: other programs on that host are shut out")]
             )
         else:
             why = "; ".join(reasons) or _undeclared(desired)

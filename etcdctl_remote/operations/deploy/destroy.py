@@ -17,7 +17,7 @@ from ...observed.diagnosis.data_loss import data_paths, describe_missing, runs_w
 from ...observed.state import ClusterState, Data, HostState
 from ...pki.generation import Generation
 from ...plan import conditions
-from ...plan.step import Plan, Stage
+from ...plan.step import Loss, Plan, Stage
 from ...values.codes import Coded
 from ..carry_out import carry_out
 from ..rollout.checks.misplaced_data import moved
@@ -105,7 +105,7 @@ def plan(
         Stage("Remove what was installed", removals, gate=conditions.none_runs(tuple(our_hosts))),
     )
     note = (
-        "data directories are DELETED"
+        Loss("data directories are DELETED")
         if delete_data
         else "data directories are moved aside with a date; the CAs on this computer are kept. "
         "`destroy --undo` brings the cluster back"
@@ -143,6 +143,8 @@ def _data_notes(cluster: ClusterSpec, host: HostState) -> list[str]:
     ]
     if runs_without_data(cluster, host):
         notes.append(
-            f"{host.node} is running, but {describe_missing(cluster, host)}: all its data is lost when it stops"
+            Loss(
+                f"{host.node} is running, but {describe_missing(cluster, host)}: all its data is lost when it stops"
+            )
         )
     return notes

@@ -22,7 +22,8 @@ from ...observed.host.disk import hidden_data
 from ...observed.state import ClusterState, Data, HostState, quorum
 from ...pki.generation import Generation
 from ...plan import conditions
-from ...plan.step import Plan, Stage
+from ...plan.quorum_gate import Risk
+from ...plan.step import Loss, Plan, Stage
 from ...values.codes import code_of
 from ..carry_out import carry_out
 from ..installation.choice import installation_of
@@ -225,10 +226,11 @@ def plan_stop(cluster: ClusterSpec, state: ClusterState, generation: Generation 
         refuse_unlisted(unlisted, "If a host is lost for good, run `remove-node --name NAME` first")
     _refuse_without_data(cluster, state)
     refuse_obstacles(state, (name for name, host in up.items() if obstacles_to_stop(host)), anyway=BY_HAND)
-    note = (
+    note = Loss(
         f"every client of {cluster.name} stops working: a Kubernetes control plane becomes read-only or "
         "unavailable, and Patroni demotes its primary unless you run `patronictl pause --wait` first. No data is lost, "
-        "and `start` starts the cluster again"
+        "and `start` starts the cluster again",
+        restates=Risk.OUTAGE.value,
     )
     plan = Plan(f"stop {cluster.name}", tuple(stop_all_stages(cluster, up, state)), (note,) if up else ())
     return with_unlisted(plan, unlisted, "it may still run. Add it to `nodes`, then run `stop` again")

@@ -21,6 +21,7 @@ from ...errors import NotOurs, Refused, unchanged
 from ...observed.state import ClusterState, Data, quorum
 from ...pki.generation import Generation
 from ...plan import conditions
+from ...plan.permit import dangers
 from ...plan.step import Fact, Plan, Stage
 from ...plan.steps.data import ASIDE, MoveBack
 from ...plan.steps.node import WriteFiles
@@ -53,11 +54,15 @@ def undo_destroy(session: Session, consent: Consent, date: str = "") -> Plan:
     undo_plan = undo_plan.then(_check_old_keys(session, candidates, chosen))
     apply.archives(session, cluster.version, state, consent.dry_run)
 
+    def show_if_dangerous(deploy_plan: Plan) -> None:
+        if dangers(deploy_plan):  # the operator is then asked again
+            consent.show(deploy_plan)
+
     def run(session: Session) -> None:
         session.guards.begin()
         session.certs.save(former)
         session.execute(undo_plan)
-        agreed = replace(consent, yes=True, show=lambda plan: None, extend=lambda plan: plan)
+        agreed = replace(consent, yes=True, show=show_if_dangerous, extend=lambda plan: plan)
         _deploy(session, agreed, chosen.nodes)
 
     carry_out(session, consent, undo_plan, state, run, canary=False)

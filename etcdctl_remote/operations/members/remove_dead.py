@@ -17,7 +17,7 @@ from ...observed.diagnosis.remedies import OWNER, by_hand
 from ...observed.state import ClusterState, Data
 from ...plan.permit import planned
 from ...plan.quorum_view import quorum_view
-from ...plan.step import Fact, Gate, Plan
+from ...plan.step import Fact, Gate, Loss, Plan
 from ...values.codes import Coded
 from ..carry_out import carry_out
 from ..compare.refusals import refuse_different
@@ -64,7 +64,8 @@ def plan(leaver: Leaver, state: ClusterState) -> Plan:
     note = f"the host of {target.name} stays as it is, but its data can never join again. Add a new member with {OWNER}"
     if node in state.hosts and not by_hand(state.hosts[node]):
         note += f", or put {node} back into the inventory and run `replace-node --name {node}`"
-    return Plan(title, stages, (note, *leave.alarm_notes(target, state))).with_dangers(_dangers(state, node))
+    notes = (Loss(note), *leave.alarm_notes(target, state))
+    return Plan(title, stages, notes).with_dangers(_dangers(state, node))
 
 
 def _dangers(state: ClusterState, node: str) -> Iterator[Coded]:

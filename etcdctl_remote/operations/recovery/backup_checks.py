@@ -9,6 +9,7 @@ from ...desired.inventory.abilities import allows
 from ...desired.inventory.model import ClusterSpec, Version
 from ...errors import Refused, UsageError
 from ...observed.state import ClusterState
+from ...plan.step import Loss
 from ..backups.fetch import FetchedBackup
 
 
@@ -61,7 +62,7 @@ def _host(url: str) -> str | None:
 
 
 def cost(cluster: ClusterSpec, backup: FetchedBackup) -> str:
-    """Return the warning that is shown when the operator must type the cluster's name."""
+    """Return the danger for which the operator must type the cluster's name."""
     return "; ".join(filter(None, (_describe_loss(cluster, backup), backup.unproven)))
 
 
@@ -73,9 +74,13 @@ def _describe_loss(cluster: ClusterSpec, backup: FetchedBackup) -> str:
 
 def notes(cluster: ClusterSpec, state: ClusterState, backup: FetchedBackup) -> Iterator[str]:
     """Say what is lost, whether the backup's origin is proven, and which cluster it is from."""
-    yield _describe_loss(cluster, backup)
+    danger = cost(cluster, backup)
+    yield Loss(_describe_loss(cluster, backup), restates=danger)
     if backup.unproven:
-        yield f"{backup.unproven}: any user with write access to its location could have created it"
+        yield Loss(
+            f"{backup.unproven}: any user with write access to its location could have created it",
+            restates=danger,
+        )
     yield from backup.passed
     manifest = backup.manifest
     if manifest is None:

@@ -240,7 +240,7 @@ def _all_serve(job: Rebuild) -> Gate:
 
 
 def with_warnings(job: Rebuild, plan: Plan) -> Plan:
-    """Add what the plan of every rebuild says."""
+    """Add what the plan of every rebuild says, and have only the titles of its stages shown."""
     plan = plan.with_notes(other_members.notes(job.installation, job.state))
     plan = plan.with_notes(revisions.implausible_notes(job.state, job.at))
     plan = plan.with_notes(version_notes(job.cluster, job.state))
@@ -249,7 +249,7 @@ def with_warnings(job: Rebuild, plan: Plan) -> Plan:
         plan = plan.with_notes(job.pause.notes())
         auth = None if job.pause.old.revision is None else job.pause.old.cluster.auth
     plan = plan.with_notes(job.installation.rebuild_notes(auth=auth))
-    return plan.with_dangers(v2_dangers(job.cluster, job.state.hosts.values(), plan))
+    return plan.as_outline().with_dangers(v2_dangers(job.cluster, job.state.hosts.values(), plan))
 
 
 def undo_note(job: Rebuild) -> str:

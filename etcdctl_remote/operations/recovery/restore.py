@@ -28,7 +28,8 @@ from ...backups.drill import Restored
 from ...backups.manifest import Content
 from ...desired.inventory.model import ClusterSpec
 from ...local.background import started
-from ...plan.step import Plan, Stage
+from ...plan.quorum_gate import Risk
+from ...plan.step import Loss, Plan, Stage
 from ...values.codes import Coded
 from ..backups.drill import DrillSite
 from ..backups.fetch import FetchedBackup
@@ -106,8 +107,11 @@ def plan(job: Rebuild, backup: FetchedBackup, trial: Restored | None) -> Plan:
     """Prepare while the old cluster serves; then stop all members, swap the data, and start all."""
     cluster = job.cluster
     notes = (
-        f"{cluster.name} is unavailable to all clients for some seconds, while it switches to the prepared data; "
-        f"{rebuild.undo_note(job)}",
+        Loss(
+            f"{cluster.name} is unavailable to all clients for some seconds, while it switches to the prepared data; "
+            f"{rebuild.undo_note(job)}",
+            restates=Risk.OUTAGE.value,
+        ),
         *backup_checks.notes(cluster, job.state, backup),
         *trial_notes(backup, trial),
         *revisions.restart_notes(cluster),

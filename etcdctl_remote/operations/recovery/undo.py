@@ -29,7 +29,8 @@ from ...desired.inventory.model import ClusterSpec
 from ...errors import Failed, Refused
 from ...observed.diagnosis.remedies import Remedy, wording_of
 from ...observed.state import ClusterState, quorum
-from ...plan.step import Plan, Stage
+from ...plan.quorum_gate import Risk
+from ...plan.step import Loss, Plan, Stage
 from ...plan.steps.data import ASIDE
 from ...plan.steps.recover import Unreadable
 from ...values.codes import Coded
@@ -158,9 +159,15 @@ def plan(job: Rebuild, old_state: ClusterState, best: Survivor) -> Plan:
     )
     raised = "revisions continue above all earlier ones, so clients that watch keys will reload them"
     notes = (
-        f"{cluster.name} is unavailable to all clients for some seconds, while it switches to the prepared data",
-        f"{_describe_loss(job)}; the current data is moved aside to "
-        f"{job.members[best.node].data}/{ASIDE}.{stamp_of(job.at)}-undone",
+        Loss(
+            f"{cluster.name} is unavailable to all clients for some seconds, while it switches to the prepared data",
+            restates=Risk.OUTAGE.value,
+        ),
+        Loss(
+            f"{_describe_loss(job)}; the current data is moved aside to "
+            f"{job.members[best.node].data}/{ASIDE}.{stamp_of(job.at)}-undone",
+            restates=_describe_loss(job),
+        ),
         next(revisions.restart_notes(cluster), raised),
     )
     undo_plan = Plan(_title(job), stages, notes, dangers=(Coded("loses-writes", _describe_loss(job)),))

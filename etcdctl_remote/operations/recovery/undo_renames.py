@@ -11,7 +11,7 @@ from ...errors import Failed, Refused
 from ...observed.diagnosis.remedies import Remedy, wording_of
 from ...observed.state import ClusterState, Data, quorum
 from ...plan import conditions
-from ...plan.step import Plan, Stage
+from ...plan.step import Loss, Plan, Stage
 from ...plan.steps.api_server import StartApiServer
 from ...plan.steps.data import ASIDE
 from ...plan.steps.node import StartEtcd
@@ -95,8 +95,9 @@ def plan(installation: Installation, state: ClusterState, at: datetime) -> Plan:
         *renames,
         installation.delete_note(note, f"Delete the record of {note}, once all members are healthy"),
     )
+    danger = Coded("loses-writes", f"all data written to {cluster.name} since that restore will be lost")
     notes = (
-        f"all data written to {cluster.name} since {note} will be lost",
+        Loss(f"all data written to {cluster.name} since {note} will be lost", restates=danger),
         f"all members start with their previous data; the current data is moved aside to {data}/{ASIDE}.{_undone_stamp(at)}",
         *revisions.restart_notes(cluster),
     )
@@ -104,10 +105,8 @@ def plan(installation: Installation, state: ClusterState, at: datetime) -> Plan:
         f"undo {note} in {cluster.name}",
         stages,
         notes if kept else (nothing_to_move,),
-        dangers=(
-            Coded("loses-writes", f"all data written to {cluster.name} since that restore will be lost"),
-        ),
-    )
+        dangers=(danger,),
+    ).as_outline()
 
 
 def _rename_stages(

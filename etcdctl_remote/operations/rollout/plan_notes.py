@@ -15,7 +15,8 @@ from ...pki import rotation
 from ...pki.generation import Generation
 from ...pki.resealing import protection_warnings
 from ...pki.store import Store
-from ...plan.step import Plan
+from ...plan.quorum_gate import Risk
+from ...plan.step import Loss, Plan
 from . import switch_certificates
 from .desired_state import DesiredState
 
@@ -26,7 +27,12 @@ def notes(desired: DesiredState, restart: Sequence[HostSpec], state: ClusterStat
     """Return the inventory's warnings, and the cost and causes of the restarts in a rolling plan."""
     lines = list(desired.cluster.warnings)
     if restart and len(desired.cluster.nodes) <= 2:
-        lines.append("the cluster is unavailable while a member restarts, because it has no spare member")
+        lines.append(
+            Loss(
+                "the cluster is unavailable while a member restarts, because it has no spare member",
+                restates=Risk.OUTAGE.value,
+            )
+        )
     if desired.generation.rotation:
         phase = rotation.title(desired.generation.rotation.state)
         lines.append(f"a CA replacement is in progress ({phase}): run `rotate-certs --ca` to continue it")

@@ -39,7 +39,7 @@ HELP = {
     "outdated": "go on although another folder has changed certificates or access since; the plan lists what comes back",
     "unshared": "for a repair: install a new CA even if its key cannot be written to `pki.shared`",
     "partial": "if damaged data has no true state, save the readable pages; keys may be missing, old, or back from deletion",
-    "diff": "show the plan with all its diffs",
+    "diff": "show the plan with all its steps and diffs",
     "no_canary": "do not run the canary (test writes and reads that measure what applications see during the change)",
 }
 """Flags that mean the same in all tasks. Other flags get their help beside their task: see `helps`."""

@@ -171,7 +171,7 @@ def change(
     if quiet and not plan and not plan.incomplete and asked.output != "json":
         return
     if asked.dry_run:
-        show_plan(out, plan, diffs=asked.diff or not out.width)
+        show_dry_run(out, plan, asked)
     else:
         finish(out, plan, done, canary.report, canary.stopped)
 
@@ -279,6 +279,8 @@ def consent_on(
     from ...operations.session.consent import Consent
 
     def show(plan: Plan) -> None:
+        if out.leave:  # otherwise the last line of a live display would come between plan and question
+            out.leave()
         out.inform(PlanView(plan, diffs))
         for follow in followers:
             follow(plan)
@@ -286,10 +288,17 @@ def consent_on(
     return Consent(show, TerminalAsker(out), yes=yes, dry_run=dry_run)
 
 
-def show_plan(out: Output, plan: Plan, *, diffs: bool = True) -> None:
+def show_dry_run(out: Output, plan: Plan, asked: ChangeFlags) -> None:
+    """Show the plan of a dry run. A pipe gets the diffs too, unless the plan has outlined stages."""
+    is_outlined = any(stage.outlined for stage in plan.stages)
+    diffs = asked.diff or not (out.width or is_outlined)
+    show_plan(out, plan, diffs=diffs, confirmed=bool(asked.confirm))
+
+
+def show_plan(out: Output, plan: Plan, *, diffs: bool = True, confirmed: bool = False) -> None:
     """Show a plan as the result. Exit 1 if the plan would leave a member out or unhealthy."""
     from ...console.run.plans import PlanView, document
 
-    out.result(PlanView(plan, diffs), document(plan))
+    out.result(PlanView(plan, diffs, explains_confirm=not confirmed), document(plan))
     if plan.incomplete:
         raise Exit(code=1)

@@ -79,7 +79,7 @@ def test_backup_under_load_is_restored_and_the_restore_undone(lab3: Lab, tmp_pat
     drive.fails(lab3, 2, "restore needs a backup", "--from latest", task="restore")
     with drive.untouched(lab3, "/var/lib/etcd/member"):
         assert drive.run(lab3, "restore", "--from", "latest", "-y").code == 2, "--yes is not enough"
-        planned = drive.must(lab3, "restore", "--from", "latest", "-n").out
+        planned = drive.must(lab3, "restore", "--from", "latest", "-n", "--diff").out
         assert "moved-aside" in planned
         assert "passed a test restore" in planned
     done = drive.must(lab3, "restore", "--from", "latest", "--confirm", lab3.name)

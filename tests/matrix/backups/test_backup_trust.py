@@ -70,7 +70,7 @@ def test_forged_backup_is_restored_only_by_name_and_with_confirmation(lab3: Lab,
         drive.assert_line(done, f"to confirm, give --confirm {lab3.name}")
         done = terminal.run(lab3, "restore", "--from", other, answers=[("Type the name", "no")])
         assert done.code == 4, done
-        assert done.out.count(unproven) == 2, "in the plan, and in the question"
+        assert done.out.count(unproven) == 1, "only at the end of the plan"
     done = drive.must(lab3, "restore", "--from", other, "--confirm", lab3.name)
     drive.assert_line(done, unproven)
     assert drive.get(third, "whose") == "theirs"

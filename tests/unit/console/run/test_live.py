@@ -169,9 +169,7 @@ def test_question_between_stages_is_not_overdrawn() -> None:
         assert asked.typed("demo", "all is lost")
         assert "✓ [1/1] Try it (laptop, 0.0 s)\n" in err.getvalue()
         time.sleep(0.25)
-        assert err.getvalue().endswith(
-            "warning: all is lost\nType the name of the cluster (demo) to continue: "
-        )
+        assert err.getvalue().endswith("Type the name of the cluster (demo) to continue: ")
         live(StageStarted(1, 1, "Install", ("n1",)))
         assert err.getvalue().endswith(HIDDEN)
 

@@ -55,9 +55,7 @@ def test_data_loss_is_confirmed_only_by_the_cluster_name() -> None:
     for answer, agreed in (("demo\n", True), ("yes\n", False), ("demo2\n", False), ("", False)):
         asked, err = asker(answer)
         assert asked.typed("demo", "the data of demo is moved aside") is agreed
-        assert err.getvalue().startswith(
-            "warning: the data of demo is moved aside\nType the name of the cluster (demo) to continue: "
-        )
+        assert err.getvalue().startswith("Type the name of the cluster (demo) to continue: ")
 
 
 def test_password_is_returned_as_a_secret_and_not_echoed() -> None:

@@ -16,7 +16,7 @@ from etcdctl_remote.operations.deploy.destroy import plan
 from etcdctl_remote.operations.rollout import planner
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.operations.rollout.uninstall import installed
-from etcdctl_remote.plan.step import Plan
+from etcdctl_remote.plan.step import Loss, Plan
 from etcdctl_remote.plan.steps.data import MoveAside
 from etcdctl_remote.plan.steps.node import ForgetUnit, Remove, StopEtcd
 from tests.simulation.builders import blank_world, deployed_world, desired_cluster, foreign_world
@@ -61,6 +61,7 @@ def test_data_is_deleted_only_with_delete_data(tmp_path: Path) -> None:
     world = deployed_world(want)
     todo = planned(want, world, delete_data=True)
     assert todo.notes[0] == "data directories are DELETED"
+    assert isinstance(todo.notes[0], Loss)
     run(todo, world)
     assert all(machine.deleted == [["first"]] and not machine.aside for machine in world.machines.values())
 
