@@ -97,7 +97,7 @@ def _watch(inventory: str, output: str) -> None:
 @command
 @helps(
     act="the action: stop, restart, remove, promote, defragment or move-leader; "
-    "you can also write it right after `may`, without the flag (default: restart)",
+    "you can also write it right after the task, without the flag (default: restart)",
     node="a node name or a member's hex id (required); repeat the flag to ask about several at the same time",
 )
 def may(

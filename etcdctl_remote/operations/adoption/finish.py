@@ -8,7 +8,7 @@ from __future__ import annotations
 from ...desired.layout import Layout
 from ...errors import Refused
 from ...plan import conditions
-from ...plan.step import Plan, Stage
+from ...plan.step import Loss, Plan, Stage
 from ...plan.steps.node import Remove
 from ...preflight.packages import with_package_warnings
 from ...values.codes import Coded
@@ -18,7 +18,7 @@ from ..session.consent import Consent
 from ..session.session import Session
 from .state import observe, old_files, old_unit, taken_over
 
-NOTE = "afterwards `adopt --undo` is no longer possible. The old certificate folders and etcdctl stay"
+NOTE = Loss("afterwards `adopt --undo` is no longer possible. The old certificate folders and etcdctl stay")
 
 
 def finish(session: Session, consent: Consent) -> Plan:

@@ -196,7 +196,7 @@ def _preparation(desired: DesiredState, state: ClusterState, running: Found) -> 
     """Give the hosts our files, all at once. No member notices."""
     hosts = [host for _, host in sorted(state.hosts.items()) if host.old_unit]
     if steps := tuple(step for host in hosts for step in _preparing(desired, host, running.get(host.node))):
-        yield Stage("Write our files beside the old installation", steps)
+        yield Stage("Write our files beside the old installation", steps, outlined=True)
 
 
 def _preparing(desired: DesiredState, host: HostState, etcd: RunningEtcd | None) -> Iterator[Step]:

@@ -16,7 +16,7 @@ from ...observed.data import keys
 from ...observed.state import ClusterState
 from ...plan.permit import disturbance
 from ...plan.quorum_gate import Act
-from ...plan.step import Plan
+from ...plan.step import Loss, Plan
 from ...remote.host import Command, Host
 from ...values.codes import Coded
 from ..auth import admin
@@ -34,7 +34,7 @@ _STAYS_DENIED = (
     "is denied for up to 5 minutes after any change of etcd's users, as by `add-node`, and demotes its primary "
     f"(#2911): update it to {_RENEWS_TOKEN} or later, or run `patronictl pause` until it works again"
 )
-PAUSE_FOR_3_4 = (
+PAUSE_FOR_3_4 = Loss(
     "Patroni may demote its primary if it renews its lease on a member of etcd 3.4 that is stopping (#3118): "
     "run `patronictl pause --wait` before this task, and `patronictl resume` after it"
 )

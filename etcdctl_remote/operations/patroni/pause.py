@@ -13,6 +13,7 @@ from pathlib import Path
 
 from ...backups.spool import refuse_full
 from ...observed.clients.patroni import CONFIG, LASTING, LEADER, SYNC, PatroniScope, Scopes, selection
+from ...plan.step import Loss
 from ...plan.steps.edit_snapshot import request
 from ...values import untrusted
 from ..session.session import Session
@@ -106,7 +107,7 @@ def stale_leaders(old: OldKeys) -> Iterator[str]:
     """Warn of the leader keys in data that is moved back as it is."""
     for scope in old.scopes.values():
         if leader := untrusted.key(scope.value(LEADER)):
-            yield (
+            yield Loss(
                 f"{scope} gets its old leader key back, so {leader} becomes the primary. If another member has been the "
                 "primary since, PostgreSQL commits may be lost: then stop Patroni on all hosts first, and start it "
                 f"{2 * scope.seconds('ttl')} s after this task, the last primary first"
