@@ -1,0 +1,159 @@
+"""Real Docker and Podman inside lab nodes, and the usual ways to run etcd with them. The image has no shell."""
+
+from __future__ import annotations
+
+from contextlib import contextmanager
+from dataclasses import dataclass
+
+from etcdctl_remote.lab import nodes as labs
+from etcdctl_remote.lab import releases
+from etcdctl_remote.lab.hosts import execute, write
+from etcdctl_remote.lab.model import each
+from tests.lab import owners
+from tests.waiting import until
+
+from . import applications, debian_packages, kubelet, preinstalled
+
+VERSION = "3.5.37"
+IMAGE = f"localhost/etcd:v{VERSION}"
+QUOTA = "--quota-backend-bytes=8388608"
+LISTEN = "-advertise-client-urls=http://127.0.0.1:2379 -listen-client-urls http://0.0.0.0:2379"
+PACKAGES = {"podman": ("podman", "crun"), "docker": ("docker.io", "docker-cli", "docker-compose")}
+
+# A node has no overlay file system of its own, and may change no setting of the kernel.
+_CONFIGURE = {
+    "podman": r"""mkdir -p /etc/containers/systemd; cd /etc/containers
+printf '[storage]\ndriver="vfs"\nrunroot="/run/containers/storage"\ngraphroot="/var/lib/containers/storage"\n' >storage.conf
+printf '[containers]\nkeyring=false\ndefault_sysctls=[]\n' >containers.conf""",
+    "docker": r"""mkdir -p /etc/docker
+echo '{"storage-driver": "vfs", "ip-forward": false, "iptables": false, "ip6tables": false,
+  "default-address-pools": [{"base": "10.231.0.0/16", "size": 24}]}' >/etc/docker/daemon.json
+for unit in docker containerd; do
+  mkdir -p /etc/systemd/system/$unit.service.d
+  printf '[Service]\nExecStartPre=\nOOMScoreAdjust=0\nEnvironment=DOCKER_ALLOW_IPV6_ON_IPV4_INTERFACE=1\n' \
+    >/etc/systemd/system/$unit.service.d/lab.conf
+done""",
+}
+_INSTALL = f"""set -e; engine=$1; shift
+apt-get update -qq
+DEBIAN_FRONTEND=noninteractive apt-get install -qq -y --no-install-recommends "$@" >/dev/null
+[ "$engine" = podman ] || systemctl start docker
+tar -cC /opt/etcd/v* etcd | "$engine" import - {IMAGE}
+mv /opt/etcd/v*/etcdctl /root/
+rm -r /opt/etcd"""
+ETCDCTL = 'nsenter -n -t "$(pgrep -ox etcd)" /root/etcdctl'
+
+
+@dataclass(frozen=True)
+class Setup:
+    """One way to run a member. In `text`, MEMBER stands for the flags that name it and its peers."""
+
+    file: str
+    text: str
+    start: str
+    stop: str
+    data: str
+
+
+QUADLET = Setup(
+    file="/etc/containers/systemd/store.container",
+    text=f"""[Container]
+Image={IMAGE}
+Exec=/etcd --data-dir /etcd-data {QUOTA} {LISTEN} MEMBER
+Volume=/srv/q:/etcd-data
+Network=host
+CgroupsMode=disabled
+Ulimit=host
+Pull=never
+[Service]
+Restart=always
+""",
+    start="mkdir -p /srv/q && systemctl daemon-reload && systemctl start store",
+    stop="systemctl stop store",
+    data="/srv/q",
+)
+DOCKER_RUN = Setup(
+    file="/etc/systemd/system/store.service",
+    text=f"""[Service]
+ExecStart=/usr/bin/docker run --rm --name store --user 1001 -v keys:/etcd-data -e ETCD_NAME=n1 \\
+  {IMAGE} /etcd --data-dir /etcd-data {QUOTA} {LISTEN}
+Restart=always
+[Install]
+WantedBy=multi-user.target
+""",
+    start="docker volume create keys && cd /var/lib/docker/volumes/keys && touch _data/.keep && chown -R 1001 _data && "
+    "systemctl enable --now store",
+    stop="systemctl stop store",
+    data="/var/lib/docker/volumes/keys/_data",
+)
+"""etcd's user cannot pass the directories above this volume."""
+COMPOSE = Setup(
+    file="/home/ops/compose.yml",
+    text=f"""services:
+  etcd:
+    container_name: milvus-etcd
+    image: {IMAGE}
+    restart: always
+    environment: [ETCD_QUOTA_BACKEND_BYTES=8388608]
+    volumes: ["./volumes/etcd:/data"]
+    command: /etcd {LISTEN} --data-dir /data
+""",
+    start="cd /home/ops && docker compose up -d",
+    stop="cd /home/ops && docker compose stop",
+    data="/home/ops/volumes/etcd",
+)
+"""As for Milvus: no name, no published port, and root's data in a user's home."""
+
+
+@contextmanager
+def lab(state, engine, size=1):
+    """Yield a lab whose nodes have this engine and etcd's image."""
+    owner = owners.me()
+    shape = labs.Shape(size, kubelet.OS, owner=owner, own_cgroups=True)
+    made = labs.up(f"test-{owner.partition(':')[0]}-{engine}", shape, state)
+    try:
+        install(made, engine)
+        yield made
+    finally:
+        labs.down(made.name, state=state)
+
+
+def install(lab, engine):
+    packages = applications.packages(kubelet.OS, lab.nodes[0], engine, PACKAGES[engine])
+    preinstalled.preinstall(lab, VERSION, releases.ensure(VERSION))
+
+    def install_on(node):
+        debian_packages.offer(node, packages)
+        execute(node, _CONFIGURE[engine])
+        execute(node, _INSTALL, engine, *PACKAGES[engine])
+
+    each(lab.nodes, install_on)
+
+
+def start(lab, setup):
+    peers = {node.name: f"http://{node.address}:2380" for node in lab.nodes}
+    for node in lab.nodes:
+        write(node, setup.file, setup.text.replace("MEMBER", member_flags(node.name, peers)).encode())
+    each(lab.nodes, lambda node: execute(node, setup.start))
+    await_etcd(lab)
+
+
+def member_flags(name, peers):
+    listed = ",".join(map("=".join, peers.items()))
+    return (
+        f"--name {name} --listen-peer-urls http://0.0.0.0:2380 --initial-advertise-peer-urls {peers[name]} "
+        f"--initial-cluster {listed}"
+    )
+
+
+def await_etcd(lab):
+    until(lambda: "is healthy" in etcdctl(lab, "endpoint health 2>&1; :"), "etcd", pause=0.5)
+
+
+def etcdctl(lab, line):
+    return execute(lab.nodes[0], f"{ETCDCTL} {line}").strip()
+
+
+def fill_database(lab):
+    put = f"head -c 750000 /dev/urandom | base64 | {ETCDCTL} put large 2>&1"
+    assert "space exceeded" in execute(lab.nodes[0], f"for _ in $(seq 30); do {put} || break; done")
