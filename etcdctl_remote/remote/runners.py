@@ -1,4 +1,4 @@
-"""What runs a member: a systemd unit, such as ours, a static pod, or a container."""
+"""What runs a member: a systemd unit, such as ours, a static pod, or a container with or without a unit."""
 
 from __future__ import annotations
 
@@ -17,6 +17,7 @@ from . import units
 from .host import Command, Host
 
 KUBEADM_MANIFEST = "/etc/kubernetes/manifests/etcd.yaml"
+ENGINES = ("docker", "podman")
 POD_GRACE = 30
 """Seconds that a pod's process gets to end, as from kubelet."""
 WEEK = 7 * 86400.0
@@ -24,10 +25,20 @@ WEEK = 7 * 86400.0
 
 
 class Runner(ABC):
-    """As text, it says where the member's settings are."""
+    """What runs one member. As text, it says where the member's settings are."""
 
     acts_at_once = True
-    """Whether the process comes and goes with the command. kubelet takes its time, and tries a pod again by itself."""
+    """Whether the process comes and goes with the command. kubelet and container engines take their time."""
+
+    @property
+    def service(self) -> str:
+        """The name of its systemd unit; empty if it has none."""
+        return ""
+
+    @property
+    def key(self) -> str:
+        """Its name in `--run-by` and in the inventory."""
+        return self.service
 
     @abstractmethod
     def log(self, host: Host, lines: int, *, follow: bool = False, since: int = 0) -> Iterator[str]:
@@ -51,7 +62,7 @@ class Stoppable(Runner):
 
     @abstractmethod
     def start_command(self) -> Command:
-        """It does not wait until etcd is ready, which needs a quorum."""
+        """Start etcd without waiting until it is ready, which needs a quorum."""
 
     @abstractmethod
     def restart_command(self, pid: int) -> Command:
@@ -65,6 +76,10 @@ class Unit(Stoppable):
     name: str
 
     def __str__(self) -> str:
+        return self.name
+
+    @property
+    def service(self) -> str:
         return self.name
 
     def log(self, host: Host, lines: int, *, follow: bool = False, since: int = 0) -> Iterator[str]:
@@ -107,6 +122,10 @@ class StaticPod(Stoppable):
         return f"the static pod {self.manifest}"
 
     @property
+    def key(self) -> str:
+        return self.manifest
+
+    @property
     def by_kubeadm(self) -> bool:
         return self.manifest == KUBEADM_MANIFEST
 
@@ -146,9 +165,10 @@ class StaticPod(Stoppable):
     def advise_start(self, node: str) -> str:
         if self.stopped:
             return f"run `sudo mv {self.stopped_manifest} {self.manifest}` on {node}"
-        kubelet = "kubelet" if self.by_kubeadm else "rke2-server"
+        if not self.by_kubeadm:
+            return Unit("rke2-server.service").advise_start(node)
         return (
-            f"kubelet starts it again by itself, within five minutes. If it does not, `sudo journalctl -u {kubelet} -n 50` "
+            "kubelet starts it again by itself, within five minutes. If it does not, `sudo journalctl -u kubelet -n 50` "
             f"on {node} shows why"
         )
 
@@ -158,14 +178,20 @@ API_SERVER = StaticPod("/etc/kubernetes/manifests/kube-apiserver.yaml")
 
 
 @dataclass(frozen=True)
-class Container(Runner):
+class Container(Stoppable):
     """A container of root's `docker` or `podman`."""
+
+    acts_at_once = False
 
     engine: str
     name: str
 
     def __str__(self) -> str:
         return f"the {self.engine} container {self.name}"
+
+    @property
+    def key(self) -> str:
+        return f"{self.engine}:{self.name}"
 
     def log(self, host: Host, lines: int, *, follow: bool = False, since: int = 0) -> Iterator[str]:
         values = (str(lines), "follow" if follow else "", self.engine, self.name)
@@ -181,10 +207,93 @@ class Container(Runner):
     def advise_start(self, node: str) -> str:
         return f"run `sudo {self.engine} start {self.name}` on {node}"
 
+    def advise_stop(self, node: str) -> str:
+        return f"run `sudo {self.engine} stop {self.name}` on {node}"
 
-def is_ranchers(runner: Runner, data: str) -> bool:
-    """Whether k3s or RKE2 runs the member with this data directory."""
-    return data.endswith("/server/db/etcd") or (isinstance(runner, StaticPod) and not runner.by_kubeadm)
+    def stop_command(self, *, kill: bool = False) -> Command:
+        return self._command("stop", "-t", str(1 if kill else POD_GRACE))
+
+    def start_command(self) -> Command:
+        return self._command("start")
+
+    def restart_command(self, pid: int) -> Command:
+        return self._command("restart", "-t", str(POD_GRACE))
+
+    def _command(self, verb: str, *options: str) -> Command:
+        words = (self.engine, verb, *options, self.name)
+        return Command(scripts.load("attach/container"), words, f"{verb} {self}", timeout=4 * POD_GRACE)
+
+
+@dataclass(frozen=True)
+class ContainerUnit(Stoppable):
+    """A systemd service that runs a container, and would start it again if only the engine stopped it."""
+
+    acts_at_once = False
+
+    unit: Unit
+    engine: str
+    container: str = ""
+    """The container's name, if it exists now."""
+    engine_has_log: bool = False
+
+    def __str__(self) -> str:
+        return f"{self.unit} ({self.engine})"
+
+    @property
+    def service(self) -> str:
+        return self.unit.name
+
+    def log(self, host: Host, lines: int, *, follow: bool = False, since: int = 0) -> Iterator[str]:
+        source = Container(self.engine, self.container) if self.engine_has_log else self.unit
+        return source.log(host, lines, follow=follow, since=since)
+
+    def advise_start(self, node: str) -> str:
+        return self.unit.advise_start(node)
+
+    def advise_stop(self, node: str) -> str:
+        return self.unit.advise_stop(node)
+
+    def stop_command(self, *, kill: bool = False) -> Command:
+        words = (self.service, self.engine, self.container)
+        return Command(scripts.load("attach/stop_container_unit"), words, f"stop {self}", timeout=300)
+
+    def start_command(self) -> Command:
+        return self.unit.start_command()
+
+    def restart_command(self, pid: int) -> Command:
+        return self.unit.restart_command(pid)
+
+
+@dataclass(frozen=True)
+class MissingRunner(Runner):
+    """Nothing on the host would start the member, so only its data directory is known."""
+
+    former: str
+    """The key of what ran it; empty if unknown."""
+    data: str
+
+    def __str__(self) -> str:
+        return f"{self.former} (not found)" if self.former else "no known unit or container"
+
+    @property
+    def key(self) -> str:
+        return self.former
+
+    def log(self, host: Host, lines: int, *, follow: bool = False, since: int = 0) -> Iterator[str]:
+        if self.former.endswith(".service"):
+            return Unit(self.former).log(host, lines, follow=follow, since=since)
+        return iter(())
+
+    def advise_start(self, node: str) -> str:
+        engine, _, container = self.former.partition(":")
+        if engine in ENGINES:
+            return (
+                f"create the container {container} on {node} again with its data in {self.data}, as with "
+                f'"{engine} compose up -d", or start {engine} if that is stopped'
+            )
+        if self.former:
+            return f"put {self.former} and its settings back on {node}, with its data in {self.data}"
+        return f"start etcd on {node} in a unit or a container, with its data in {self.data}"
 
 
 def _whole_lines(lines: Iterable[str]) -> Iterator[str]:

@@ -145,22 +145,22 @@ def not_connected(error: Exception, server: Server, host: str) -> Unreachable:
         (text for kind, text in hints.items() if isinstance(error, kind)), "check that the host is up"
     )
     os_message = error.strerror if isinstance(error, OSError) else None
-    reason = os_message or str(error) or type(error).__name__
+    cause = os_message or str(error) or type(error).__name__
     if server.proxy_command:
-        ended = isinstance(error, EOFError | ConnectionError) or "protocol banner" in reason
-        reason = (
-            f"ProxyCommand did not connect ({'it exited before sshd sent its banner' if ended else reason})"
+        ended = isinstance(error, EOFError | ConnectionError) or "protocol banner" in cause
+        cause = (
+            f"ProxyCommand did not connect ({'it exited before sshd sent its banner' if ended else cause})"
         )
         hint = f"run `{server.by_hand}` to see why"
-    elif "protocol banner" in reason or isinstance(error, (EOFError, ConnectionResetError)):
-        reason = "the connection was accepted, then closed before sshd sent its banner"
+    elif "protocol banner" in cause or isinstance(error, (EOFError, ConnectionResetError)):
+        cause = "the connection was accepted, then closed before sshd sent its banner"
         hint = (
             "check `journalctl -u ssh -u sshd` on the host (MaxStartups, PerSourcePenalties), and `ssh.port`"
         )
     if endless(error):
-        reason = "the server sends an endless banner"
-    if endless(error) or "protocol version" in reason:
+        cause = "the server sends an endless banner"
+    if endless(error) or "protocol version" in cause:
         hint = "the program on that port is not sshd: check `ssh.port`"
     silent = isinstance(error, OSError | EOFError) or "banner" in str(error) or endless(error)
     kind = Unanswered if silent and not server.proxy_command else Unreachable
-    return kind(f"{host}: cannot connect to {server}: {reason}", hint)
+    return kind(f"{host}: cannot connect to {server}: {cause}", hint)

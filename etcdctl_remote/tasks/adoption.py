@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import functools
+from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -36,6 +37,8 @@ ADOPT = Duties("adopt", clients=None, keeps_schedule=False, needs_users=False, a
     key="the SSH private key file (default: from your OpenSSH configuration)",
     known_hosts="the file of known host keys (default: from your OpenSSH configuration)",
     endpoint="the URL at which each host reaches its member (default: from etcd's settings)",
+    run_by="chooses among several etcd on a host: NAME.service, docker:NAME or podman:NAME",
+    data_dir="the member's data directory on each host, if nothing there points to it",
     root_password="with etcd's auth on: where to read root's password: ask, env:NAME or fd:NUMBER (default: ask)",  # noqa: S106
 )
 def attach(
@@ -47,6 +50,8 @@ def attach(
     known_hosts: str = "",
     endpoint: str = "",
     root_password: str = "ask",  # noqa: S107 (where it comes from)
+    run_by: str = "",
+    data_dir: str = "",
     inventory: str = "",
     output: str = "text",
 ) -> None:
@@ -61,21 +66,31 @@ def attach(
     from ..console.views.attached import document, table
     from ..desired.inventory import attached
     from ..desired.inventory.init import SshFlags
+    from ..desired.inventory.model import MemberPlace
     from ..operations.adoption.look import LookRequest
+    from ..operations.attach.attach import MemberChoice
     from ..operations.attach.attach import attach as operation
 
-    try:
-        endpoint = attached.endpoint(endpoint) if endpoint else ""
-    except ValueError as error:
-        raise UsageError(f"--endpoint: {error}") from None
+    place = MemberPlace(
+        run_by=_check_flag("--run-by", attached.check_run_by, run_by),
+        data_dir=_check_flag("--data-dir", attached.check_data_dir, data_dir),
+    )
+    choice = MemberChoice(_check_flag("--endpoint", attached.endpoint, endpoint), place)
     path = Path(inventory or DEFAULT).expanduser()
     with naming(str(path)):  # no variable chooses the file to write
         out = screen(output)
     ui = user_interface(out)
     root = passphrase_from(root_password, ui.password, "--root-password")
     request = LookRequest(cluster, host, SshFlags(user, key, known_hosts=known_hosts), root)
-    attached_cluster = operation(path, request, endpoint, ui)
+    attached_cluster = operation(path, request, choice, ui)
     out.result(table(attached_cluster), document(attached_cluster))
+
+
+def _check_flag(flag: str, check: Callable[[str], str], value: str) -> str | None:
+    try:
+        return check(value) if value else None
+    except ValueError as error:
+        raise UsageError(f"{flag}: {error}") from None
 
 
 @changing

@@ -2,15 +2,18 @@
 
 from __future__ import annotations
 
+import shutil
 from contextlib import contextmanager
 from dataclasses import replace
 
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import each
+from etcdctl_remote.plan.entries import beside
 from tests.attached_commands import refused_commands
 from tests.waiting import until
 
 from . import adopting, drive, installers, killing
+from .follow_advice import TASKS, next_command
 from .installers import INSTALLERS, installed
 
 
@@ -47,6 +50,24 @@ def await_healthy(lab):
     assert status(lab)["advice"] == []
 
 
+def follow_status(lab):
+    """Type the first command that `status` advises, and return it."""
+    command = next_command(status(lab)["advice"], lab)
+    if command.words[0] in TASKS:
+        run(lab, command.text if "--confirm" in command.words else f"{command.text} --confirm {lab.name}")
+    else:
+        execute(lab.node(command.host) if command.host else lab.nodes[0], command.text)
+    return command.text
+
+
+def forget(lab):
+    """Remove the inventory and all that tasks have stored beside it."""
+    lab.inventory.unlink(missing_ok=True)
+    beside(lab.inventory).unlink(missing_ok=True)
+    for name in ("backups", "certs"):
+        shutil.rmtree(lab.inventory.with_name(name), ignore_errors=True)
+
+
 def look_with_every_task(lab, diagnosed="is elected leader"):
     """Return what each task printed. The hosts stay as they were, and none of their keys comes here."""
     before = adopting.files(lab), processes(lab)
@@ -68,15 +89,19 @@ def look_with_every_task(lab, diagnosed="is elected leader"):
     said["diagnose"] = drive.run(lab, "diagnose")
     print(said["diagnose"])
     assert diagnosed in said["diagnose"].out
+    watch_until_healthy(lab)
+    assert (adopting.files(lab), processes(lab)) == before
+    stored = {path.name for path in (lab.inventory.parent / "certs").rglob("*") if path.is_file()}
+    assert stored <= {".gitignore", ".lock", "backups.key"}
+    return said
+
+
+def watch_until_healthy(lab):
     watch = drive.start(lab, "status", "--watch")
     try:
         assert any(" healthy" in line for line in watch.stdout)
     finally:
         drive.interrupt(watch)
-    assert (adopting.files(lab), processes(lab)) == before
-    stored = {path.name for path in (lab.inventory.parent / "certs").rglob("*") if path.is_file()}
-    assert stored <= {".gitignore", ".lock", "backups.key"}
-    return said
 
 
 def processes(lab):

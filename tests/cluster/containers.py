@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+import json
 from contextlib import contextmanager
 from dataclasses import dataclass
+
+import yaml
 
 from etcdctl_remote.lab import nodes as labs
 from etcdctl_remote.lab import releases
@@ -12,7 +15,7 @@ from etcdctl_remote.lab.model import each
 from tests.lab import owners
 from tests.waiting import until
 
-from . import applications, debian_packages, kubelet, preinstalled
+from . import adopting, applications, attached, debian_packages, kubelet, preinstalled
 
 VERSION = "3.5.37"
 IMAGE = f"localhost/etcd:v{VERSION}"
@@ -106,13 +109,15 @@ COMPOSE = Setup(
 
 
 @contextmanager
-def lab(state, engine, size=1):
-    """Yield a lab whose nodes have this engine and etcd's image."""
+def lab(state, engine="", size=1):
+    """Yield a lab whose nodes have etcd's release, or this engine with etcd's image."""
     owner = owners.me()
     shape = labs.Shape(size, kubelet.OS, owner=owner, own_cgroups=True)
-    made = labs.up(f"test-{owner.partition(':')[0]}-{engine}", shape, state)
+    made = labs.up(f"test-{owner.partition(':')[0]}-{engine or 'plain'}", shape, state)
     try:
-        install(made, engine)
+        preinstalled.preinstall(made, VERSION, releases.ensure(VERSION))
+        if engine:
+            install(made, engine)
         yield made
     finally:
         labs.down(made.name, state=state)
@@ -120,7 +125,6 @@ def lab(state, engine, size=1):
 
 def install(lab, engine):
     packages = applications.packages(kubelet.OS, lab.nodes[0], engine, PACKAGES[engine])
-    preinstalled.preinstall(lab, VERSION, releases.ensure(VERSION))
 
     def install_on(node):
         debian_packages.offer(node, packages)
@@ -154,6 +158,42 @@ def etcdctl(lab, line):
     return execute(lab.nodes[0], f"{ETCDCTL} {line}").strip()
 
 
-def fill_database(lab):
-    put = f"head -c 750000 /dev/urandom | base64 | {ETCDCTL} put large 2>&1"
+def fill_database(lab, program=ETCDCTL):
+    put = f"head -c 750000 /dev/urandom | base64 | {program} put large 2>&1"
     assert "space exceeded" in execute(lab.nodes[0], f"for _ in $(seq 30); do {put} || break; done")
+
+
+def value(lab):
+    return etcdctl(lab, "get precious --print-value-only")
+
+
+def go_through_trouble(lab, setup):
+    """Attach, and then go through a full database, a stop, a restore and its undo, by the printed advice."""
+    start(lab, setup)
+    etcdctl(lab, "put precious kept")
+    assert setup.data in adopting.attach(lab).out
+    attached.await_healthy(lab)
+    owners_files = attached.owners_files(lab)
+    fill_database(lab)
+    assert attached.follow_status(lab) == "alarms.resolve"
+    attached.run(lab, "backup")
+    etcdctl(lab, "put precious later")
+    each(lab.nodes, lambda node: execute(node, setup.stop))
+    assert "etcd" in attached.run(lab, "logs").out
+    assert attached.follow_status(lab) == "start"
+    restored = attached.run(lab, f"restore --from latest --confirm {lab.name}")
+    assert value(lab) == "kept"
+    cluster_id = json.loads(etcdctl(lab, "get none -w json"))["header"]["cluster_id"]
+    assert yaml.safe_load(lab.inventory.read_text())["cluster_id"] == f"{cluster_id:x}"
+    assert "`restore --undo`" in restored.out + restored.err
+    attached.run(lab, f"restore --undo --confirm {lab.name}")
+    assert value(lab) == "later"
+    attached.await_healthy(lab)
+    assert attached.owners_files(lab) == owners_files
+    execute(lab.nodes[0], "[ ! -e /etcd-data ] && [ ! -e /data ]")
+
+
+def restart(lab):
+    before = attached.processes(lab)
+    attached.run(lab, f"restart --confirm {lab.name}")
+    assert all(new and new != old for old, new in zip(before, attached.processes(lab), strict=True))

@@ -251,24 +251,26 @@ def _certificates(lab, installer, folder):
     folder.mkdir(exist_ok=True)
     if not installer.ca:
         return {node.name: {} for node in lab.nodes}
-    ca = _issued(installer.ca_name, [])
-    (folder / "ca.crt").write_bytes(_pem(ca)[0])
-    (folder / "ca.key").write_bytes(_pem(ca)[1])
-    (folder / "client.pem").write_bytes(b"".join(_pem(_issued("apiserver", [], ca))))
+    ca = issue(installer.ca_name, [])
+    (folder / "ca.crt").write_bytes(as_pem(ca)[0])
+    (folder / "ca.key").write_bytes(as_pem(ca)[1])
+    (folder / "client.pem").write_bytes(b"".join(as_pem(issue("apiserver", [], ca))))
     local = ["127.0.0.1", "etcd.example.org", *(["localhost"] if "localhost" in installer.clients else [])]
-    shared = _issued("etcd", [*local, *(node.address for node in lab.nodes)], ca)
+    shared = issue("etcd", [*local, *(node.address for node in lab.nodes)], ca)
     found = {}
     for node in lab.nodes:
-        files = {installer.ca: _pem(ca)[0]} | ({installer.ca_key: _pem(ca)[1]} if installer.ca_key else {})
+        files = {installer.ca: as_pem(ca)[0]} | (
+            {installer.ca_key: as_pem(ca)[1]} if installer.ca_key else {}
+        )
         for kind, names in (("server", [*local, node.address]), ("peer", [node.address])):
             stem = _stem(installer, kind)
-            pair = shared if installer.shared else _issued(node.name, names, ca)
-            files[f"{stem}.pem"], files[f"{stem}-key.pem"] = _pem(pair)
+            pair = shared if installer.shared else issue(node.name, names, ca)
+            files[f"{stem}.pem"], files[f"{stem}-key.pem"] = as_pem(pair)
         found[node.name] = files
     return found
 
 
-def _issued(name, names, ca=None):
+def issue(name, names, ca=None):
     key = rsa.generate_private_key(65537, 2048)
     now = datetime.datetime.now(datetime.UTC)
     subject = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, name)])
@@ -292,7 +294,7 @@ def _issued(name, names, ca=None):
     return builder.sign(ca[1] if ca else key, hashes.SHA256()), key
 
 
-def _pem(pair):
+def as_pem(pair):
     pem = serialization.Encoding.PEM
     plain = serialization.NoEncryption()
     return pair[0].public_bytes(pem), pair[1].private_bytes(

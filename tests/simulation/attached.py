@@ -15,7 +15,7 @@ from etcdctl_remote.observed.state import Data, HostState
 from etcdctl_remote.operations.installation.attached.certificates import Access
 from etcdctl_remote.operations.installation.attached.connections import AttachedConnections, AttachedMember
 from etcdctl_remote.operations.installation.attached.observer import AttachedObserver
-from etcdctl_remote.operations.installation.discovery.candidates import FoundEtcd
+from etcdctl_remote.operations.installation.discovery.found import FoundEtcd
 from etcdctl_remote.operations.session.local_certificates import StoreAccess
 from etcdctl_remote.operations.session.user_interface import UserInterface
 from etcdctl_remote.plan.steps.api_server import StartApiServer, StopApiServer

@@ -37,7 +37,7 @@ def document(attached: Attached) -> dict[str, object]:
 
 def _facts(attached: Attached, node: NodeSpec) -> dict[str, str | None]:
     endpoint = SshTarget.of(node).endpoint
-    host = attached.now.hosts.get(endpoint)
+    host = attached.state.hosts.get(endpoint)
     member = attached.members.get(endpoint)
     if not host:
         state = "unknown"

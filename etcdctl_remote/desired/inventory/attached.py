@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import posixpath
+import re
 from collections.abc import Iterator, Mapping
 from typing import Annotated
 from urllib.parse import urlsplit
@@ -24,6 +26,24 @@ def endpoint(text: str) -> str:
     return url
 
 
+def check_run_by(text: str) -> str:
+    is_container = re.fullmatch(f"(docker|podman):{untrusted.MEMBER.pattern}", text)
+    is_manifest = text.startswith("/") and text.isprintable()
+    if not (is_container or is_manifest or untrusted.SERVICE.fullmatch(text)):
+        raise ValueError(
+            f"{text!r} is not a unit or a container; expected NAME.service, docker:NAME, podman:NAME, or a manifest's path"
+        )
+    return text
+
+
+def check_data_dir(text: str) -> str:
+    """Check a directory that another tool has chosen, so it may have spaces."""
+    path = posixpath.normpath(text)
+    if not (path.startswith("/") and path.strip("/") and path.isprintable()):
+        raise ValueError(f"{text!r} is not a data directory; expected an absolute path such as /var/lib/etcd")
+    return path
+
+
 def _cluster_id(text: str) -> str:
     if not untrusted.HEX.fullmatch(text):
         raise ValueError(f"{text!r} is not a cluster ID; expected up to 16 hex digits in lower case")
@@ -32,6 +52,17 @@ def _cluster_id(text: str) -> str:
 
 EndpointUrl = Annotated[str, AfterValidator(endpoint)]
 ClusterId = Annotated[str, AfterValidator(_cluster_id)]
+RunBy = Annotated[str, AfterValidator(check_run_by)]
+DataDir = Annotated[str, AfterValidator(check_data_dir)]
+
+
+class AttachMember(Section):
+    """Where a member was found. It counts when the host no longer tells."""
+
+    run_by: RunBy | None = Field(
+        None, description="what starts it: NAME.service, docker:NAME, podman:NAME, or a manifest"
+    )
+    data_dir: DataDir | None = Field(None, description="its data directory, as the host sees it")
 
 
 class Attach(Section):
@@ -43,6 +74,7 @@ class Attach(Section):
     root_password: Source | None = Field(
         None, description="with etcd's auth on: where to read root's password: ask, env:NAME or fd:NUMBER"
     )
+    members: dict[str, AttachMember] = Field({}, description="by node: where `attach` has found its member")
 
 
 def errors(data: object) -> Iterator[Finding]:

@@ -266,6 +266,14 @@ class ClientSpec:
 
 
 @dataclass(frozen=True)
+class MemberPlace:
+    """What starts an attached member, and where its files lie on the host."""
+
+    run_by: str | None = None
+    data_dir: str | None = None
+
+
+@dataclass(frozen=True)
 class AttachSpec:
     """How to reach the members of a cluster that we do not manage. None: as found on each host."""
 
@@ -274,6 +282,8 @@ class AttachSpec:
     key: str | None = None
     root_password: str | None = None
     """`ask`, `env:NAME` or `fd:NUMBER`; None if no password is needed."""
+    members: Mapping[str, MemberPlace] = field(default_factory=dict, hash=False)
+    """What `attach` has found, by node."""
 
 
 @dataclass(frozen=True)

@@ -9,6 +9,7 @@ from ..etcd import settings, versions
 from ..host import service
 from ..layout import Layout
 from . import places, schema, words
+from .attached import Attach
 from .clients import PATRONI_PREFIX
 from .durations import parse_duration
 from .model import (
@@ -20,6 +21,7 @@ from .model import (
     ExternalSpec,
     KeepSpec,
     ListenSpec,
+    MemberPlace,
     NodeSpec,
     PkiSpec,
     PortsSpec,
@@ -64,7 +66,7 @@ def cluster_spec(model: schema.Inventory, path: Path, warnings: tuple[str, ...])
         clients=tuple(_client(model, name, base_dir) for name in model.clients),
         managed=model.managed,
         cluster_id=int(model.cluster_id, 16) if model.cluster_id else None,
-        attach=AttachSpec(**model.attach.model_dump()),
+        attach=_attach(model.attach),
     )
 
 
@@ -181,3 +183,8 @@ def _local(text: str | None, base_dir: Path) -> Path | None:
 
 def _anchored(text: str, base_dir: Path) -> Path:
     return Path(os.path.normpath(base_dir / Path(text).expanduser()))
+
+
+def _attach(section: Attach) -> AttachSpec:
+    places = {node: MemberPlace(place.run_by, place.data_dir) for node, place in section.members.items()}
+    return AttachSpec(**section.model_dump(exclude={"members"}), members=places)

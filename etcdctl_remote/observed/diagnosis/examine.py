@@ -13,13 +13,14 @@ from ...errors import Problem
 from ...pki.generation import Generation
 from ...pki.profiles import Kind
 from ...remote.host import Command, Host
+from ...remote.runners import Container, ContainerUnit
 from ..certificates import wire
 from ..host.unit_state import YOUNG
 from ..member import etcdctl
 from ..member.member_state import Member
 from ..state import ClusterState, HostState
 from .log_reader import Failure, find_failure
-from .remedies import Remedy, by_hand, command_for_lost_data, kubelet_retries, wording_on
+from .remedies import Remedy, by_hand, command_for_lost_data, kubelet_retries, runner_on, wording_on
 from .split import describe_split
 
 LINES = 400
@@ -62,7 +63,8 @@ def failure_in(observed: HostState, journal: Iterable[str]) -> Failure | None:
         return None
     fix = failure.fix and wording_on(observed).say(Remedy.FIX_LOGGED, observed.node, fix=failure.fix)
     # Only systemd logs the exit of a process.
-    exited = not observed.unit.running and (kubelet_retries(observed) or by_hand(observed))
+    in_container = isinstance(runner_on(observed), Container | ContainerUnit) or kubelet_retries(observed)
+    exited = not observed.unit.running and (in_container or by_hand(observed))
     return replace(failure, fix=fix, ended=failure.ended or exited)
 
 

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from enum import Enum, unique
 
 from ...desired.inventory.model import ClusterSpec
-from ...remote.runners import OUR_UNIT, Runner, StaticPod, Stoppable, is_ranchers
+from ...remote.runners import OUR_UNIT, Runner, StaticPod, Stoppable, Unit
 from ..state import ClusterState, Data, HostState
 
 OWNER = "the tool that installed the cluster"
@@ -95,6 +95,7 @@ class AttachedWording(Wording):
         if any(map(by_hand, self.hosts)):
             tasks["start"] = f"start etcd with {OWNER}"
             tasks["restart"] = f"restart {node or 'the members one at a time'} with {OWNER}"
+        if not all(map(can_rejoin, hosts or self.hosts)):
             tasks["replace"] = f"`remove-node --name {node}` once it is stopped, and add it with {OWNER}"
         if down and all(by_hand(host) or kubelet_retries(host) for host in down):
             tasks["start"] = "; ".join(runner_on(host).advise_start(host.node) for host in down)
@@ -120,13 +121,14 @@ def wording_on(*hosts: HostState) -> Wording:
 def command_for_lost_data(host: HostState) -> str:
     """Name the task that gives a member new data, for code that sees only its host."""
     if host.members is None:
-        return command_for_lost_member(host.node, len(host.installed.listed) if host.installed else 0)
+        size = len(host.installed.listed) if host.installed else 0
+        return command_for_lost_member(host.node, size, wording_on(host))
     if sum(not member.learner for member in host.members) == 1 and not host.health.learning:
         return RESTORE
     return wording_on(host).say(Remedy.REPLACE, host.node)
 
 
-def command_for_lost_member(node: str, size: int) -> str:
+def command_for_lost_member(node: str, size: int, wording: Wording = OURS) -> str:
     """Name the task for a member that is down without its data. `replace-node` needs a quorum of the others.
 
     `size` is the number of members, or 0 if that is unknown.
@@ -135,7 +137,7 @@ def command_for_lost_member(node: str, size: int) -> str:
         return RESTORE
     if size == 2:
         return "`recover`"
-    return f"{OURS.say(Remedy.REPLACE, node)}, or `recover` if there is no quorum"
+    return f"{wording.say(Remedy.REPLACE, node)}, or `recover` if there is no quorum"
 
 
 def runner_on(host: HostState) -> Runner:
@@ -144,8 +146,12 @@ def runner_on(host: HostState) -> Runner:
 
 def by_hand(host: HostState) -> bool:
     """Whether no task stops or starts this member."""
-    data = host.installed.data if host.installed else ""
-    return not isinstance(runner_on(host), Stoppable) or is_ranchers(runner_on(host), data)
+    return host.installed is not None and host.installed.by_hand
+
+
+def can_rejoin(host: HostState) -> bool:
+    """Whether `replace-node` works for this member. Its temporary etcd cannot stand in for a container."""
+    return isinstance(runner_on(host), Unit | StaticPod) and not by_hand(host)
 
 
 def kubelet_retries(host: HostState) -> bool:

@@ -70,6 +70,8 @@ class Launch:
     runs_etcd: bool
     flags: Mapping[str, Given]
     variables: Mapping[str, Given]
+    words: tuple[str, ...] = field(repr=False)
+    """The whole command line, with its variables filled in."""
 
 
 def read_sources(lines: Sequence[str]) -> tuple[StartSource, ...]:
@@ -113,7 +115,13 @@ def launch(units: Sequence[StartSource], sources: Sequence[StartSource]) -> Laun
         if re.fullmatch("ETCD_[A-Z0-9_]{1,80}", name)
     }
     runs_etcd = any(basename(word.value) == "etcd" and "=" not in word.value for word in words)
-    return Launch(commands[-1].source if commands else None, runs_etcd, dict(_flags(words)), variables)
+    return Launch(
+        command=commands[-1].source if commands else None,
+        runs_etcd=runs_etcd,
+        flags=dict(_flags(words)),
+        variables=variables,
+        words=tuple(word.value for word in words),
+    )
 
 
 def _environment(units: Sequence[StartSource], sources: Sequence[StartSource]) -> dict[str, Given]:

@@ -11,7 +11,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from itertools import pairwise
 
-from ...remote.runners import Container, Runner, StaticPod, Unit
+from ...remote.runners import Runner, StaticPod, Unit
 from ...values.quantities import counted, seconds
 from ..member.log_events import SIGNALS, EventKind, Log
 from ..state import HostState
@@ -64,7 +64,7 @@ def told_to_stop(evidence: StopEvidence) -> ToldToStop | None:
         return _by_kubelet(evidence, runner)
     if isinstance(runner, Unit):
         return _by_signal(evidence) or _by_systemd(evidence)
-    return _by_engine(evidence, runner) if isinstance(runner, Container) else None
+    return _by_engine(evidence, runner)
 
 
 def _by_signal(evidence: StopEvidence) -> ToldToStop | None:
@@ -92,7 +92,7 @@ def _by_systemd(evidence: StopEvidence) -> ToldToStop | None:
     )
 
 
-def _by_engine(evidence: StopEvidence, container: Container) -> ToldToStop | None:
+def _by_engine(evidence: StopEvidence, container: Runner) -> ToldToStop | None:
     stops = evidence.times(*SIGNALS)
     if not (_is_loop(stops) and _goes_on(evidence.host, stops)):
         return None

@@ -114,6 +114,12 @@ class UnitConfig:
     """For a member that we do not manage: where its owner has to set the quota."""
     peer_url: str = ""
     """For a member that we do not manage: the first peer URL that its settings advertise."""
+    by_hand: bool = False
+    """Whether only its owner stops and starts an attached member."""
+    has_api_server: bool = False
+    """Whether an API server of Kubernetes on its host uses only this member."""
+    fellow_members: tuple[str, ...] = ()
+    """The names of the cluster's other members on its host."""
 
     @property
     def client(self) -> Client:

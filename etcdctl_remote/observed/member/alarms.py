@@ -13,6 +13,7 @@ from .member_state import CORRUPT, NO_ID
 NOSPACE = "NOSPACE"
 """The alarm of a member whose database has reached its quota."""
 
+_UNKNOWN = "see `etcdctl -c 'alarm list'`"
 _FIX = {
     NOSPACE: "the cluster rejects writes. Run `alarms.resolve` to compact, defragment each member and disarm the alarm; "
     "`usage` shows what fills the database",
@@ -43,7 +44,7 @@ def standing(state: ClusterState, rows: Sequence[StatusRow]) -> Iterator[Alarm]:
     """List the alarms: first those of the rows, then those that name no member, then those of removed members."""
     for row in rows:
         for kind in row.alarms:
-            fix = _FIX.get(kind, "see `etcdctl -c 'alarm list'`")
+            fix = _FIX.get(kind, _UNKNOWN)
             yield Alarm(kind, row.id or 0, row.node, row.name, fix)
     by_member = raised(state)
     for kind in by_member.pop(NO_ID, ()):
@@ -51,7 +52,7 @@ def standing(state: ClusterState, rows: Sequence[StatusRow]) -> Iterator[Alarm]:
             "the members hold different data, and etcd does not report which one is wrong. Run `alarms.resolve` to "
             "compare them and see what to do"
         )
-        yield Alarm(kind, NO_ID, None, "the cluster", fix if kind == CORRUPT else _FIX[kind])
+        yield Alarm(kind, NO_ID, None, "the cluster", fix if kind == CORRUPT else _FIX.get(kind, _UNKNOWN))
     if not state.members:
         return
     for id in sorted(by_member.keys() - {member.id for member in state.members}):

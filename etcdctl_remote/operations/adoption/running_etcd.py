@@ -28,8 +28,9 @@ from ...values import untrusted
 from ...values.codes import Coded
 from ...values.secret import Login
 from ..installation.discovery import config
-from ..installation.discovery.candidates import FoundEtcd, candidates, etcd_processes
+from ..installation.discovery.candidates import HostScan
 from ..installation.discovery.certificate_files import IMPORT, CertificateFiles, certificate_files, key_names
+from ..installation.discovery.found import FoundEtcd
 from ..installation.discovery.locate import search
 
 OLDEST = Version(3, 4, 0)
@@ -177,12 +178,10 @@ def read_files(host: Host, pid: int, paths: Sequence[str]) -> list[bytes]:
     return contents[: len(paths)]
 
 
-def only_running(output: str) -> FoundEtcd:
-    """Return the only etcd in the output of `search`; ValueError says why this host cannot be adopted."""
+def only_running(scan: HostScan) -> FoundEtcd:
+    """Return the only etcd that runs on a host; ValueError says why this host cannot be adopted."""
     drills = f"{Layout.OWN}/"
-    running = [
-        each for each in etcd_processes(output) if not each.facts.get("database", "").startswith(drills)
-    ]
+    running = [each for each in scan.processes if not each.facts.get("database", "").startswith(drills)]
     if not running:
         raise ValueError("no etcd is running here: start the member, or name another host")
     if len(running) > 1:
@@ -190,9 +189,12 @@ def only_running(output: str) -> FoundEtcd:
     (process,) = running
     if process.ours:
         raise ValueError("etcdctl-remote manages this etcd already: use the inventory that you have")
-    etcd = next((each for each in candidates(output) if each.pid == process.pid), None)
+    etcd = next((each for each in scan.candidates() if each.pid == process.pid), None)
     if "contained" in process.facts or (etcd and not isinstance(etcd.runner, Unit)):
         raise ValueError(f"etcd runs in a container or a static pod, which cannot be adopted: {IMPORT}")
+    for service in scan.services:
+        if service.platform and service.runs(process):
+            raise ValueError(f"etcd is a part of {service.platform.name}, which cannot be adopted: {IMPORT}")
     if etcd is None:
         raise ValueError(_NO_UNIT)
     return replace(etcd, flags=process.read_flags(strict=True))

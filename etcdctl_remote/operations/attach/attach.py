@@ -15,8 +15,10 @@ from urllib.parse import SplitResult, urlsplit
 
 import yaml
 
+from ... import scripts
+from ...desired.etcd import versions
 from ...desired.inventory import words
-from ...desired.inventory.model import AttachSpec, ClusterSpec
+from ...desired.inventory.model import AttachSpec, ClusterSpec, MemberPlace, Version
 from ...desired.inventory.ssh_target import SshTarget
 from ...errors import Problem, Refused
 from ...observed.diagnosis.first_identity import keeps_first_identity, started_alone
@@ -24,6 +26,7 @@ from ...observed.state import ClusterState
 from ...plan.entries import Baseline, beside
 from ...plan.journal import Journal
 from ...remote.fleet import Fleet
+from ...remote.host import Command
 from ...values import untrusted
 from ..adoption.inventory import parsed, ssh_section
 from ..adoption.look import LookRequest, named_hosts
@@ -41,18 +44,28 @@ Members = Mapping[str, AttachedMember]
 
 
 @dataclass(frozen=True)
+class MemberChoice:
+    """What the operator has said about the member on each host."""
+
+    endpoint: str | None
+    place: MemberPlace
+
+
+@dataclass(frozen=True)
 class Attached:
     """What was found, by SSH host, and the inventory that was written."""
 
     cluster: ClusterSpec
     members: Members
-    now: ClusterState
+    state: ClusterState
     notes: tuple[str, ...]
 
 
-def attach(path: Path, asked: LookRequest, endpoint: str, ui: UserInterface) -> Attached:
-    """An existing file is never overwritten."""
-    named = replace(named_hosts("attach", path, asked), managed=False, attach=AttachSpec(endpoint or None))
+def attach(path: Path, asked: LookRequest, choice: MemberChoice, ui: UserInterface) -> Attached:
+    """Find the members, and write their inventory. An existing file is never overwritten."""
+    named = named_hosts("attach", path, asked)
+    places = dict.fromkeys(asked.targets, choice.place) if choice.place != MemberPlace() else {}
+    named = replace(named, managed=False, attach=AttachSpec(choice.endpoint, members=places))
     refuse_existing(path)
     fleet, unreachable = Fleet.connect(
         named, read_only=True, require_all=False, password=ui.password, tell=ui.tell
@@ -60,6 +73,7 @@ def attach(path: Path, asked: LookRequest, endpoint: str, ui: UserInterface) -> 
     with closing(fleet):
         session, members = find_members(Session(named, fleet, None, ui, unreachable))
         session.require_a_host()
+        _refuse_other_data(members, choice.place)
         password = asked.root_password if denied(AttachedConnections(members, None), session.fleet) else None
         session = with_members(
             replace(session, access=replace(session.access, root_password=password)), members
@@ -67,19 +81,26 @@ def attach(path: Path, asked: LookRequest, endpoint: str, ui: UserInterface) -> 
         state = session.observe()
         if alone := _kept_first_identity(session, members, state):
             state = session.without(alone).observe()
-        version = cast("AttachedObserver", session.observer).version(state)
-    if version is None:
-        raise Refused(
-            "no member answers, and no host tells etcd's version; nothing was written", "start one member"
+        cluster_id = _cluster_id(state)
+        version = cast("AttachedObserver", session.observer).version(state) or _read_stored_version(
+            session, members
         )
     peers = _peers(members, state)
+    nodes = _nodes(asked.targets, members, state, peers)
+    remembered = {
+        node: _place(members[host])
+        for node, host in zip(nodes, asked.targets, strict=True)
+        if host in members
+    }
     sections = {
-        "cluster_id": f"{_cluster_id(state):x}",
+        "cluster_id": f"{cluster_id:x}",
         "version": str(version),
         "ssh": ssh_section(anchored(asked.login, path)),
-        "nodes": _nodes(asked.targets, members, state, peers),
+        "nodes": nodes,
         **_ports(members, peers),
-        "attach": _given(endpoint=endpoint, root_password=password and password.source),
+        "attach": _given(
+            endpoint=choice.endpoint, root_password=password and password.source, members=remembered
+        ),
     }
     text = HEAD + yaml.safe_dump(
         {"cluster": asked.name, "managed": False, **_given(**sections)}, sort_keys=False
@@ -88,6 +109,37 @@ def attach(path: Path, asked: LookRequest, endpoint: str, ui: UserInterface) -> 
     write_new(path, text)
     _record_revision(cluster, state, ui)
     return Attached(cluster, members, state, tuple(_notes(cluster, state, peers)))
+
+
+def _refuse_other_data(members: Members, place: MemberPlace) -> None:
+    """Refuse flags that contradict the host, instead of silently following the host."""
+    for host, member in members.items():
+        runner = member.etcd.runner
+        if place.data_dir not in (None, member.data) or place.run_by not in (None, runner.key):
+            raise Refused(
+                f"{host}: etcd runs in {runner} with {member.data}; nothing was written",
+                "give only one of --run-by and --data-dir",
+            )
+
+
+def _place(member: AttachedMember) -> dict[str, str]:
+    return _given(run_by=member.etcd.runner.key, data_dir=member.data if member.etcd.has_volume else "")
+
+
+def _read_stored_version(session: Session, members: Members) -> Version:
+    """Read the minor version from a database. All its patch releases have the same format."""
+    for name, member in members.items():
+        read = Command(
+            scripts.load("attach/stored_version"), (member.data,), "read etcd's version", writes=False
+        )
+        line = session.fleet.hosts[name].run(read, check=False).text.strip()
+        if line in versions.lines():
+            version = versions.newest(line)
+            session.ui.warn(f"the data tells only that this is etcd {line}, so the inventory says {version}")
+            return version
+    raise Refused(
+        "no member answers, and no host tells etcd's version; nothing was written", "start one member"
+    )
 
 
 def _kept_first_identity(session: Session, members: Members, state: ClusterState) -> dict[str, Problem]:
@@ -130,7 +182,8 @@ def _cluster_id(state: ClusterState) -> int:
     counts = Counter(filter(None, ids.values()))
     if not counts:
         raise Refused(
-            "no member answers, and no host has a member's data; nothing was written", "name other hosts"
+            "no member answers, and no host has a member's data; nothing was written",
+            "name other hosts, or give --data-dir with the directory that holds member/",
         )
     ((id, count),) = counts.most_common(1)
     if 2 * count <= counts.total():
@@ -161,7 +214,7 @@ def _peers(members: Members, state: ClusterState) -> dict[str, SplitResult]:
 def _nodes(
     targets: Mapping[str, SshTarget], members: Members, state: ClusterState, peers: Mapping[str, SplitResult]
 ) -> dict[str, Any]:
-    """Name each host after its member. A host whose member is unknown keeps its own name."""
+    """Name each host after its member. A host whose member is unknown, or has etcd's default name, keeps its own name."""
     names = _member_names(targets, members, state, peers)
     nodes: dict[str, Any] = {}
     for endpoint, target in targets.items():
@@ -169,7 +222,7 @@ def _nodes(
         address = (peers[member].hostname or target.host) if member in peers else target.host
         address = "127.0.0.1" if address == "localhost" else address
         name = member
-        if not words.NAME.fullmatch(member) or member in nodes:
+        if not words.NAME.fullmatch(member) or member in (*nodes, "default"):
             name = endpoint.replace(":", "-").replace("[", "").replace("]", "")
         ssh_keys = target.node_keys(address)
         nodes[name] = {"address": address, **ssh_keys} if ssh_keys else address
@@ -218,6 +271,10 @@ def _notes(cluster: ClusterSpec, state: ClusterState, peers: Mapping[str, SplitR
             filter(None, (f"{host} is in the inventory, but was not read: {why}", state.hints.get(host)))
         )
     known = {word for node in cluster.nodes for word in (node.name, node.advertised)}
+    for host, config in state.installed.items():
+        if config.fellow_members:
+            known.update(config.fellow_members)
+            yield f"{host} also has {' and '.join(config.fellow_members)}, so tasks only look at this cluster and back it up"
     for name, url in peers.items():
-        if known.isdisjoint((name, url.hostname)):
+        if name != "default" and known.isdisjoint((name, url.hostname)):
             yield f"the member {name} at {url.hostname} is on none of these hosts: add it under `nodes`"

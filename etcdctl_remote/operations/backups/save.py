@@ -43,7 +43,6 @@ from ...pki.archive import StoreArchive, pack, tree
 from ...pki.keyring import decrypt, encrypt, identities
 from ...pki.store import Store
 from ...plan.requests.choice import member_on
-from ...remote.runners import StaticPod
 from ...values.codes import Coded
 from ...values.quantities import age
 from ...values.secret import Secret
@@ -142,7 +141,7 @@ def _fewer_keys(manifest: Manifest, earlier: Sequence[Manifest]) -> Iterator[Cod
 
 def _mention_kubernetes(session: Session, state: ClusterState) -> None:
     """Say which other keys a recovery of Kubernetes needs. They are the owner's, so we do not take them."""
-    kubernetes = any(isinstance(config.runner, StaticPod) for config in state.installed.values())
+    kubernetes = any(config.has_api_server for config in state.installed.values())
     if not kubernetes and (node := min(state.serving, default="")):
         with suppress(Problem):
             member = member_on(session.fleet.hosts[node], state.installed[node].client, "look for Kubernetes")

@@ -132,12 +132,10 @@ def _host_samples(session: Session, host: Host) -> Samples:
 
 
 def _metric_samples(session: Session, host: Host) -> Samples:
-    running = session.observer.running(host.name)
-    address = running.node(host.name).bind
-    port = running.ports.client
-    context = session.observer.tls_context(host.name, HTTP1)
-    with closing(reached(host, address, port)) as tunnel:
-        member = Gateway(tunnel, context, address, APART)
+    listener = session.observer.metrics_listener(host.name)
+    context = None if listener.plain else session.observer.tls_context(host.name, HTTP1)
+    with closing(reached(host, listener.address, listener.port)) as tunnel:
+        member = Gateway(tunnel, context, listener.address, APART)
         first = _metrics(member.get("/metrics"))
         time.sleep(APART)
         return Samples(first, _metrics(member.get("/metrics")))

@@ -13,7 +13,7 @@ from datetime import UTC, datetime
 
 from ...desired.inventory import editing
 from ...errors import Refused, unchanged
-from ...observed.diagnosis.remedies import OWNER, by_hand
+from ...observed.diagnosis.remedies import OWNER, can_rejoin
 from ...observed.state import ClusterState, Data
 from ...plan.permit import planned
 from ...plan.quorum_view import quorum_view
@@ -62,7 +62,7 @@ def plan(leaver: Leaver, state: ClusterState) -> Plan:
         leave.from_list(leaver, state, planned(leaver.removal, state=state, also=_dead(target.name)))
     )
     note = f"the host of {target.name} stays as it is, but its data can never join again. Add a new member with {OWNER}"
-    if node in state.hosts and not by_hand(state.hosts[node]):
+    if node in state.hosts and can_rejoin(state.hosts[node]):
         note += f", or put {node} back into the inventory and run `replace-node --name {node}`"
     notes = (Loss(note), *leave.alarm_notes(target, state))
     return Plan(title, stages, notes).with_dangers(_dangers(state, node))

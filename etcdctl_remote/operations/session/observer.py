@@ -46,6 +46,16 @@ class Placement:
 
 
 @dataclass(frozen=True)
+class MetricsListener:
+    """Where a host reaches the metrics of its member."""
+
+    address: str
+    port: int
+    plain: bool = False
+    """Whether it has no TLS, whatever the client port has."""
+
+
+@dataclass(frozen=True)
 class Observer:
     """Looks at the connected hosts, and asks their members with this computer's certificates."""
 
@@ -173,6 +183,10 @@ class Observer:
         """Return the cluster with this member at the address it listens on now; only a restart moves it."""
         host_state = self.contact.listening.get(node)
         return as_running(self.cluster, host_state) if host_state else self.cluster
+
+    def metrics_listener(self, node: str) -> MetricsListener:
+        running = self.running(node)
+        return MetricsListener(running.node(node).bind, running.ports.client)
 
     def tls_context(self, node: str, speaks: str) -> SSLContext | None:
         """Return the TLS context for asking a node's member; None for http. An attached cluster has its own."""

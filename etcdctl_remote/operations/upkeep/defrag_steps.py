@@ -198,12 +198,16 @@ def refuse_beyond_probe(steps: Sequence[Defragment], state: ClusterState) -> Non
 
 def api_server_notes(state: ClusterState, nodes: Collection[str]) -> Iterator[str]:
     """Warn that a quorum does not keep every API server of Kubernetes working."""
-    if pods := [name for name in nodes if isinstance(state.installed[name].runner, StaticPod)]:
-        yield (
-            f"the API server on {', '.join(pods)} uses only the member on its own host, so it stalls for as long as "
-            "that member is defragmented. After about 15 s, controllers that use it lose their leases and restart. The task "
-            "stops before a member that would need longer than kubelet's liveness probe allows"
-        )
+    stalled = [name for name in nodes if state.installed[name].has_api_server]
+    if not stalled:
+        return
+    note = (
+        f"the API server on {', '.join(stalled)} uses only the member on its own host, so it stalls for as long as "
+        "that member is defragmented. After about 15 s, controllers that use it lose their leases and restart"
+    )
+    if any(isinstance(state.installed[name].runner, StaticPod) for name in stalled):
+        note += ". The task stops before a member that would need longer than kubelet's liveness probe allows"
+    yield note
 
 
 def one_by_one(

@@ -19,6 +19,7 @@ from ...observed.member import answers
 from ...remote.fleet import Fleet
 from ...remote.host import Host, Tunnel
 from ...values.secret import Secret
+from ..session.observer import MetricsListener
 from ..session.session import Session
 from ..status.status import days_left
 from .timeline import Counters, MemberReading
@@ -73,12 +74,10 @@ class NodeReader:
 
     def _read_through(self, host: Host) -> None:
         """Keep reading the member through this connection, until the host does not answer or the view ends."""
-        cluster = self._session.observer.running(self._name)
-        address = cluster.node(self._name).bind
-        port = cluster.ports.client
+        listener = self._session.observer.metrics_listener(self._name)
         while not self._stop.is_set():
             try:
-                tunnel = host.dial(address, port, DIAL_SECONDS)
+                tunnel = host.dial(listener.address, listener.port, DIAL_SECONDS)
             except ConnectionRefusedError:
                 self._record_failure(NOT_LISTENING, down=True)
             except PermissionError as error:
@@ -88,7 +87,7 @@ class NodeReader:
                 return
             else:
                 try:
-                    self._read_member(host, tunnel, address, port)
+                    self._read_member(host, tunnel, listener)
                 except ConnectionRefusedError:
                     self._record_failure(NOT_LISTENING, down=True)
                 except ERRORS as error:
@@ -97,14 +96,16 @@ class NodeReader:
                     tunnel.close()
             self._stop.wait(PERIOD / 2)
 
-    def _read_member(self, host: Host, tunnel: Tunnel, address: str, port: int) -> None:
+    def _read_member(self, host: Host, tunnel: Tunnel, listener: MetricsListener) -> None:
         """Read until an error. Then both connections are closed at once: a member that stops waits for them."""
-        pages = Gateway(tunnel, self._session.observer.tls_context(self._name, HTTP1), address, WAIT)
+        observer = self._session.observer
+        context = None if listener.plain else observer.tls_context(self._name, HTTP1)
+        pages = Gateway(tunnel, context, listener.address, WAIT)
         counters = None
-        connections = self._session.contact.connections or answers.MemberConnections(
-            self._session.observer.tls_context
-        )
-        with closing(connections.connect(host, address, port, WAIT)) as member:
+        connections = self._session.contact.connections or answers.MemberConnections(observer.tls_context)
+        running = observer.running(self._name)
+        address = running.node(self._name).bind
+        with closing(connections.connect(host, address, running.ports.client, WAIT)) as member:
             while not self._stop.is_set():
                 if counters is None or time.monotonic() - counters.at >= METRICS - PERIOD / 2:
                     counters = Counters.read(pages.get("/metrics"), time.monotonic())

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Print every process, unit, static pod and container that may be an etcd: a section for each, with lines of `key=base64`.
-# The section `network` has the host's addresses, as plain text.
-# Arguments: $1 the directory of the operator's units; then the manifests to look for.
+# The sections `network` and `volumes` are plain text.
+# Arguments: $1 the directory of the operator's units, $2 the names of more units; then the manifests to look for.
 # Writes: nothing.
 
 . lib/etcd_processes.sh
@@ -12,17 +12,21 @@ secret='(PASSWORD|SECRET|TOKEN|ACCESS_KEY|ETCDCTL_USER)[A-Z_]*'
 
 # Empties the variables that are named like secrets, quoted or not. No task needs them, and sudo may record our output.
 without_secrets() {
-  sed -E -e 's/("[A-Z0-9_]*'"$secret"')=([^"\\]|\\.)*/\1=/g' -e "s/($secret)=[^ \"\\]*/\\1=/g"
+  sed -E -e 's/("[A-Z0-9_]*'"$secret"')=([^"\\]|\\.)*/\1=/g' -e "s/($secret)=[^ \"\\]*/\\1=/g" \
+    -e 's/(--(agent-)?token|-secret-key)[= ][^ "]*/\1=/g'
 }
 
 # $1 a process id. Adds its service to `services`.
 describe_process() {
-  database=$(find "/proc/$1/fd" -lname '*/member/snap/db*' -printf '%l' -quit)
+  database=$(find "/proc/$1/fd" -lname '*/member/snap/db*' ! -lname '*/db/etcd-tmp/*' -printf '%l' -quit)
   [ -n "$database" ] || return 0
   section "process $1"
   printf %s "$database" | say database
   if [ ! "/proc/$1/root/" -ef / ] || grep -q kubepods "/proc/$1/cgroup"; then
     echo yes | say contained
+  fi
+  if [ -e "/proc/$1/root$database" ] && [ ! "/proc/$1/root$database" -ef "$database" ]; then
+    echo yes | say own_mounts
   fi
   say words <"/proc/$1/cmdline"
   say status <"/proc/$1/status"
@@ -38,18 +42,39 @@ list_services() {
     echo "$service"
   done
   systemctl list-units --all --plain --no-legend '*etcd*.service' | sed 's/ .*//'
-  grep -lsE '^[^#]*[/= ]etcd( |$)' "$units"/*.service /lib/systemd/system/*.service | sed 's|.*/||'
+  {
+    grep -lsE '^[^#]*[/= ]etcd( |$)' "$units"/*.service /lib/systemd/system/*.service
+    grep -lsE '^[^#]*(docker|podman)' "$units"/*.service /run/systemd/generator/*.service
+    for service in $more_units; do
+      ls "$units/$service" "/lib/systemd/system/$service" "/usr/local/lib/systemd/system/$service"
+    done
+  } | sed 's|.*/||'
 }
 
-# A file of variables is read by systemd as root, too.
+# $1 a unit's program. If it is a script, prints its last command that starts a container.
+print_engine_command() {
+  [ "$(timeout 5 head -c 2 -- "$1")" = '#!' ] || return 0
+  timeout 5 sed -e ':a' -e '/\\$/{N;s/\\\n/ /;ba' -e '}' -- "$1" | grep -E '^[^#]*(docker|podman).* (run|start|up)( |$)' | tail -n 1
+}
+
+# systemd and the engine read these as root, too.
+list_variable_files() {
+  printf '%s\n' "$shown" | sed -n 's/^EnvironmentFiles=\(.*\) (ignore_errors=.*/\1/p'
+  printf '%s\n' "$shown" "$engine_command" | grep -oE -e '--env-file[= ]/[^ ]+' | sed 's/^--env-file.//'
+}
+
 describe_service() {
-  shown=$(systemctl show -p Id -p MainPID -p User -p WorkingDirectory -p ExecStart -p Environment -p EnvironmentFiles \
-    -p FragmentPath -p DropInPaths -- "$1") || return 0
+  shown=$(systemctl show -p Id -p MainPID -p ActiveState -p User -p WorkingDirectory -p ExecStart -p Environment \
+    -p EnvironmentFiles -p FragmentPath -p DropInPaths -p ExecStartPre -p ExecStop -p ExecStopPost -- "$1") || return 0
   section "unit $1"
   printf %s "$shown" | without_secrets | say show
-  printf '%s\n' "$shown" | sed -n 's/^EnvironmentFiles=\(.*\) (ignore_errors=.*/\1/p' | while IFS= read -r file; do
+  engine_command=$(print_engine_command "$(printf '%s\n' "$shown" | sed -n 's/^ExecStart={ path=\([^ ]*\).*/\1/p')")
+  [ -z "$engine_command" ] || printf %s "$engine_command" | without_secrets | say script
+  list_variable_files | while IFS= read -r file; do
     [ ! -f "$file" ] || timeout 5 cat -- "$file" | grep -vE "^[^=]*$secret=" | say "file $file"
   done
+  rancher_config=/etc/rancher/${1%%[-.]*}/config.yaml
+  [ ! -d "${rancher_config%/*}" ] || grep -hs data-dir "$rancher_config" "$rancher_config".d/*.y*ml | say config
 }
 
 # $1 the engine
@@ -58,11 +83,15 @@ describe_containers() {
     section "container $1 $container"
     timeout 10 "$1" inspect "$container" | without_secrets | say inspect
   done
+  section "volumes $1"
+  timeout 10 "$1" volume ls -q | xargs -r timeout 10 "$1" volume inspect \
+    --format '{{.Name}}|{{.Driver}}|{{.Mountpoint}}|{{index .Options "type"}}|{{index .Options "device"}}'
 }
 
 exec 2>/dev/null
 units=$1
-shift
+more_units=$2
+shift 2
 services=
 section network
 ip -o addr show

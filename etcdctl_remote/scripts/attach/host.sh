@@ -1,7 +1,8 @@
 #!/bin/sh
 # Print the sections of `observe/host.sh` that also describe a member which we do not manage.
-# Arguments: $1 its unit, or nothing in a container; $2 its data directory; $3 its `wal-dir`, or nothing; $4 the id of
-# its process as last seen, or 0; $5 the note of an unfinished member change.
+# Arguments: $1 its unit, or nothing; $2 its data directory; $3 its `wal-dir`, or nothing; $4 the id of
+# its process as last seen, or 0; $5 the note of an unfinished member change; $6 `wrapped` if the unit's main process
+# may be another one than etcd.
 # Writes: nothing.
 
 . lib/disk.sh
@@ -24,12 +25,24 @@ take_if_member() {
   done
 }
 
+# The options for more properties
+describe_unit() {
+  systemctl show -p ActiveState -p SubState -p UnitFileState -p Result -p Job -p NRestarts -p FreezerState "$@" -- "$service" || exit
+}
+
+describe_process() {
+  [ "$pid" != 0 ] || return 0
+  ticks=$(sed -nE 's/.*[)] ([^ ]+ ){19}([0-9]+).*/\2/p' "/proc/$pid/stat")
+  printf '%s\n' "MainPID=$pid" "ExecMainStartTimestampMonotonic=${ticks}0000"
+}
+
 service=$1
 data=$2
 wal=
 log_directory=$3
 known_pid=$4
 note=${5-}
+wrapped=${6-}
 pid=0
 each_etcd_process take_if_member
 
@@ -37,12 +50,14 @@ section host
 uname -m
 date +%s.%N
 section unit
-if [ -n "$service" ]; then
-  systemctl show -p ActiveState -p SubState -p MainPID -p UnitFileState -p Result -p Job -p NRestarts \
-    -p ExecMainStartTimestampMonotonic -p FreezerState -- "$service" || exit
+if [ -n "$service" ] && [ -z "$wrapped" ]; then
+  describe_unit -p MainPID -p ExecMainStartTimestampMonotonic
+elif [ -n "$service" ]; then
+  describe_unit
+  describe_process
 elif [ "$pid" != 0 ]; then
-  ticks=$(sed -nE 's/.*[)] ([^ ]+ ){19}([0-9]+).*/\2/p' "/proc/$pid/stat")
-  printf '%s\n' ActiveState=active SubState=running "MainPID=$pid" "ExecMainStartTimestampMonotonic=${ticks}0000"
+  printf '%s\n' ActiveState=active SubState=running
+  describe_process
 fi
 section state
 sed -n 's/^State:.\(.\).*/\1/p' "/proc/$pid/status" 2>/dev/null

@@ -1,6 +1,6 @@
 #!/bin/sh
 # The owner's part of `data/remove_copies.sh`.
-# Arguments: $1 the data directory; the open files on standard input.
+# Arguments: $1 the directory `member`; the open files on standard input.
 # Writes: removes member/snap/db.tmp.*.
 
 . lib/durable.sh

@@ -3,7 +3,7 @@
 # Arguments: $1 the data directory.
 # Writes: removes member/snap/db.tmp.*.
 
-. lib/as_owner.sh
+. lib/as_data_owner.sh
 
 # shellcheck disable=SC2012 # one process reads all links
-ls -l /proc/[0-9]*/fd 2>/dev/null | as_owner "$1" sh -c "$(cat data/remove_copies.owner.sh)" sh "$@"
+ls -l /proc/[0-9]*/fd 2>/dev/null | as_data_owner "$1" "$(cat data/remove_copies.owner.sh)" "$1/member"

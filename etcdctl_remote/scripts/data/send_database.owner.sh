@@ -1,11 +1,11 @@
 #!/bin/sh
 # The owner's part of `data/send_database.sh`.
-# Arguments: those of `data/send_database.sh`.
+# Arguments: those of `data/send_database.sh`, but $1 is the directory `member`.
 # Writes: nothing.
 
 . lib/compressed.sh
 
-database=$1/member/snap/db
+database=$1/snap/db
 if [ ! -f "$database" ]; then
   echo "$database is missing, or is not a regular file" >&2
   exit 1

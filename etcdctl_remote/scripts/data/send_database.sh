@@ -3,10 +3,7 @@
 # not match.
 # Arguments: $1 the data directory.
 # Writes: nothing.
-#
-# If a restore has moved the data aside, the owner of the directory above it counts: that user can change the
-# names in it.
 
-. lib/as_owner.sh
+. lib/as_data_owner.sh
 
-as_owner "${1%/moved-aside.*}" sh -c "$(cat data/send_database.owner.sh)" sh "$@"
+as_data_owner "$1" "$(cat data/send_database.owner.sh)" "$1/member"

@@ -3,6 +3,6 @@
 # Arguments: $1 the data directory.
 # Writes: nothing new; flushes the directory member/snap to the disk.
 
-. lib/durable_as_owner.sh
+. lib/as_data_owner.sh
 
-durable_as_owner "$1" sync_paths "$1/member/snap"
+as_data_owner "$1" "$(cat data/sync_database.owner.sh)" "$1/member"

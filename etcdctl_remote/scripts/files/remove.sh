@@ -4,7 +4,7 @@
 # then directories to remove if they are empty.
 # Writes: removes those.
 
-. lib/as_owner.sh
+. lib/as_data_owner.sh
 . lib/durable.sh
 . lib/durable_as_owner.sh
 . lib/hand_over.sh
@@ -30,7 +30,7 @@ while [ "$1" != -- ]; do
     if [ -z "$user_directory" ]; then
       take_away "$1"
     else
-      hand_over "$1" '* .[!.]*' && durable_as_owner "$1" durable_clear "$1"
+      hand_over "$1" '* .[!.]*' && as_data_owner "$1" "$(cat files/remove.owner.sh)" "${1%/*}" "${1##*/}"
     fi || exit 1
   fi
   shift

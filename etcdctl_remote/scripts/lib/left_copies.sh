@@ -7,9 +7,9 @@
 
 open=$(cat)
 
-# $1 the data directory, $2 a function that gets each copy
+# $1 the directory `member`, $2 a function that gets each copy
 each_copy() {
-  for copy in "$1"/member/snap/db.tmp.*; do
+  for copy in "$1"/snap/db.tmp.*; do
     case $open in
       *"/${copy##*/}"*) continue ;;
     esac

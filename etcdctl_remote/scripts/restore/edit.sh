@@ -6,10 +6,10 @@
 # takes, $5 the KiB that have to be free.
 # Writes: etcdctl-remote.restored.new in that directory, removed at the end. The directory is made if it is missing.
 
-. lib/as_owner.sh
+. lib/as_data_owner.sh
 . lib/directory.sh
 . lib/hand_over.sh
 
 [ -d "$1" ] || directory "$1" 700 "$2:$2" || exit 1
 hand_over "$1" || exit 1
-as_owner "$1" sh -c "$(cat restore/edit.owner.sh)" sh "$@"
+as_data_owner "$1" "$(cat restore/edit.owner.sh)" "$@"

@@ -6,11 +6,11 @@
 # `--raise-revision=LEAST:ABOVE`.
 # Writes: `etcdctl-remote.restored` in both directories, which are made if they are missing.
 
-. lib/as_owner.sh
+. lib/as_data_owner.sh
 . lib/directory.sh
 . lib/hand_over.sh
 
 for place in "$1" "$2"; do
   [ -z "$place" ] || { [ -d "$place" ] || directory "$place" 700 "$3:$3"; } && hand_over "$place" || exit 1
 done
-as_owner "$1" sh -c "$(cat restore/prepare.owner.sh)" sh "$@"
+as_data_owner "$1" "$(cat restore/prepare.owner.sh)" "$@"

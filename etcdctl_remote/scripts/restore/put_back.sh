@@ -9,7 +9,7 @@
 # goes back, and so tells which data is in place. The marker is root's and the data is its owner's, so they
 # take turns.
 
-. lib/as_owner.sh
+. lib/as_data_owner.sh
 . lib/durable.sh
 . lib/hand_over.sh
 . lib/mark.sh
@@ -18,7 +18,7 @@
 [ -z "$3" ] || require_stopped
 hand_over "$1" && { [ -z "$2" ] || hand_over "$2"; } || exit
 [ -d "$1" ] || exit 0
-as_owner "$1" sh -c "$(cat restore/put_back_out.owner.sh)" sh "$@" || exit
+as_data_owner "$1" "$(cat restore/put_back_out.owner.sh)" "$@" || exit
 [ -d "$1/$4" ] || exit 0
 identity_file=$1/$4/etcdctl-remote.identity
 if [ -n "$3" ] && [ -e "$1/$4/whole" ]; then
@@ -29,4 +29,4 @@ if [ -n "$3" ] && [ -e "$1/$4/whole" ]; then
     durable_remove "$3" || exit 1
   fi
 fi
-as_owner "$1" sh -c "$(cat restore/put_back_in.owner.sh)" sh "$@"
+as_data_owner "$1" "$(cat restore/put_back_in.owner.sh)" "$@"

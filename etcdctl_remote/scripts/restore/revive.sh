@@ -4,12 +4,9 @@
 # `lib/temporary_root.sh` takes, $5 the log's last file, $6 an offset in it, $7 the record to write there in the copy, in
 # base64, $8 where to make the copy, below $1.
 # Writes: the copy, removed at the end; gives root's files there to the directory's owner.
-#
-# If a restore has moved the data aside, the owner of the directory above it counts: that user can change the
-# names in it.
 
-. lib/as_owner.sh
+. lib/as_data_owner.sh
 . lib/hand_over.sh
 
 hand_over "${1%/moved-aside.*}" || exit 1
-as_owner "${1%/moved-aside.*}" sh -c "$(cat restore/revive.owner.sh)" sh "$@"
+as_data_owner "$1" "$(cat restore/revive.owner.sh)" "$@"

@@ -1,6 +1,6 @@
 #!/bin/sh
 # The owner's part of `restore/send_log.sh`.
-# Arguments: those of `restore/send_log.sh`.
+# Arguments: those of `restore/send_log.sh`, but $1 is the directory `member`.
 # Writes: nothing.
 #
 # Only regular files are read: a pipe would never end. The file of a database is up to 16 MiB larger than its
@@ -18,10 +18,10 @@ used() {
   [ "$pages" -gt 0 ] && [ $((pages * page)) -le "$size" ] && echo $((pages * page))
 }
 
-log=${2:-$1/member}/wal
+log=${2:-$1}/wal
 [ -d "$log" ] || log=${2:-$log} # the `wal-dir` of an attached member
 back=$3
-database=$1/member/snap/db
+database=$1/snap/db
 set -- "$log"/[0-9a-f]*.wal
 [ -f "$1" ] || {
   echo "there is no log in $log" >&2

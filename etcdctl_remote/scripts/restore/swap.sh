@@ -10,7 +10,7 @@
 # take turns. systemd starts no member that has the marker and no log. So the log goes first and comes last, and
 # the identity changes in between: the data is never taken for a member of the other cluster.
 
-. lib/as_owner.sh
+. lib/as_data_owner.sh
 . lib/hand_over.sh
 . lib/mark.sh
 . lib/stopped.sh
@@ -19,6 +19,6 @@
 hand_over "$1" && { [ -z "$2" ] || hand_over "$2"; } || exit
 identity=/dev/null
 [ ! -e "$3" ] || identity=$6
-as_owner "$1" sh -c "$(cat restore/swap_out.owner.sh)" sh "$@" <"$identity" || exit
+as_data_owner "$1" "$(cat restore/swap_out.owner.sh)" "$@" <"$identity" || exit
 [ ! -d "${3%/*}" ] || mark_member "$3" "$6" "$7" || exit 1
-as_owner "$1" sh -c "$(cat restore/swap_in.owner.sh)" sh "$@"
+as_data_owner "$1" "$(cat restore/swap_in.owner.sh)" "$@"

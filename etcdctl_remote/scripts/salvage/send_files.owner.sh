@@ -1,6 +1,6 @@
 #!/bin/sh
 # The owner's part of `salvage/send_files.sh`.
-# Arguments: those of `salvage/send_files.sh`.
+# Arguments: those of `salvage/send_files.sh`, but $1 is the directory `member`.
 # Writes: nothing.
 #
 # Each failed start writes to the database. So this holds bbolt's lock, for which a starting etcd waits. What a failing
@@ -13,10 +13,10 @@ require_readable() {
   }
 }
 
-snap=$1/member/snap
-log=${2:-$1/member}/wal
+snap=$1/snap
+log=${2:-$1}/wal
 [ -d "$log" ] || log=${2:-$log} # the `wal-dir` of an attached member
-require_readable "$1/member"
+require_readable "$1"
 require_readable "$snap"
 require_readable "$log"
 set --

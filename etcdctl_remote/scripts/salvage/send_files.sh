@@ -2,10 +2,7 @@
 # Print a tar archive of a member's database and log, however damaged they are.
 # Arguments: $1 the data directory, $2 that of the log or nothing.
 # Writes: nothing.
-#
-# If a restore has moved the data aside, the owner of the directory above it counts: that user can change the
-# names in it.
 
-. lib/as_owner.sh
+. lib/as_data_owner.sh
 
-as_owner "${1%/moved-aside.*}" sh -c "$(cat salvage/send_files.owner.sh)" sh "$@"
+as_data_owner "$1" "$(cat salvage/send_files.owner.sh)" "$1/member" "$2"

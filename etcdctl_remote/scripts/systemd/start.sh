@@ -4,8 +4,11 @@
 # Writes: starts the unit.
 #
 # While systemd waits to retry a crashed unit, it only queues a start, for up to RestartSec. It takes a restart at
-# once (src/core/service.c, `service_start`), and there is no process to lose then.
+# once (src/core/service.c, `service_start`), and there is no process to lose then. A unit that has started a container
+# and exited still counts as active, so it needs a restart too.
 
 verb=start
-[ "$(systemctl show -p SubState --value "$1")" != auto-restart ] || verb=restart
+case $(systemctl show -p SubState --value "$1") in
+  auto-restart | exited) verb=restart ;;
+esac
 exec systemctl $verb --no-block "$1"

@@ -48,10 +48,10 @@ def checked(session: Session, path: Path, duties: Duties) -> Iterator[Session]:
 @contextmanager
 def _prepare_attached(session: Session, duties: Duties) -> Iterator[Session]:
     """Prepare the session of an attached cluster, which has no certificate store and no records on its hosts."""
-    from ...operations.installation.attached.session import attached
+    from ...operations.installation.attached.session import find_attached
 
     _guard_secrets(session, duties)
-    session = attached(session)
+    session = find_attached(session, for_change=duties.mode == "change")
     with _hold_lock(session, duties) if duties.mode == "change" else nullcontext(session) as ready:
         yield ready
 

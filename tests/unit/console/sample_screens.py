@@ -55,7 +55,7 @@ from etcdctl_remote.operations.diagnose.diagnose import Findings
 from etcdctl_remote.operations.diagnose.evidence import Evidence
 from etcdctl_remote.operations.diagnose.timeline import Moment
 from etcdctl_remote.operations.diagnose.usage import Share, Usage, tree
-from etcdctl_remote.operations.installation.discovery.candidates import FoundEtcd
+from etcdctl_remote.operations.installation.discovery.found import FoundEtcd
 from etcdctl_remote.operations.installation.discovery.locate import Located
 from etcdctl_remote.operations.status.alarms import Alarms
 from etcdctl_remote.operations.status.gate import GateAnswer

@@ -141,3 +141,28 @@ def test_user_directory_is_given_to_root_before_removal(data: Path, mounted: str
     data.mkdir(exist_ok=True)
     data.chmod(0o755)
     assert run(script, data).stderr == "755 0\n"
+
+
+def write_as_data_owner(directory):
+    """Try to create a file there, and return its owner; None if that fails."""
+    run(f"""{scripts.load("lib/as_data_owner")}as_data_owner "$1" ': >"$1/made"' "$1" """, directory)
+    return (directory / "made").stat().st_uid if (directory / "made").exists() else None
+
+
+def test_the_owner_works_on_its_data_below_a_closed_directory(data):
+    data.parent.chmod(0o700)
+    assert write_as_data_owner(data) == ETCD.pw_uid
+
+
+def test_root_works_on_its_own_data_in_the_home_of_a_user(data):
+    (data / "volume").mkdir(mode=0o755)
+    assert write_as_data_owner(data / "volume") == 0
+
+
+def test_root_neither_follows_the_link_of_a_user_nor_works_among_that_users_files(data):
+    (data.parent / "roots").mkdir(mode=0o755)
+    (data / "link").symlink_to(data.parent / "roots")
+    assert write_as_data_owner(data / "link") is None
+    (data / "volume/member").mkdir(parents=True)
+    os.chown(data / "volume/member", ETCD.pw_uid, ETCD.pw_gid)
+    assert write_as_data_owner(data / "volume") is None

@@ -11,7 +11,7 @@ import pytest
 from etcdctl_remote import scripts
 from etcdctl_remote.observed.host.answer import parse, said_values
 from etcdctl_remote.observed.state import Data
-from etcdctl_remote.operations.installation.discovery.candidates import candidates
+from etcdctl_remote.operations.installation.discovery.candidates import HostScan
 from tests.shells import runs, sh
 
 PUBLIC = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n"
@@ -66,9 +66,9 @@ def test_a_stopped_unit_is_found_and_a_stopped_docker_is_not_asked(tmp_path):
     program(tmp_path / "systemctl", f'[ "$1" = show ] || exit 3; {show}')
     program(tmp_path / "docker", f"touch {tmp_path}/asked")
     swapped = dict.fromkeys(("/lib/systemd/system", "/proc", "/var/lib/containers"), tmp_path)
-    output = printed("attach/find", tmp_path, swapped=swapped, programs=tmp_path)
+    output = printed("attach/find", tmp_path, "", swapped=swapped, programs=tmp_path)
     assert b"hidden" not in base64.b64decode(output.partition("show=")[2])
-    (found,) = candidates(output)
+    (found,) = HostScan(output).candidates()
     assert (str(found.runner), found.program, found.flags) == (
         "store.service",
         "/opt/etcd",
@@ -167,6 +167,40 @@ def test_stray_manifests_are_found_but_other_pods_are_no_strays(tmp_path):
     for name, text in (strays | others).items():
         (tmp_path / name).write_text(text)
     manifests = [tmp_path / name for name in ("etcd.yaml", "none", "api.yaml", "none")]
-    said = said_values(printed("attach/before_restore", tmp_path, 0, "", 2379, *manifests).splitlines())
+    said = said_values(printed("attach/before_restore", tmp_path, 0, "", 2379, *manifests, 0).splitlines())
     assert set(said["strays"].split()) == {str(tmp_path / name) for name in strays}
     assert said["api_server"] == ""
+
+
+def test_the_open_database_proves_the_data_directory(tmp_path):
+    def other_database(data):
+        output = printed("attach/before_restore", data, 0, "", 2379, *[tmp_path / "none"] * 4, os.getpid())
+        return said_values(output.splitlines())["other_database"].strip()
+
+    database = tmp_path / "member/snap/db"
+    database.parent.mkdir(parents=True)
+    with database.open("w"):
+        assert other_database(tmp_path) == ""
+        assert other_database(tmp_path / "elsewhere") == str(database)
+
+
+@runs("attach/container")
+def test_a_container_does_not_inherit_the_lock_and_a_failure_is_passed_on(tmp_path):
+    engine = program(tmp_path / "podman", "[ -e /proc/self/fd/9 ] || exit 3")
+    script = f"exec 9</dev/null\n{scripts.load('attach/container')}"
+    assert subprocess.run(sh(script, engine, "start", "store"), check=False).returncode == 3
+
+
+@runs("attach/stop_container_unit")
+def test_the_unit_stops_before_its_container_which_may_be_gone(tmp_path):
+    program(tmp_path / "systemctl", f'echo "unit $1" >>{tmp_path}/calls')
+    program(tmp_path / "docker", f'echo "container $1" >>{tmp_path}/calls; exit 1')
+    printed("attach/stop_container_unit", "store.service", "docker", "store", programs=tmp_path)
+    assert (tmp_path / "calls").read_text() == "unit stop\nunit reset-failed\ncontainer stop\n"
+
+
+@runs("attach/stored_version")
+def test_the_highest_version_in_a_database_counts(tmp_path):
+    (tmp_path / "member/snap").mkdir(parents=True)
+    (tmp_path / "member/snap/db").write_bytes(b"\xffclusterVersion3.5.0\0\0clusterVersion3.0.0\0")
+    assert printed("attach/stored_version", tmp_path) == "3.5\n"

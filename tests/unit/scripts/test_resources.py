@@ -49,7 +49,7 @@ def test_the_tightest_limit_of_host_and_cgroups_counts(host, tmp_path, expected)
     assert host.run("observe/resources", 7, swapped=swapped) == (0, f"{expected}\n", "")
 
 
-@runs("data/cache_database")
+@runs("data/cache_database", "data/cache_database.owner")
 def test_reading_the_database_prints_nothing_and_ends_in_time(host, tmp_path):
     database = tmp_path / "member/snap/db"
     database.parent.mkdir(parents=True)

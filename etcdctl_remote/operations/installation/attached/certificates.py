@@ -26,9 +26,10 @@ from ....pki.inspect import Leaf, is_ca
 from ....remote.host import Command, Host
 from ....remote.runners import StaticPod
 from ....values.secret import Secret
-from ..discovery.candidates import FoundEtcd
 from ..discovery.certificate_files import key_names
-from ..discovery.locate import Located, read_files
+from ..discovery.files import read_files
+from ..discovery.found import UNREACHABLE, FoundEtcd
+from ..discovery.locate import Located
 
 MEMBER_FILES = {
     CLIENT_CA: "trusted-ca-file",
@@ -127,13 +128,14 @@ def _is_for_clients(file: tuple[Leaf, ...], trusted: bytes) -> bool:
 
 
 def read_certificates(host: Host, etcd: FoundEtcd) -> tuple[OwnersCertificate, ...]:
-    """Read those that the member uses, and under kubeadm also those of its two clients."""
+    """Read the certificates that the member uses, and under kubeadm also those of its two clients."""
     paths = {role: etcd.flags[flag] for role, flag in MEMBER_FILES.items() if flag in etcd.flags}
     kubeadm = isinstance(etcd.runner, StaticPod) and etcd.runner.by_kubeadm and CLIENT_CA in paths
     if kubeadm:
         folder = posixpath.dirname(paths[CLIENT_CA])
         paths["client"] = f"{folder}/healthcheck-client.crt"
         paths["apiserver"] = f"{posixpath.dirname(folder)}/apiserver-etcd-client.crt"
+    paths = {role: path for role, path in paths.items() if not path.startswith(UNREACHABLE)}
     files = read_files(host, etcd.user, "certificates", list(paths.values()))
     cas = [paths[role] for role in (CLIENT_CA, PEER_CA) if role in paths]
     keys = read_files(host, etcd.user, "exists", key_names(cas))
@@ -148,7 +150,9 @@ def read_certificates(host: Host, etcd: FoundEtcd) -> tuple[OwnersCertificate, .
         lacks = _lacking(etcd, path, leaves[0])
         extend = signing.adding(lacks, leaves[0]) if lacks else ""  # kubeadm's renewal adds no name
         renew = f"sudo kubeadm certs renew {_KUBEADM[role]}" if kubeadm else signing.renewing()
-        return OwnersCertificate(role, path, leaves[0], renew, lacks, extend)
+        if etcd.platform and etcd.platform.renew:
+            renew = etcd.platform.fill_in(etcd.platform.renew, etcd.data)
+        return OwnersCertificate(role, path, leaves[0], renew=renew, lacks=lacks, extend=extend)
 
     return tuple(described(role, path) for role, path in paths.items())
 

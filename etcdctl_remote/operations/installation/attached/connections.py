@@ -7,6 +7,7 @@ from contextlib import closing, suppress
 from dataclasses import dataclass
 from ssl import SSLContext
 
+from ....desired.inventory.model import ClusterSpec
 from ....etcd_api.gateway import ERRORS, WAIT, Gateway, MemberApi, Token, opening
 from ....etcd_api.grpc import Grpc
 from ....observed.certificates.tls import HTTP1, HTTP2
@@ -15,8 +16,10 @@ from ....observed.data import keys
 from ....observed.member.answers import TIMEOUT, MemberConnections
 from ....remote.host import Host
 from ....values.secret import Login
+from ...session.observer import MetricsListener
+from ..discovery.listeners import metrics_endpoint_of
 from ..discovery.locate import Located
-from .certificates import Access
+from .certificates import Access, borrow
 
 
 @dataclass(frozen=True)
@@ -30,13 +33,22 @@ class AttachedMember(Located):
         """The address and port of its endpoint."""
         return self.endpoint.hostname or "", self.endpoint.port or 0
 
+    @property
+    def metrics(self) -> MetricsListener:
+        url = metrics_endpoint_of(self.etcd) or self.endpoint
+        return MetricsListener(url.hostname or "", url.port or 0, plain=url.scheme == "http")
+
+
+def with_access(cluster: ClusterSpec, host: Host, member: Located) -> AttachedMember:
+    return AttachedMember(member.etcd, member.endpoint, borrow(host, member, cluster.attach))
+
 
 class AttachedConnections(MemberConnections):
-    """`root` is used when etcd's auth denies a request to the certificate."""
+    """Connects with the borrowed certificates, and logs in as `root` where etcd's auth denies them a request."""
 
     def __init__(self, members: Mapping[str, AttachedMember], root: Login | None) -> None:
         super().__init__(self.context)
-        self.members = members
+        self.members = dict(members)
         self._token = Token(root) if root else None
 
     @property
@@ -49,13 +61,15 @@ class AttachedConnections(MemberConnections):
         return member.access.context(speaks) if member.endpoint.scheme == "https" else None
 
     def connect(self, host: Host, address: str, port: int, wait: float = WAIT) -> MemberApi:
-        """The member is at its own endpoint, whatever our units would listen on."""
+        """Connect to the endpoint that was found on the host, instead of `address` and `port`."""
         return self.open(host, wait)
 
     def metrics(self, host: Host, address: str, port: int) -> str | None:
-        """Use a new connection, which also works where sshd forbids forwarding."""
-        with suppress(*ERRORS), closing(reached(host, address, port)) as tunnel:
-            return Gateway(tunnel, self.context(host.name, HTTP1), address, TIMEOUT).get("/metrics")
+        """Fetch the metrics over a new connection, which also works where sshd forbids forwarding."""
+        listener = self.members[host.name].metrics
+        with suppress(*ERRORS), closing(reached(host, listener.address, listener.port)) as tunnel:
+            context = None if listener.plain else self.context(host.name, HTTP1)
+            return Gateway(tunnel, context, listener.address, TIMEOUT).get("/metrics")
         return None
 
     def open(self, host: Host, wait: float) -> Grpc:
@@ -63,4 +77,4 @@ class AttachedConnections(MemberConnections):
         address, port = self.members[host.name].place
         context = self.context(host.name, HTTP2)
         with opening(reached(host, address, port)) as tunnel:
-            return Grpc(tunnel, context, address, wait, self._token, keys.LARGEST_ANSWER)
+            return Grpc(tunnel, context, address, wait, token=self._token, limit=keys.LARGEST_ANSWER)

@@ -14,7 +14,7 @@ from .connections import AttachedConnections, AttachedMember
 
 
 class KeepsFirstIdentity(NotOurs):
-    """The advice depends on the cluster's member list, so an observation adds it."""
+    """A host's etcd has stayed alone. An observation adds the advice, which depends on the member list."""
 
     def __init__(self, found: FirstIdentity, hint: str) -> None:
         super().__init__(found.seen, f"{CAUSE}; {hint}")
@@ -31,4 +31,6 @@ def examine_identity(host: Host, member: AttachedMember) -> FirstIdentity | None
         count = ByApi(host, connections.open, "count its keys").count("", prefix=True)
     flags = member.etcd.flags
     wal = flags.get("wal-dir", "")
-    return FirstIdentity(host.name, flags["name"], member.etcd.runner, member.data, wal, count)
+    return FirstIdentity(
+        host.name, member=flags["name"], runner=member.etcd.runner, data=member.data, wal=wal, keys=count
+    )

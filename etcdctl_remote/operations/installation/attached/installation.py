@@ -26,6 +26,7 @@ from ..discovery.locate import Located
 from ..interface import Installation, MemberSettings
 from . import next_start, obstacles, record
 from .observer import AttachedObserver
+from .owners_only import refuse_owners_restart, refuse_owners_restore
 from .record import RestoreRun, Restores
 
 BACK_OFF = 45.0
@@ -35,7 +36,7 @@ Check = Callable[[Located, HostState, Mapping[str, str]], Iterator[str]]
 
 @dataclass(frozen=True)
 class AttachedInstallation(Installation):
-    """The host may have no etcdutl, and root runs no file out of a container. So a run brings the official release."""
+    """A rebuild brings the official release, because a host may have no etcdutl and root runs no container's files."""
 
     archives: Mapping[str, Archive] = field(default_factory=dict)
     """By architecture."""
@@ -52,7 +53,7 @@ class AttachedInstallation(Installation):
 
     def for_rebuild(self, *, moving: bool = False) -> tuple[Self, ClusterState]:
         for name, member in self.members.items():
-            obstacles.stoppable(name, member)
+            refuse_owners_restore(name, member)
         obstacles.refuse_left_out(self.session.unreachable)
         state = self.observer.examined(settled(self.session))
         # The owner may have upgraded the members since the inventory was written.
@@ -62,7 +63,7 @@ class AttachedInstallation(Installation):
         return replace(self, session=replace(self.session, cluster=cluster), peer_urls=peer_urls), state
 
     def member(self, state: ClusterState, node: str) -> MemberSettings:
-        """A cluster's own member list counts more than the settings, which no member change updates."""
+        """Prefer the cluster's member list to the settings, which no member change updates."""
         located = self.members[node]
         flags = located.etcd.flags
         advertised = flags.get("initial-advertise-peer-urls", "http://localhost:2380").split(",")
@@ -70,7 +71,7 @@ class AttachedInstallation(Installation):
         return MemberSettings(
             name=flags["name"],
             peer_urls=listed.get(node) or tuple(map(untrusted.url, advertised)),
-            user=located.etcd.user,
+            user=located.etcd.container_user or located.etcd.user,
             data=located.data,
             initial_cluster=() if state.last_members else tuple(flags.get("initial-cluster", "").split(",")),
         )
@@ -110,7 +111,7 @@ class AttachedInstallation(Installation):
 
     def for_restart(self) -> tuple[Self, ClusterState]:
         for name, member in self.members.items():
-            obstacles.refuse_owners_restart(name, member)
+            refuse_owners_restart(name, member)
         links = AllLinks(self.session.fleet.hosts)
         state = look_again(lambda: settled(self.session, dials=links), _awaits_kubelet, BACK_OFF)
         return self, self.observer.examined(state)
@@ -123,7 +124,7 @@ class AttachedInstallation(Installation):
         return RestartByRunner(node, runner=runner_of(host), pid=host.unit.pid)
 
     def trial_stages(self, nodes: Collection[str]) -> Iterator[Stage]:
-        """No setting waits for a pod: kubelet restarts it as soon as its manifest changes."""
+        """Try only plain units. kubelet applies a changed manifest at once, and a container keeps its settings."""
         hosts = self.session.fleet.hosts
         under_units = [name for name in nodes if isinstance(self.members[name].etcd.runner, Unit)]
         if steps := tuple(next_start.trial(hosts[name], self.members[name]) for name in under_units):
@@ -147,6 +148,9 @@ class AttachedInstallation(Installation):
     def restart_notes(self) -> Iterator[str]:
         for name, facts in self._surroundings.items():
             yield from obstacles.bound_units(name, facts)
+            etcd = self.members[name].etcd
+            if etcd.stops_others:
+                yield f"{name}: {etcd.runner.service} runs a Compose project, whose other services stop and start with etcd"
 
     def read_note(self, state: ClusterState) -> RestoreNote | None:
         return self._restores.note(state.hosts)

@@ -16,7 +16,7 @@ from .connections import AttachedConnections, AttachedMember
 
 
 def update_command(host: Host, connections: AttachedConnections, member_id: int, urls: Sequence[str]) -> str:
-    """It is for this host. Without an etcdctl there, as under kubeadm, curl asks etcd's JSON gateway."""
+    """Spell the command for this host. Without an etcdctl there, as under kubeadm, curl asks etcd's JSON gateway."""
     member = connections.members[host.name]
     etcdctl = _find_etcdctl(host, member)
     if etcdctl or connections.logs_in or not _has_gateway(member):
@@ -36,13 +36,13 @@ def _find_etcdctl(host: Host, member: AttachedMember) -> str:
 
 
 def _has_gateway(member: AttachedMember) -> bool:
-    """With a config file, some versions have it only on request."""
+    """Whether etcd's JSON gateway is on. With a config file, some versions have it only on request."""
     default = "false" if member.etcd.config_file else "true"
     return member.etcd.flags.get("enable-grpc-gateway", default) == "true"
 
 
 def _endpoint(member: AttachedMember) -> str:
-    """Unlike our own connections, these programs check the names in the member's certificate."""
+    """Choose a URL that the member's certificate is valid for, because etcdctl and curl check its names."""
     own = member.endpoint.geturl()
     served = bundle(member.access.server)
     if not served or member.endpoint.hostname in served[0].names:

@@ -17,15 +17,15 @@ from ....observed.state import ClusterState
 from ....remote.host import Host
 from ....remote.runners import KUBEADM_ETCD, Runner, StaticPod, Unit
 from ....values.codes import Coded
-from ..discovery.candidates import FoundEtcd
-from ..discovery.locate import read_files
+from ..discovery.files import read_files
+from ..discovery.found import FoundEtcd
 from .connections import AttachedConnections
 from .member_update import update_command
 
 
 @dataclass(frozen=True)
 class AddressCheck:
-    """One observation, and the hosts for further questions. A host that has all its member's addresses gets none."""
+    """Compares the addresses of each host with those of its member. It asks a host more only if they differ."""
 
     cluster: ClusterSpec
     state: ClusterState
@@ -34,7 +34,7 @@ class AddressCheck:
     connections: AttachedConnections
 
     def faults(self, host: Host) -> list[AddressFault]:
-        """List them in the order of repair. The rest is judged by the settings, so these must be right first."""
+        """List a host's faults in the order of repair. Wrong settings come alone, because the rest is judged by them."""
         etcd = self.connections.members[host.name].etcd
         former = self._former_addresses(host, etcd)
         still_set = former & (etcd.addresses.unbindable | etcd.addresses.given(CLIENT_URLS, PEER_URLS))
@@ -75,11 +75,13 @@ class AddressCheck:
         wanted = etcd.addresses.urls(PEER_URLS)
         if not (member and wanted and former & addresses_in(member.peer_urls)):
             return
-        said = (
+        message = (
             f"{name}: the member list still has its peer URL {','.join(member.peer_urls)}, where no other member can "
             f"reach it. etcd reads {PEER_URLS} only at its first start"
         )
-        yield AddressFault(name, Coded("new-address", f"{said}: {self._advise_update(name, member, wanted)}"))
+        yield AddressFault(
+            name, Coded("new-address", f"{message}: {self._advise_update(name, member, wanted)}")
+        )
 
     def _advise_update(self, name: str, member: Member, urls: list[str]) -> str:
         if member.learner:  # an update would make it a voter, in older versions
@@ -93,8 +95,8 @@ class AddressCheck:
         old = self.cluster.node(name).advertised
         if old in former:
             new = min(etcd.addresses.given(PEER_URLS), default="its new address")
-            said = f"{name}: {self.cluster.source.name} still has its former address {old}: replace it with {new}"
-            yield AddressFault(name, Coded("new-address", said), present_url=_client_url(etcd, [new]))
+            message = f"{name}: {self.cluster.source.name} still has its former address {old}: replace it with {new}"
+            yield AddressFault(name, Coded("new-address", message), present_url=_client_url(etcd, [new]))
 
 
 def _is_silent(source: Host, address: str, port: int) -> bool:
@@ -119,17 +121,17 @@ def _in_settings(host: Host, etcd: FoundEtcd, old: str) -> AddressFault:
     places = "; ".join(f"{', '.join(flags)} in {file or etcd.runner}" for file, flags in by_file.items())
     command = _replacing(etcd, old, by_file)
     fix = f"run `{command}` on {host.name}" if command else "correct these settings and restart etcd"
-    said = (
+    message = (
         f"{host.name} does not have the address {old}, but etcd is set to it: {places}. Give the host that address "
         f"back, or {fix}. Then `status` checks the certificates and the stored peer URL"
     )
-    return AddressFault(host.name, Coded("new-address", said), _client_url(etcd, [old]))
+    return AddressFault(host.name, Coded("new-address", message), _client_url(etcd, [old]))
 
 
 def _files_of_settings(host: Host, etcd: FoundEtcd) -> dict[str, str]:
     """Find the file that sets each flag. Those of a container or a start script are left out."""
-    if isinstance(etcd.runner, StaticPod) and not etcd.runner.by_kubeadm:
-        return {}  # RKE2 writes its files anew at each start
+    if etcd.platform and etcd.platform.has_api_server:
+        return {}  # a distribution of Kubernetes writes its files anew at each start
     if etcd.config_file:
         return dict.fromkeys(etcd.flags, etcd.config_file)
     if isinstance(etcd.runner, StaticPod):

@@ -14,8 +14,9 @@ from ....observed.diagnosis.next_start import Obstacle
 from ....observed.diagnosis.overrides import NEVER
 from ....plan.steps.next_start import TryNextStart
 from ....remote.host import Host
-from ..discovery.candidates import FoundEtcd
-from ..discovery.locate import Located, read_files
+from ..discovery.files import read_files
+from ..discovery.found import FoundEtcd
+from ..discovery.locate import Located
 
 _FORCE = "force-new-cluster"
 
@@ -39,7 +40,7 @@ def overrides(etcd: FoundEtcd) -> Iterator[Obstacle]:
 
 
 def bad_certificates(certificates: Iterable[OwnersCertificate]) -> Iterator[Obstacle]:
-    """A member lives on its open connections, and would not get new ones with these."""
+    """Find certificates with which a member keeps its open connections, but would get no new ones."""
     paths = {each.path for each in certificates if not each.leaf or each.leaf.not_after < datetime.now(UTC)}
     if paths:
         yield Obstacle(f"expired or unreadable: {', '.join(sorted(paths))}", "`certs` says what to do")
@@ -51,7 +52,15 @@ def trial(host: Host, member: Located) -> TryNextStart:
     config = ""
     if path := etcd.config_file:
         config = one_setting_a_line(read_files(host, etcd.user, "whole", [path]).get(path, b""))
-    return TryNextStart(host.name, str(etcd.runner), member.data, member.wal, etcd.cwd, path, config)
+    return TryNextStart(
+        host.name,
+        unit=str(etcd.runner),
+        data=member.data,
+        wal=member.wal,
+        cwd=etcd.cwd,
+        config_file=path,
+        config=config,
+    )
 
 
 def one_setting_a_line(config: bytes) -> str:

@@ -11,7 +11,7 @@ from functools import partial
 from ssl import SSLContext
 
 from .... import scripts
-from ....desired.inventory.model import ClusterSpec, Version
+from ....desired.inventory.model import ClusterSpec, MemberPlace, Version
 from ....desired.layout import Layout
 from ....errors import NotOurs, Problem, TimedOut, answered, bare, in_full
 from ....etcd_api.gateway import ERRORS, MemberApi
@@ -30,14 +30,15 @@ from ....observed.member.matching import case_matched
 from ....observed.member.member_state import Served, Wire
 from ....observed.state import ClusterState, Data, HostState, clock
 from ....remote.host import Command, Host
-from ....remote.runners import Unit
-from ...session.observer import Observer, Placement
-from ..discovery.locate import Located
+from ....remote.runners import StaticPod, Unit
+from ...session.observer import MetricsListener, Observer, Placement
+from ..discovery.locate import Located, locate
 from .certificates import MEMBER_FILES, read_certificates, read_other_clients
-from .connections import AttachedConnections
+from .connections import AttachedConnections, AttachedMember, with_access
 from .first_identity import KeepsFirstIdentity
 from .new_address import AddressCheck
 from .next_start import bad_certificates, overrides
+from .owners_only import owners_only
 
 Opened = tuple[HostState, MemberApi | None]
 """A host, with a connection to its member if that has answered."""
@@ -45,7 +46,7 @@ Opened = tuple[HostState, MemberApi | None]
 
 @dataclass(frozen=True)
 class AttachedObserver(Observer):
-    """It has no store and no etcdctl: hosts are read by `attach/host.sh`, and members asked through etcd's API."""
+    """Reads the hosts with `attach/host.sh`, and asks the members through etcd's API."""
 
     connections: AttachedConnections
 
@@ -72,9 +73,9 @@ class AttachedObserver(Observer):
         return None
 
     def examined(self, state: ClusterState) -> ClusterState:
-        def examine(seen: HostState) -> HostState:
-            log = self.placement(seen.node).runner.log(self.fleet.hosts[seen.node], LINES)
-            return replace(seen, failure=failure_in(seen, log))
+        def examine(observed: HostState) -> HostState:
+            log = self.placement(observed.node).runner.log(self.fleet.hosts[observed.node], LINES)
+            return replace(observed, failure=failure_in(observed, log))
 
         unhealthy = {name: host for name, host in state.hosts.items() if not host.health.ok}
         return replace(
@@ -98,16 +99,16 @@ class AttachedObserver(Observer):
     ) -> list[AddressFault]:
         hosts = {name: self.fleet.hosts[name] for name in state.hosts}
         check = AddressCheck(self.cluster, state, certificates, hosts, self.connections)
-        found, _ = answered(self.fleet.spread(hosts, check.faults), "compare addresses")
-        return [fault for faults in found.values() for fault in faults]
+        by_host, _ = answered(self.fleet.spread(hosts, check.faults), "compare addresses")
+        return [fault for faults in by_host.values() for fault in faults]
 
     def with_unusable(
         self, state: ClusterState, on_disk: dict[str, NodeCertificates] | None = None
     ) -> ClusterState:
         hosts = dict(state.hosts)
-        for name, seen in (self.certificates() if on_disk is None else on_disk).items():
+        for name, files in (self.certificates() if on_disk is None else on_disk).items():
             if host := hosts.get(name):
-                own = (each for each in seen.owners if each.role in MEMBER_FILES)
+                own = (each for each in files.owners if each.role in MEMBER_FILES)
                 hosts[name] = replace(host, overrides=(*host.overrides, *bad_certificates(own)))
         return replace(state, hosts=hosts)
 
@@ -121,6 +122,9 @@ class AttachedObserver(Observer):
             replace(each, address=address) if each.name == node else each for each in self.cluster.nodes
         )
         return replace(self.cluster, nodes=nodes, ports=replace(self.cluster.ports, client=port))
+
+    def metrics_listener(self, node: str) -> MetricsListener:
+        return self.connections.members[node].metrics
 
     def tls_context(self, node: str, speaks: str) -> SSLContext | None:
         return self.connections.context(node, speaks)
@@ -154,49 +158,69 @@ class AttachedObserver(Observer):
         return self.fleet.each(read, doing="observe")
 
     def _open(self, stack: ExitStack, host: Host) -> Opened:
-        """The first questions need no quorum. They also log in, which is slow."""
-        member = self.connections.members[host.name]
-        wal = member.etcd.flags.get("wal-dir", "")
-        config = UnitConfig(
-            member.data,
-            wal,
-            "",
-            "",
-            member.endpoint.geturl(),
-            runner=member.etcd.runner,
-            connect=self.connections.open,
-            quota_source=member.etcd.source_of(quota.FLAG),
-            peer_url=member.etcd.flags.get("initial-advertise-peer-urls", "").partition(",")[0],
-        )
-        seen = replace(read_host(self.cluster, member, host), installed=config)
-        seen = replace(seen, overrides=tuple(overrides(member.etcd)))
-        if not seen.unit.running or seen.unit.frozen:
-            return seen, None
+        """Read a host, and ask its member the questions that need no quorum. They also log in, which is slow."""
+        observed = read_host(self.cluster, self.connections.members[host.name], host)
+        member = self._follow_restart(host, observed.unit.pid)
+        config = self._config(host.name, member)
+        observed = replace(observed, installed=config, overrides=tuple(overrides(member.etcd)))
+        if not observed.unit.running or observed.unit.frozen:
+            return observed, None
         try:
             etcd = stack.enter_context(closing(self.connections.open(host, answers.TIMEOUT)))
-            found = answers.asked(etcd, quorum=False)
+            answer = answers.asked(etcd, quorum=False)
         except (ConnectionRefusedError, TimeoutError):
-            return replace(seen, endpoint_error=f"etcd does not respond at {config.endpoint}"), None
+            return replace(observed, endpoint_error=f"etcd does not respond at {config.endpoint}"), None
         except ERRORS as error:
-            return replace(seen, endpoint_error=in_full(host.name, error)), None
-        _refuse_other_cluster(self.cluster, host, found.endpoint.cluster_id)
+            return replace(observed, endpoint_error=in_full(host.name, error)), None
+        _refuse_other_cluster(self.cluster, host, answer.endpoint.cluster_id)
         if member.etcd.config_file:  # it may have been edited since etcd read it
-            seen = quota.with_reported(seen, self.connections.metrics(host, *member.place) or "")
-        return replace(seen, endpoint=found.endpoint, own_members=found.members or ()), etcd
+            observed = quota.with_reported(observed, self.connections.metrics(host, *member.place) or "")
+        return replace(observed, endpoint=answer.endpoint, own_members=answer.members or ()), etcd
+
+    def _follow_restart(self, host: Host, pid: int) -> AttachedMember:
+        """Find a member again after a start, if that may have changed its address or revealed its settings."""
+        members = self.connections.members
+        former = members[host.name].etcd
+        if pid not in (0, former.pid) and (former.own_network or former.remembered):
+            place = MemberPlace(former.runner.key, former.data)
+            pinned = replace(self.cluster, attach=replace(self.cluster.attach, members={host.name: place}))
+            present = locate(pinned, host)
+            if present.data == former.data:
+                members[host.name] = with_access(self.cluster, host, present)
+        return members[host.name]
+
+    def _config(self, node: str, member: Located) -> UnitConfig:
+        etcd = member.etcd
+        return UnitConfig(
+            data=member.data,
+            wal=etcd.flags.get("wal-dir", ""),
+            config="",
+            etcdctl="",
+            endpoint=member.endpoint.geturl(),
+            runner=etcd.runner,
+            connect=self.connections.open,
+            quota_source=etcd.source_of(quota.FLAG),
+            peer_url=etcd.flags.get("initial-advertise-peer-urls", "").partition(",")[0],
+            by_hand=owners_only(node, etcd) is not None,
+            has_api_server=etcd.platform.has_api_server
+            if etcd.platform
+            else isinstance(etcd.runner, StaticPod),
+            fellow_members=etcd.fellow_members,
+        )
 
     def _ask(self, dials: Collection[str], opened: Opened) -> HostState:
-        seen, etcd = opened
-        if not (etcd and seen.endpoint and seen.endpoint.leader):
-            return seen
+        observed, etcd = opened
+        if not (etcd and observed.endpoint and observed.endpoint.leader):
+            return observed
         asking = started(answers.asked, etcd)
-        if seen.node in dials:
-            place = self.fleet.hosts[seen.node], *self.connections.members[seen.node].place
+        if observed.node in dials:
+            place = self.fleet.hosts[observed.node], *self.connections.members[observed.node].place
             metrics = result_within(LINK_SECONDS, started(self.connections.metrics, *place))
-            seen = replace(seen, wire=Wire(Served(), Served(), active_peers(metrics or "")))
+            observed = replace(observed, wire=Wire(Served(), Served(), active_peers(metrics or "")))
         try:
-            return asking.result().of(seen)
+            return asking.result().of(observed)
         except ERRORS as error:
-            return replace(seen, members_error=in_full(seen.node, error))
+            return replace(observed, members_error=in_full(observed.node, error))
 
 
 def _advise(problem: Problem, state: ClusterState) -> str:
@@ -206,28 +230,33 @@ def _advise(problem: Problem, state: ClusterState) -> str:
 def read_host(cluster: ClusterSpec, member: Located, host: Host) -> HostState:
     """Read a host; NotOurs if its data is another cluster's. The ids in the member's log stand in for our marker."""
     etcd = member.etcd
-    unit = etcd.runner.name if isinstance(etcd.runner, Unit) else ""
-    values = (unit, member.data, member.wal, str(etcd.pid), Layout.PENDING_CHANGE)
+    wrapped = "wrapped" if etcd.is_wrapped else ""
+    values = (etcd.runner.service, member.data, member.wal, str(etcd.pid), Layout.PENDING_CHANGE, wrapped)
     read = Command(scripts.load("attach/host"), values, "observe", writes=False, timeout=30)
     before = time.time()
-    seen = parse(host.name, host.run(read).text)
+    observed = parse(host.name, host.run(read).text)
     flags = tuple(f"--{name}={value}" for name, value in etcd.flags.items())
-    seen = replace(
-        seen, unit=replace(seen.unit, flags=flags), asked_at=(before + time.time()) / 2, read_at=clock()
+    observed = replace(
+        observed,
+        unit=replace(observed.unit, flags=flags),
+        asked_at=(before + time.time()) / 2,
+        read_at=clock(),
     )
-    if member.data.startswith("/proc/") and seen.data is not Data.MEMBER:
-        seen = replace(seen, data=Data.UNKNOWN)  # a stopped container's files are seen only in a volume
+    if not etcd.has_volume and observed.data is not Data.MEMBER:
+        observed = replace(
+            observed, data=Data.UNKNOWN
+        )  # a stopped container's files are seen only in a volume
     if etcd.flags.get("wal-dir"):
-        seen = replace(seen, wal=seen.data)  # the script judges both directories together
-    if seen.written_by is None:
-        return seen
-    _refuse_other_cluster(cluster, host, seen.written_by[0])
-    return replace(seen, marker=Marker(cluster.name, *seen.written_by, host.name))
+        observed = replace(observed, wal=observed.data)  # the script judges both directories together
+    if observed.written_by is None:
+        return observed
+    _refuse_other_cluster(cluster, host, observed.written_by[0])
+    return replace(observed, marker=Marker(cluster.name, *observed.written_by, host.name))
 
 
-def _refuse_other_cluster(cluster: ClusterSpec, host: Host, found: int) -> None:
-    if cluster.cluster_id is not None and found not in {cluster.cluster_id, *cluster.restored_ids}:
+def _refuse_other_cluster(cluster: ClusterSpec, host: Host, cluster_id: int) -> None:
+    if cluster.cluster_id is not None and cluster_id not in {cluster.cluster_id, *cluster.restored_ids}:
         raise NotOurs(
-            f"{host.name}: its etcd belongs to the cluster {found:x}, but {cluster.name} is {cluster.cluster_id:x}",
-            f'if all of {cluster.name} was restored, set `cluster_id: "{found:x}"` in the inventory',
+            f"{host.name}: its etcd belongs to the cluster {cluster_id:x}, but {cluster.name} is {cluster.cluster_id:x}",
+            f'if all of {cluster.name} was restored, set `cluster_id: "{cluster_id:x}"` in the inventory',
         )

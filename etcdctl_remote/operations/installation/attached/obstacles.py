@@ -11,22 +11,13 @@ from ....observed.diagnosis.obstacles import describe_masked
 from ....observed.host.answer import said_values
 from ....observed.state import Data, HostState
 from ....remote.host import Command, Host
-from ....remote.runners import API_SERVER, KUBEADM_ETCD, StaticPod, Stoppable, Unit, is_ranchers
+from ....remote.runners import API_SERVER, KUBEADM_ETCD, StaticPod, Unit
 from ....values import untrusted
+from ..discovery.found import FoundEtcd
 from ..discovery.locate import Located
 from ..interface import MemberSettings
 from .next_start import bad_certificates
 from .observer import AttachedObserver
-
-_FOR_CONTAINERS = (
-    "on each host, run `etcdutl snapshot restore FILE --data-dir NEW --bump-revision 1000000000 --mark-compacted` with that "
-    "member's --name and --initial-advertise-peer-urls, and all members in --initial-cluster. Stop all containers. Move "
-    "{data}/member aside, put NEW/member in its place with the same owner, and start all containers"
-)
-_FOR_RANCHER = (
-    "stop {name} on all servers. On one, run `sudo {name} server --cluster-reset --cluster-reset-restore-path=FILE` "
-    "(without the last flag it keeps its own data), and start it. On the others, move {folder} aside, and start them"
-)
 
 
 def refuse_left_out(problems: Mapping[str, Problem]) -> None:
@@ -46,18 +37,18 @@ def refuse_left_out(problems: Mapping[str, Problem]) -> None:
 
 
 def refuse_bad_certificates(observer: AttachedObserver) -> None:
-    """A cluster lives on its open connections, and would not form again after a stop."""
-    found = {
+    """Refuse if the members work only over their open connections, and would not connect again after a stop."""
+    reasons = {
         name: member.access.lacking
         for name, member in observer.connections.members.items()
         if member.access.lacking
     }
-    for name, seen in observer.certificates().items():
-        for obstacle in bad_certificates(seen.owners):
-            found[name] = obstacle.seen
-    if found:
+    for name, files in observer.certificates().items():
+        for obstacle in bad_certificates(files.owners):
+            reasons[name] = obstacle.seen
+    if reasons:
         raise unchanged(
-            Refused("the members would not connect again after a stop", "`certs` says what to do", found)
+            Refused("the members would not connect again after a stop", "`certs` says what to do", reasons)
         )
 
 
@@ -67,31 +58,10 @@ def refuse_ambiguous(members: Sequence[MemberSettings]) -> None:
     names = {member.name for member in members}
     if len(set(filter(None, urls))) < len(urls) or len(names) < len(members):
         listed = " ".join(f"{member.name}={','.join(member.peer_urls)}" for member in members)
-        said = f"each member needs its own name and peer URL, but they have {listed}"
+        message = f"each member needs its own name and peer URL, but they have {listed}"
         raise unchanged(
-            Refused(said, "correct name and initial-advertise-peer-urls in the members' settings")
+            Refused(message, "correct name and initial-advertise-peer-urls in the members' settings")
         )
-
-
-def refuse_owners_restart(node: str, member: Located) -> None:
-    """Refuse a member in a container, k3s or RKE2."""
-    runner = member.etcd.runner
-    if is_ranchers(runner, member.data) or not isinstance(runner, Stoppable):
-        said = f"{node}: etcd runs in {runner}, which only its owner restarts"
-        raise unchanged(Refused(said, f"`may --act restart --node {node}` says when that is safe"))
-
-
-def stoppable(node: str, member: Located) -> Stoppable:
-    """Return the runner of a unit or of kubeadm's pod. Refuse any other, with its own way."""
-    runner = member.etcd.runner
-    if is_ranchers(runner, member.data):
-        name = "k3s" if isinstance(runner, Unit) else "rke2"
-        way = _FOR_RANCHER.format(name=name, folder=member.data.removesuffix("/etcd"))
-    elif isinstance(runner, Stoppable):
-        return runner
-    else:
-        way = _FOR_CONTAINERS.format(data=member.data)
-    raise unchanged(Refused(f"{node}: etcd runs in {runner}, which has to be restored by hand", way))
 
 
 def obstacles(member: Located, host: HostState, facts: Mapping[str, str]) -> Iterator[str]:
@@ -99,6 +69,7 @@ def obstacles(member: Located, host: HostState, facts: Mapping[str, str]) -> Ite
     etcd = member.etcd
     data = shlex.quote(member.data)
     yield from obstacles_to_restart(member, host, facts)
+    yield from _unproven_data(member, host, facts)
     if "wal-dir" in etcd.flags:
         yield "it has a wal-dir, which cannot be swapped safely. Keep that setting, and restore by hand: see `help attached`"
     if host.data is Data.UNKNOWN:
@@ -106,7 +77,20 @@ def obstacles(member: Located, host: HostState, facts: Mapping[str, str]) -> Ite
     for mount in host.unmounted:
         yield f"{mount.path} is not mounted, and may have the data: run `sudo systemctl start {shlex.quote(mount.unit)}`"
     if facts.get("owner") and facts.get("user") not in ("0", facts["owner"]):
-        yield f"etcd's user does not own {data}: run `sudo chown {shlex.quote(etcd.user)} {data}`"
+        user = etcd.user if etcd.mounts is None else untrusted.line(facts.get("user"))
+        yield f"etcd's user does not own {data}: run `sudo chown {shlex.quote(user)} {data}`"
+
+
+def _unproven_data(member: Located, host: HostState, facts: Mapping[str, str]) -> Iterator[str]:
+    """Say why a directory may not be the member's own. Every observation has compared the IDs in its log already."""
+    if database := untrusted.line(facts.get("other_database", "")):
+        source = member.etcd.source_of("data-dir")
+        yield f"the running etcd uses {database}, and not the data in {member.data}: correct data-dir in {source}"
+    if member.etcd.remembered and host.written_by is None:
+        yield (
+            f"only the inventory names {member.data}, and no log there proves that it is this member's. Correct "
+            f"`attach.members`, or {member.etcd.runner.advise_start(host.node)} so that its directory can be seen"
+        )
 
 
 def obstacles_to_restart(member: Located, host: HostState, facts: Mapping[str, str]) -> Iterator[str]:
@@ -120,8 +104,6 @@ def obstacles_to_restart(member: Located, host: HostState, facts: Mapping[str, s
             f"the running etcd and {etcd.runner} differ in {', '.join(etcd.undeclared)}, so its next start is unknown: have "
             "the unit start etcd itself, with the settings that it runs with"
         )
-    if member.data.startswith("/proc/"):
-        yield "its data is in no volume, and would be lost with its pod: run `backup`, then give it a hostPath volume"
     for path in facts.get("missing", "").splitlines():
         yield f"{untrusted.clean(path)} is missing or empty, and etcd does not start without it: put it back"
     if isinstance(etcd.runner, StaticPod) or facts.get("api_server"):
@@ -140,10 +122,19 @@ def bound_units(node: str, facts: Mapping[str, str]) -> Iterator[str]:
 
 def read_surroundings(host: Host, member: Located) -> dict[str, str]:
     """Read what `scripts/attach/before_restore.sh` prints."""
-    unit = member.etcd.runner.name if isinstance(member.etcd.runner, Unit) else ""
+    etcd = member.etcd
     manifests = (path for pod in (KUBEADM_ETCD, API_SERVER) for path in (pod.manifest, pod.stopped_manifest))
-    # The files of a unit are checked by the trial of its next start.
-    files = () if unit else (path for flag, path in member.etcd.flags.items() if flag.endswith("-file"))
-    values = (member.data, member.etcd.user, unit, str(member.endpoint.port), *manifests, *files)
+    user = etcd.user if isinstance(etcd.runner, Unit | StaticPod) else etcd.container_user
+    port = str(member.endpoint.port)
+    values = (member.data, user, etcd.runner.service, port, *manifests, str(etcd.pid), *_needed_files(etcd))
     output = host.run(Command(scripts.load("attach/before_restore"), values, "observe", writes=False)).text
     return {key: value.strip() for key, value in said_values(output.splitlines()).items()}
+
+
+def _needed_files(etcd: FoundEtcd) -> list[str]:
+    """List the files in volumes that etcd needs to start. Those of a plain unit are checked by a trial of its next start."""
+    if isinstance(etcd.runner, Unit):
+        return []
+    return [
+        path for flag, path in etcd.flags.items() if flag.endswith("-file") and not path.startswith("/proc/")
+    ]

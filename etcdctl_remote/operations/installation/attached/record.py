@@ -24,7 +24,7 @@ from ....remote.host import Host
 from ....values import untrusted
 from ...rollout.restore_state import RestoreNote, checked_stamp
 from ...session.session import Session
-from ..discovery.locate import read_files
+from ..discovery.files import read_files
 
 Kind = Literal["unfinished", "last"]
 Stamp = Annotated[str, AfterValidator(checked_stamp)]
@@ -46,7 +46,7 @@ class RestoreRun:
     peer_urls: Mapping[NodeName, tuple[Annotated[str, AfterValidator(untrusted.url)], ...]] = field(
         default_factory=dict
     )
-    """From the member list, which a run that continues this one cannot ask for. 0.4.0 ignores this key."""
+    """The URLs in the member list, which a run that continues this one cannot ask for. 0.4.0 ignores this key."""
     renaming_back: bool = False
     """See `RestoreNote.renaming_back`. 0.4.0 ignores this key."""
 
@@ -99,7 +99,7 @@ class Restores:
 
 
 def path_of(cluster: ClusterSpec, kind: Kind) -> str:
-    """A host may run members of several clusters, on different ports."""
+    """Name a record by the client port, because a host may run members of several clusters."""
     return f"{Layout.OWN}/restore-{cluster.ports.client}.{kind}"
 
 
@@ -113,14 +113,14 @@ def writing(cluster: ClusterSpec, node: str, run: RestoreRun, kind: Kind) -> Wri
 def read_restores(session: Session, *, strict: bool = False) -> Restores:
     """Unless `strict`, leave out a host whose records cannot be read."""
     cluster = session.cluster
-    found, problems = answered(
+    by_host, problems = answered(
         session.fleet.spread(session.fleet.hosts, lambda host: _read(cluster, host)), "observe"
     )
     if problems and strict:
         raise gather(problems, "read the record of the last restore")
 
     def newest(kind: Kind) -> RestoreRun | None:
-        runs = (each.get(path_of(cluster, kind)) for each in found.values())
+        runs = (each.get(path_of(cluster, kind)) for each in by_host.values())
         ours = (run for run in runs if run and cluster.cluster_id in run.ids)
         return max(ours, key=lambda run: len(run.ids), default=None)
 

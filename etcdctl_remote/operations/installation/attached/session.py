@@ -1,4 +1,4 @@
-"""Prepare a session for a cluster that we do not manage. It does for that what the ownership checks do for ours."""
+"""Prepare a session for a cluster that we do not manage. A host belongs to it if its data has the cluster's ID."""
 
 from __future__ import annotations
 
@@ -22,10 +22,10 @@ from ....remote.host import Host
 from ...session.session import Session
 from ..discovery.locate import Located, locate
 from ..discovery.root_password import LOST_PASSWORD, root_login
-from .certificates import borrow
-from .connections import AttachedConnections, AttachedMember
+from .connections import AttachedConnections, AttachedMember, with_access
 from .first_identity import KeepsFirstIdentity, examine_identity
 from .observer import AttachedObserver, read_host
+from .owners_only import refuse_shared_hosts, volume_warning
 from .record import RestoreRun, read_restores
 
 _NUMBERS = ("election-timeout", "heartbeat-interval", "quota-backend-bytes")
@@ -33,13 +33,16 @@ _TEXTS = ("logger", "log-outputs")
 """The settings that tasks read from a node."""
 
 
-def attached(session: Session) -> Session:
+def find_attached(session: Session, *, for_change: bool) -> Session:
     """Find each host's member. A host without one of this cluster is left out, like an unreachable one."""
     restores = read_restores(session)
     ids = {*restores.ids, *_ids_of_empty_members(session, restores.unfinished)}
     cluster = replace(session.cluster, restored_ids=frozenset(ids))
     session = replace(session, cluster=cluster, found_unfinished=restores.unfinished is not None)
-    return with_members(*find_members(session))
+    session, members = find_members(session)
+    if for_change:
+        refuse_shared_hosts(members)
+    return with_members(session, members)
 
 
 def _ids_of_empty_members(session: Session, unfinished: RestoreRun | None) -> set[int]:
@@ -70,7 +73,7 @@ def follow_cluster_id(session: Session) -> None:
 
 
 def find_members(session: Session) -> tuple[Session, dict[str, AttachedMember]]:
-    """Also return the session without the hosts that have no member."""
+    """Return the session without the hosts that have no member, and the members of the other hosts."""
     cluster = session.cluster
     changing: list[str] = []
 
@@ -78,11 +81,14 @@ def find_members(session: Session) -> tuple[Session, dict[str, AttachedMember]]:
         member = locate(cluster, host)
         if Layout.PENDING_CHANGE in _read_own_host(cluster, member, host).paths:
             changing.append(host.name)
-        return AttachedMember(member.etcd, member.endpoint, borrow(host, member, cluster.attach))
+        return with_access(cluster, host, member)
 
     members, problems = answered(session.fleet.spread(session.fleet.hosts, find), "look for etcd")
     if problems and not members:
         raise gather(problems, "look for etcd")
+    for name, member in members.items():
+        if warning := volume_warning(name, member.etcd):
+            session.ui.warn(warning)
     if changing:
         session = replace(session, found_unfinished=True)
     return session.without(problems), members
@@ -95,7 +101,7 @@ def _read_own_host(cluster: ClusterSpec, member: Located, host: Host) -> HostSta
     except NotOurs as problem:
         if not started_alone(read_host(replace(cluster, cluster_id=None), member, host)):
             raise
-        reachable = AttachedMember(member.etcd, member.endpoint, borrow(host, member, cluster.attach))
+        reachable = with_access(cluster, host, member)
         if found := examine_identity(host, reachable):
             raise KeepsFirstIdentity(found, problem.hint) from None
         raise
@@ -136,7 +142,7 @@ def denied(connections: AttachedConnections, fleet: Fleet) -> bool:
 def _as_found(cluster: ClusterSpec, members: Mapping[str, AttachedMember]) -> ClusterSpec:
     """Give each node its owner's settings instead of our defaults. We bind nothing, so a name will do as an address."""
 
-    def found(node: NodeSpec) -> NodeSpec:
+    def with_settings(node: NodeSpec) -> NodeSpec:
         flags = members[node.name].etcd.flags if node.name in members else {}
         settings = {
             name: value
@@ -145,4 +151,4 @@ def _as_found(cluster: ClusterSpec, members: Mapping[str, AttachedMember]) -> Cl
         }
         return replace(node, address=node.address or node.dns_name or node.host, settings=settings)
 
-    return replace(cluster, nodes=tuple(map(found, cluster.nodes)))
+    return replace(cluster, nodes=tuple(map(with_settings, cluster.nodes)))

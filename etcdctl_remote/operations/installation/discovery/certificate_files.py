@@ -38,7 +38,7 @@ class CertificateFiles:
     """What one member presents and trusts. A port without TLS has neither."""
 
     leaves: Mapping[Kind, LeafFile] = field(default_factory=dict)
-    """The one for etcdctl is one of the other two."""
+    """The client certificate, which etcdctl uses, is the server or the peer certificate."""
     trusted: Mapping[Port, bytes] = field(default_factory=dict)
     """PEM of the CAs."""
     ca_paths: Mapping[Port, str] = field(default_factory=dict)
@@ -84,10 +84,10 @@ def certificate_files(flags: Flags, read: Callable[[Sequence[str]], list[bytes]]
 
 def _for_etcdctl(files: Sequence[LeafFile], trusted: bytes) -> LeafFile:
     """Choose a certificate of the member that its client port accepts. One without usages may be used for all."""
-    for each in files:
-        above = chain.load(each.pem)[1:]
-        if each.leaf.usages != ("server",) and chain.leads_to(
-            each.leaf.certificate, above, chain.load(trusted)
+    for file in files:
+        above = chain.load(file.pem)[1:]
+        if file.leaf.usages != ("server",) and chain.leads_to(
+            file.leaf.certificate, above, chain.load(trusted)
         ):
-            return each
+            return file
     raise ValueError("its client port accepts neither its server nor its peer certificate from a client")

@@ -7,7 +7,9 @@ parsed, and whatever cannot be read raises ValueError.
 from __future__ import annotations
 
 import posixpath
+import shlex
 from collections.abc import Iterator, Mapping, Sequence
+from itertools import dropwhile
 
 import yaml
 
@@ -57,6 +59,20 @@ def from_process(words: Sequence[str], environment: Sequence[str], *, strict: bo
     return _checked(known | dict(_flags(list(words), strict=strict)))
 
 
+def from_command(command: Sequence[str], environment: Sequence[str]) -> dict[str, str]:
+    """Read the command of a container, which may begin with the program or with `sh -c`."""
+    if "-c" in command[:-1]:
+        command = shlex.split(command[command.index("-c") + 1].replace("\\\n", " "))
+    words = list(dropwhile(lambda word: not word.startswith("-") or word == "--", command))
+    return from_process(words, environment, strict=False)
+
+
+def deciding_differences(running: Flags, declared: Flags) -> tuple[str, ...]:
+    """Name the flags that differ and decide which data a member starts with."""
+    deciding = ("data-dir", "wal-dir", "config-file", "force-new-cluster")
+    return tuple(flag for flag in deciding if running.get(flag, "false") != declared.get(flag, "false"))
+
+
 def _flags(words: list[str], *, strict: bool) -> Iterator[tuple[str, str]]:
     """Parse as Go's package `flag`: one dash or two, `=` or the next word, and nothing after the first other word."""
     while words and words[0].startswith("-") and words[0] not in ("-", "--"):
@@ -81,12 +97,12 @@ def from_file(text: str) -> dict[str, str]:
     if not isinstance(data, dict):
         raise ValueError("its config file is not a map of settings")
     nested = {prefix + key for prefix in _SECURITY.values() for key in _IN_SECURITY} | {*_ALLOWED.values()}
-    found = {name: value for name, value in data.items() if name in settings.flags() and name not in nested}
+    values = {name: value for name, value in data.items() if name in settings.flags() and name not in nested}
     for section, prefix in _SECURITY.items():
         for key, value in (data[section] if isinstance(data.get(section), dict) else {}).items():
             if (name := _ALLOWED.get(f"{prefix}{key}", f"{prefix}{key}")) in nested:
-                found[name] = value
-    return _checked({name: _text(name, value) for name, value in found.items() if value is not None})
+                values[name] = value
+    return _checked({name: _text(name, value) for name, value in values.items() if value is not None})
 
 
 def ignored(flags: Flags, version: Version, *, in_file: bool) -> Iterator[str]:
@@ -102,10 +118,10 @@ def ignored(flags: Flags, version: Version, *, in_file: bool) -> Iterator[str]:
 
 def absolute(flags: Flags, cwd: str) -> dict[str, str]:
     """Resolve paths as the process did, and name the data directory even if it is etcd's default."""
-    found = {"name": "default", **flags}
-    found.setdefault("data-dir", f"{found['name']}.etcd")
-    paths = [name for name in found if name.endswith(("-file", "-dir"))]
-    return found | {name: posixpath.normpath(posixpath.join(cwd, found[name])) for name in paths}
+    values = {"name": "default", **flags}
+    values.setdefault("data-dir", f"{values['name']}.etcd")
+    paths = [name for name in values if name.endswith(("-file", "-dir"))]
+    return values | {name: posixpath.normpath(posixpath.join(cwd, values[name])) for name in paths}
 
 
 def _text(name: str, value: object) -> str:
@@ -117,12 +133,12 @@ def _text(name: str, value: object) -> str:
     return settings.as_text(value) + unit
 
 
-def _checked(found: Flags) -> dict[str, str]:
+def _checked(values: Flags) -> dict[str, str]:
     """Drop empty values, which mean etcd's default, and spell booleans one way."""
-    if odd := [name for name, value in found.items() if not value.isprintable()]:
+    if odd := [name for name, value in values.items() if not value.isprintable()]:
         raise ValueError(f"its setting `{odd[0]}` has a control character")
     return {
         name: _BOOLEANS.get(value.lower(), value) if settings.flags()[name].kind == "bool" else value
-        for name, value in found.items()
+        for name, value in values.items()
         if value
     }

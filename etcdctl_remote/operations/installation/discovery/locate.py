@@ -1,23 +1,30 @@
-"""Find the cluster's member on one host: what runs it, its settings, and its endpoint. Only reads."""
+"""Find the cluster's member on one host: what runs it, its settings, and its endpoint. Only reads.
+
+What is observed wins. The inventory's `attach.members` chooses among several etcd, and fills in what the host no
+longer tells.
+"""
 
 from __future__ import annotations
 
-import posixpath
-from collections.abc import Sequence
 from dataclasses import dataclass, replace
-from typing import Literal
+from pathlib import PurePosixPath
 from urllib.parse import SplitResult, urlsplit
 
 from .... import scripts
-from ....desired.inventory.model import ClusterSpec, url
+from ....desired.inventory.model import ClusterSpec, MemberPlace
 from ....desired.layout import Layout
-from ....errors import Failed, NotOurs, Refused
+from ....errors import Failed, NotOurs, Problem, Refused
 from ....remote.host import Command, Host
+from ....remote.runners import MissingRunner
 from ....values import untrusted
-from . import config
-from .candidates import MANIFESTS, FoundEtcd, candidates
-
-_LOOPBACK = {"0.0.0.0": "127.0.0.1", "localhost": "127.0.0.1", "::": "::1"}  # noqa: S104 (recognised, not bound)
+from .candidates import OPENSHIFT_MANIFEST, HostScan
+from .choose import choose, fellow_members
+from .files import read_settings
+from .found import FoundEtcd
+from .listeners import endpoint_of
+from .on_platforms import find_on_platforms
+from .platforms import BY_UNIT
+from .pods import MANIFESTS
 
 
 @dataclass(frozen=True)
@@ -29,7 +36,7 @@ class Located:
 
     @property
     def data(self) -> str:
-        return self.etcd.flags["data-dir"]
+        return self.etcd.data
 
     @property
     def wal(self) -> str:
@@ -41,22 +48,21 @@ class Located:
         return replace(self, etcd=replace(self.etcd, flags={"data-dir": f"{self.data}/{folder}"}))
 
 
-def search(host: Host) -> str:
-    """Have a host print all that may be an etcd, for `candidates` to read."""
-    command = Command(scripts.load("attach/find"), (Layout.UNITS, *MANIFESTS), "look for etcd", writes=False)
-    return host.run(command).text
+def search(host: Host, unit: str = "") -> HostScan:
+    """Have a host describe all that may be an etcd, and this unit."""
+    words = (Layout.UNITS, " ".join((*BY_UNIT, unit)), *MANIFESTS, OPENSHIFT_MANIFEST)
+    return HostScan(host.run(Command(scripts.load("attach/find"), words, "look for etcd", writes=False)).text)
 
 
 def locate(cluster: ClusterSpec, host: Host) -> Located:
-    """Raises a `Problem` if the host has no such member, or several."""
-    found = [_with_settings(host, each) for each in candidates(search(host))]
-    named = urlsplit(cluster.attach.endpoint or "")
-    etcd = choose(host.name, found, named.port or cluster.ports.client)
+    """Find the member. Raises a `Problem` if the host has none, or several that fit."""
+    etcd = _find(cluster, host)
     if etcd.ours:
         raise NotOurs(
             f"{host.name}: etcdctl-remote manages this etcd", "use the inventory that deployed or adopted it"
         )
-    if not (endpoint := named if named.port else endpoint_of(etcd)):
+    endpoint = urlsplit(cluster.attach.endpoint) if cluster.attach.endpoint else endpoint_of(etcd)
+    if not endpoint:
         raise Failed(
             f"{host.name}: the settings in {etcd.runner} name no http or https URL for clients",
             "name the URL with --endpoint when you attach, or as `attach.endpoint` in the inventory",
@@ -64,60 +70,52 @@ def locate(cluster: ClusterSpec, host: Host) -> Located:
     return Located(etcd, endpoint)
 
 
-def choose(host: str, found: Sequence[FoundEtcd], port: int) -> FoundEtcd:
-    """Prefer the cluster's port to a process: a second etcd may run while the member is down."""
-    fitting = [each for each in found if (endpoint := endpoint_of(each)) and endpoint.port == port] or found
-    running = [each for each in fitting if each.pid]
-    if not fitting:
-        raise Failed(
-            f"{host}: no etcd was found in a systemd unit, a static pod, or a container of root's Docker or Podman",
-            "if its manifest was moved away, its unit is masked or its container engine is stopped, undo that",
+def _find(cluster: ClusterSpec, host: Host) -> FoundEtcd:
+    place = cluster.attach.members.get(host.name, MemberPlace())
+    scan = search(host, untrusted.matching(untrusted.SERVICE, place.run_by))
+    candidates = [read_settings(host, etcd) for etcd in (*scan.candidates(), *find_on_platforms(host, scan))]
+    etcd = choose(cluster, host.name, candidates)
+    if etcd is None:
+        if not place.data_dir:
+            raise _not_found(host.name, scan, place, candidates)
+        run_by = place.run_by or ""
+        etcd = scan.unit_without_settings(run_by) or FoundEtcd(MissingRunner(run_by, place.data_dir), {})
+        etcd = _as_remembered(cluster, host.name, etcd, place.data_dir)
+    elif place.data_dir and _may_use(etcd, place.data_dir):
+        etcd = _as_remembered(cluster, host.name, etcd, place.data_dir)
+    fellows = tuple(other.flags["name"] for other in fellow_members(etcd, candidates))
+    return replace(etcd, host_network=scan.network, fellow_members=fellows)
+
+
+def _may_use(etcd: FoundEtcd, data: str) -> bool:
+    """Whether a stopped container does not tell its data directory, and this one may be in one of its volumes."""
+    if etcd.pid or etcd.has_volume:
+        return False
+    sources = (etcd.mounts or {}).values()
+    is_default = etcd.data.endswith(f"/{etcd.flags['name']}.etcd")
+    return etcd.mounts_unknown or (is_default and any(map(PurePosixPath(data).is_relative_to, sources)))
+
+
+def _as_remembered(cluster: ClusterSpec, node: str, etcd: FoundEtcd, data: str) -> FoundEtcd:
+    """Complete a member from the inventory, which `attach` has written from the member list."""
+    spec = cluster.node(node)
+    peer_url = cluster.peer_url(replace(spec, address=spec.address or spec.dns_name or spec.host))
+    flags = {"initial-advertise-peer-urls": peer_url, **etcd.flags, "name": node, "data-dir": data}
+    return replace(etcd, flags=flags, remembered=True)
+
+
+def _not_found(node: str, scan: HostScan, place: MemberPlace, candidates: list[FoundEtcd]) -> Problem:
+    if candidates:
+        keys = " or ".join(etcd.runner.key for etcd in candidates)
+        return Failed(
+            f"{node}: no etcd was found in {place.run_by}", f"bring that back, or name {keys} instead"
         )
-    if len({each.pid for each in running}) > 1:
-        raise Refused(
-            f"{host}: several etcd run here: in {', '.join(str(each.runner) for each in running)}",
-            "choose one by its port, with --endpoint when you attach, or as `attach.endpoint` in the inventory",
+    if where := scan.unsupported():
+        return Refused(
+            f"{node}: etcd runs in {where}, which is not supported", "use that platform's own tools"
         )
-    return (running or fitting)[0]
-
-
-def endpoint_of(etcd: FoundEtcd) -> SplitResult | None:
-    """Choose the listener at which the host reaches it: the loopback if possible, which works without a network."""
-    found = []
-    for text in etcd.flags.get("listen-client-urls", "http://localhost:2379").split(","):
-        parts = urlsplit(untrusted.url(text.strip().rstrip("/")))
-        if parts.scheme in ("http", "https") and parts.hostname and parts.port:
-            address = etcd.address or _LOOPBACK.get(parts.hostname, parts.hostname)
-            found.append(urlsplit(url(address, parts.port, plain=parts.scheme == "http")))
-    return min(found, key=lambda each: each.hostname not in _LOOPBACK.values(), default=None)
-
-
-def read_files(
-    host: Host,
-    user: str,
-    part: Literal["whole", "certificates", "exists"],
-    paths: Sequence[str],
-    *,
-    secret: bool = False,
-) -> dict[str, bytes]:
-    """Read files as a user. Those that are missing or closed to that user are left out."""
-    values = (user, part, *paths)
-    command = Command(scripts.load("attach/read"), values, "read etcd's files", writes=False, secret=secret)
-    contents = map(untrusted.decoded, host.run(command).text.split("\n") if paths else ())
-    return {path: content for path, content in zip(paths, contents, strict=False) if content}
-
-
-def _with_settings(host: Host, etcd: FoundEtcd) -> FoundEtcd:
-    flags = etcd.flags
-    if "config-file" in flags:
-        path = etcd.on_host(posixpath.join(etcd.cwd, flags["config-file"]))
-        text = read_files(host, etcd.user, "whole", [path]).get(path, b"")
-        try:
-            flags = config.from_file(text.decode("utf-8", "replace"))
-        except ValueError as error:
-            why = error if text else "its config file cannot be read"
-            raise Failed(f"{host.name}: {etcd.runner}: {why}", f"correct {path} on that host") from None
-        etcd = replace(etcd, config_file=path)
-    flags = config.absolute(flags, etcd.cwd)
-    paths = {name: etcd.on_host(path) for name, path in flags.items() if name.endswith(("-file", "-dir"))}
-    return replace(etcd, flags=flags | paths)
+    return Failed(
+        f"{node}: no etcd was found in a systemd unit, a static pod, or a container of root's Docker or Podman",
+        "if its manifest was moved away, its unit is masked or its container engine is stopped, undo that. If only its "
+        "data is left, attach with --data-dir",
+    )

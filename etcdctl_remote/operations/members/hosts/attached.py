@@ -18,7 +18,7 @@ from ....desired.inventory.model import ClusterSpec, NodeSpec
 from ....desired.layout import Layout
 from ....errors import Refused, gather, unchanged
 from ....observed.diagnosis.log_patterns import Topic
-from ....observed.diagnosis.remedies import by_hand
+from ....observed.diagnosis.remedies import can_rejoin
 from ....observed.diagnosis.split import lists_only_itself, serves_alone
 from ....observed.member.matching import member_of
 from ....observed.member.member_state import Member
@@ -37,7 +37,8 @@ from ....values.quantities import size
 from ...installation.attached import obstacles
 from ...installation.attached.installation import AttachedInstallation
 from ...installation.discovery import config
-from ...installation.discovery.locate import Located, read_files
+from ...installation.discovery.files import read_files
+from ...installation.discovery.locate import Located
 from ...rollout import membership
 from ...rollout.observe_members import observe_members
 from ...rollout.restart_member import runner_of
@@ -66,7 +67,7 @@ def observe(installation: AttachedInstallation, old: str, new: str) -> tuple[Att
     state = observe_members(session)
     if new not in state.hosts:
         raise unchanged(Refused(f"{new}: {state.why_unseen(new)}", "see `status`"))
-    if by_hand(state.hosts[new]):
+    if not can_rejoin(state.hosts[new]):
         raise _unsupported(f"{new}: etcd runs in {member.etcd.runner}, where this task cannot replace it")
     surroundings = obstacles.read_surroundings(session.fleet.hosts[new], member)
     cluster = replace(

@@ -78,7 +78,7 @@ def healthy(tmp_path_factory):
 def faulty(state, kind, *faults):
     """Give each host its fault, as the observer of attached clusters would see it."""
     runner, data = RUNNERS[kind]
-    config = UnitConfig(data, "", "", "", "", runner=runner, connect=print)
+    config = UnitConfig(data, "", "", "", "", runner=runner, connect=print, by_hand=kind == "k3s")
     seen = {
         name: FAULTS[fault](replace(host, installed=config))
         for (name, host), fault in zip(state.hosts.items(), faults, strict=True)
@@ -110,7 +110,9 @@ def assert_allowed(kind, lines):
     for line in lines:
         assert refused_commands(line) == [], line
         assert not re.search("blank host|etcd.service|`settings", line), line
-        if kind in ("container", "k3s"):
+        if kind == "container":
+            assert "`replace-node" not in line, line
+        if kind == "k3s":
             assert not re.search("`(start|restart|replace-node)", line), line
 
 
@@ -174,7 +176,7 @@ def test_members_with_different_data(healthy, kind):
         ("unit", "unreachable", "unreachable", "`remove-node --name n3`"),
         ("kubeadm", "damaged", "data-lost", "`replace-node --name n3`"),
         ("kubeadm", "wrong flag", "unhealthy", KUBEADM_ETCD.manifest),
-        ("container", "stopped", "unhealthy", "`sudo podman start store` on n3"),
+        ("container", "stopped", "unhealthy", "`start`"),
         ("k3s", "emptied", "data-lost", "`remove-node --name n3`"),
     ],
 )
@@ -187,5 +189,5 @@ def test_one_fault_gets_one_line_with_its_released_code(healthy, kind, fault, co
 
 def test_an_emptied_member_is_never_started_by_hand(healthy):
     cluster, state = healthy
-    said = " ".join(advice(cluster, faulty(state, "container", "stopped", "stopped", "emptied")))
-    assert set(re.findall(r"podman start store` on (n\d)", said)) == {"n1", "n2"}
+    said = " ".join(advice(cluster, faulty(state, "k3s", "stopped", "stopped", "emptied")))
+    assert set(re.findall(r"k3s.service` on (n\d)", said)) == {"n1", "n2"}

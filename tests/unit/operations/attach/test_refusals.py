@@ -14,7 +14,7 @@ from etcdctl_remote.errors import BadInventory, Refused
 from etcdctl_remote.observed.host.unit_state import UnitConfig
 from etcdctl_remote.observed.state import ClusterState, HostState
 from etcdctl_remote.operations.installation.attached.certificates import borrow
-from etcdctl_remote.operations.installation.discovery.candidates import FoundEtcd
+from etcdctl_remote.operations.installation.discovery.found import FoundEtcd
 from etcdctl_remote.operations.installation.discovery.locate import Located
 from etcdctl_remote.operations.session.duties import Duties
 from etcdctl_remote.operations.session.user_interface import UserInterface

@@ -13,17 +13,19 @@ import pytest
 from etcdctl_remote.desired.inventory import editing, reader
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.observed.state import HostState
-from etcdctl_remote.operations.installation.attached.obstacles import obstacles, stoppable
+from etcdctl_remote.operations.installation.attached.obstacles import obstacles
+from etcdctl_remote.operations.installation.attached.owners_only import refuse_owners_restore
 from etcdctl_remote.operations.installation.attached.record import (
     RestoreRun,
     Restores,
     read_restores,
     writing,
 )
-from etcdctl_remote.operations.installation.discovery.candidates import FoundEtcd
+from etcdctl_remote.operations.installation.discovery.found import FoundEtcd
 from etcdctl_remote.operations.installation.discovery.locate import Located
+from etcdctl_remote.operations.installation.discovery.platforms import BY_UNIT
 from etcdctl_remote.remote.fleet import Fleet
-from etcdctl_remote.remote.runners import KUBEADM_ETCD, Container, StaticPod, Unit
+from etcdctl_remote.remote.runners import KUBEADM_ETCD, Unit
 
 INVENTORY = 'cluster: k8s\nmanaged: false\ncluster_id: a\nversion: "3.6.18"\nnodes: {n1: 192.0.2.1}\n'
 CLUSTER = reader.parse(INVENTORY, Path("inventory.yaml"))
@@ -45,7 +47,8 @@ def member(runner=UNIT, flags=None, **more):
         (member(undeclared=("data-dir",)), {}, "differ in data-dir"),
         (member(user="etcd"), {"owner": "0", "user": "101"}, "`sudo chown etcd /d`"),
         (member(KUBEADM_ETCD), {}, "kubelet does not run"),
-        (member(KUBEADM_ETCD, {"data-dir": "/proc/7/root/d"}), {"kubelet": "1"}, "in no volume"),
+        (member(), {"other_database": "/e/member/snap/db"}, "and not the data in /d"),
+        (member(remembered=True), {}, "no log there proves"),
         (member(), {"api_server": "1", "kubelet": "1", "strays": "/m/a b"}, "`sudo mv -b '/m/a b' /root/`"),
     ],
 )
@@ -57,14 +60,15 @@ def test_obstacles(found, facts, said):
 @pytest.mark.parametrize(
     ("found", "way"),
     [
-        (member(Container("docker", "store")), "Move /d/member aside"),
-        (member(Unit("k3s.service"), {"data-dir": "/k3s/server/db/etcd"}), "k3s server --cluster-reset"),
-        (member(StaticPod("/rke2/etcd.yaml")), "rke2 server --cluster-reset"),
+        (member(KUBEADM_ETCD, {"data-dir": "/proc/7/root/d"}), "with a volume"),
+        (member(platform=BY_UNIT["snap.etcd.etcd.service"]), "Move /d/member aside"),
+        (member(flags={"data-dir": "/k/server/db/etcd"}, platform=BY_UNIT["k3s.service"]), "--data-dir=/k`"),
+        (member(platform=BY_UNIT["rke2-server.service"]), "systemctl stop rke2-server"),
     ],
 )
 def test_other_runners_get_their_own_way(found, way):
     with pytest.raises(Refused) as refused:
-        stoppable("n1", found)
+        refuse_owners_restore("n1", found)
     assert way in refused.value.hint
 
 

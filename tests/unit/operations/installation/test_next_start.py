@@ -8,9 +8,10 @@ import pytest
 
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.operations.installation.attached.next_start import overrides
-from etcdctl_remote.operations.installation.attached.obstacles import refuse_owners_restart
-from etcdctl_remote.operations.installation.discovery.candidates import FoundEtcd
-from etcdctl_remote.remote.runners import Container, Unit
+from etcdctl_remote.operations.installation.attached.owners_only import refuse_owners_restart
+from etcdctl_remote.operations.installation.discovery.found import FoundEtcd
+from etcdctl_remote.operations.installation.discovery.platforms import BY_UNIT
+from etcdctl_remote.remote.runners import Unit
 from tests.simulation.rebuilds import Operator, new_operator
 
 FORCE = "force-new-cluster"
@@ -40,12 +41,10 @@ def test_the_next_start_counts_and_not_the_last(flags, changed, program, forbidd
     assert any(overrides(etcd)) == forbidden
 
 
-@pytest.mark.parametrize(
-    ("runner", "data"), [(Container("docker", "a"), "/d"), (Unit("k3s.service"), "/k3s/server/db/etcd")]
-)
-def test_containers_and_k3s_are_not_restarted(runner, data):
+def test_k3s_is_not_restarted():
+    etcd = FoundEtcd(Unit("k3s.service"), {"data-dir": "/d"}, platform=BY_UNIT["k3s.service"])
     with pytest.raises(Refused, match="only its owner restarts"):
-        refuse_owners_restart("n1", SimpleNamespace(etcd=FoundEtcd(runner, {}), data=data))
+        refuse_owners_restart("n1", SimpleNamespace(etcd=etcd))
 
 
 @pytest.mark.parametrize("task", [Operator.restart, Operator.restore])

@@ -115,7 +115,7 @@ def test_a_defragmentation_looks_for_room_first(tmp_path: Path, etcdctl: Program
     assert calls(tmp_path) == ["--command-timeout=3600s defrag"]
 
 
-@runs("data/sync_database")
+@runs("data/sync_database", "data/sync_database.owner")
 def test_a_directory_that_cannot_be_synced_fails_the_defragmentation(
     tmp_path: Path, etcdctl: Program
 ) -> None:

@@ -1,0 +1,67 @@
+"""Decide which attached members no task may stop, and say what their owner does instead. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+
+from ....errors import Refused, unchanged
+from ....remote.runners import Stoppable
+from ....values.codes import Coded
+from ..discovery.found import FoundEtcd
+from ..discovery.locate import Located
+from ..discovery.platforms import WITH_ETCDUTL
+
+_NO_VOLUME = "its data is in no volume that the host can reach, so it may be lost with its container"
+_GIVE_VOLUME = "run `backup` while it runs, create it again with a volume, and run `restore --from latest`"
+
+
+@dataclass(frozen=True)
+class OwnersOnly:
+    """Why only its owner stops and starts a member, and how its data is restored."""
+
+    reason: str
+    restore: str
+
+
+def owners_only(node: str, etcd: FoundEtcd) -> OwnersOnly | None:
+    """Return None if tasks may stop and start the member."""
+    platform = etcd.platform
+    if platform and platform.restore:
+        return OwnersOnly(f"etcd is a part of {platform.name}", platform.fill_in(platform.restore, etcd.data))
+    if not isinstance(etcd.runner, Stoppable):
+        return OwnersOnly("nothing on the host would start etcd", f"first {etcd.runner.advise_start(node)}")
+    if not etcd.has_volume:
+        return OwnersOnly(_NO_VOLUME, _GIVE_VOLUME)
+    if etcd.lost_at_stop:
+        return OwnersOnly(etcd.lost_at_stop, "run `backup`, change that, and run the task again")
+    if etcd.fellow_members:
+        return OwnersOnly(_shares_host(etcd), WITH_ETCDUTL.format(stop="stop all members", data=etcd.data))
+    return None
+
+
+def refuse_owners_restore(node: str, member: Located) -> None:
+    if limit := owners_only(node, member.etcd):
+        raise unchanged(Refused(f"{node} cannot be restored in place: {limit.reason}", limit.restore))
+
+
+def refuse_owners_restart(node: str, member: Located) -> None:
+    if limit := owners_only(node, member.etcd):
+        message = f"only its owner restarts {node}: {limit.reason}"
+        raise unchanged(Refused(message, f"`may --act restart --node {node}` says when that is safe"))
+
+
+def refuse_shared_hosts(members: Mapping[str, Located]) -> None:
+    """Refuse any change where a host has several members: the safety check sees only one of them."""
+    for node, member in members.items():
+        if member.etcd.fellow_members:
+            message = f"{node}: {_shares_host(member.etcd)}, so tasks only look at it and back it up"
+            raise unchanged(Refused(Coded("not-managed", message)))
+
+
+def volume_warning(node: str, etcd: FoundEtcd) -> str:
+    return "" if etcd.has_volume else f"{node}: {_NO_VOLUME}. To be safe, {_GIVE_VOLUME}"
+
+
+def _shares_host(etcd: FoundEtcd) -> str:
+    return f"it shares its host with {' and '.join(etcd.fellow_members)}"

@@ -1,0 +1,75 @@
+"""Choose the cluster's member among the etcd of one host. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from urllib.parse import urlsplit
+
+from ....desired.inventory.model import ClusterSpec, MemberPlace
+from ....errors import Refused
+from ....remote.runners import StaticPod
+from .found import FoundEtcd
+from .listeners import endpoint_of
+
+
+def choose(cluster: ClusterSpec, node: str, candidates: Sequence[FoundEtcd]) -> FoundEtcd | None:
+    """Go by the inventory, then by the port, and only then by a process: a second etcd may run while the member is down."""
+    if place := cluster.attach.members.get(node):
+        candidates = [etcd for etcd in candidates if _is_at(etcd, place) or _has_moved(cluster, node, etcd)]
+    fitting = [etcd for etcd in candidates if _has_endpoint(cluster, etcd)] or candidates
+    fitting = [etcd for etcd in fitting if etcd.pid] or fitting
+    if place:
+        fitting = [etcd for etcd in fitting if etcd.runner.key == place.run_by] or fitting
+        fitting = [etcd for etcd in fitting if etcd.data == place.data_dir] or fitting
+    if _is_ambiguous(cluster, fitting):
+        raise _refusal(cluster, node, fitting)
+    return fitting[0] if fitting else None
+
+
+def fellow_members(etcd: FoundEtcd, candidates: Sequence[FoundEtcd]) -> Iterator[FoundEtcd]:
+    """Find the other members of its cluster on the same host."""
+    for other in candidates:
+        if other.flags["name"] != etcd.flags["name"] and (_lists(etcd, other) or _lists(other, etcd)):
+            yield other
+
+
+def _lists(etcd: FoundEtcd, other: FoundEtcd) -> bool:
+    peer_url = other.flags.get("initial-advertise-peer-urls", "").partition(",")[0]
+    return f"{other.flags['name']}={peer_url}" in etcd.flags.get("initial-cluster", "").split(",")
+
+
+def _is_at(etcd: FoundEtcd, place: MemberPlace) -> bool:
+    return etcd.runner.key == place.run_by or etcd.data == place.data_dir
+
+
+def _has_moved(cluster: ClusterSpec, node: str, etcd: FoundEtcd) -> bool:
+    """Whether it runs under the node's name at the cluster's port. All etcd with default settings share their IDs."""
+    return bool(etcd.pid) and etcd.flags["name"] == node and not etcd.own_network and _has_endpoint(cluster, etcd)
+
+
+def _has_endpoint(cluster: ClusterSpec, etcd: FoundEtcd) -> bool:
+    named = urlsplit(cluster.attach.endpoint or "")
+    if named.port and etcd.own_network:
+        return named.port in etcd.published_ports or named.hostname == etcd.address
+    endpoint = endpoint_of(etcd)
+    return endpoint is not None and endpoint.port == (named.port or cluster.ports.client)
+
+
+def _is_ambiguous(cluster: ClusterSpec, fitting: Sequence[FoundEtcd]) -> bool:
+    """Among stopped ones, kubeadm's pod wins over what a package has left. So does a unit, if an ID can confirm it."""
+    if len({(etcd.pid, etcd.data, etcd.flags["name"]) for etcd in fitting}) < 2:
+        return False
+    first = fitting[0]
+    if first.pid:
+        return True
+    is_confirmable = cluster.cluster_id is not None and first.mounts is None
+    return not (isinstance(first.runner, StaticPod) or is_confirmable)
+
+
+def _refusal(cluster: ClusterSpec, node: str, fitting: Sequence[FoundEtcd]) -> Refused:
+    listed = ", ".join(f"{etcd.runner.key} with {etcd.data if etcd.has_volume else 'no volume'}" for etcd in fitting)
+    example = fitting[0].runner.key
+    hint = f"choose one with --run-by or --data-dir: for example, add `--run-by {example}` to this command"
+    if cluster.cluster_id is not None:
+        hint = f'choose one in the inventory, as in `attach: {{members: {{{node}: {{run_by: "{example}"}}}}}}`'
+    return Refused(f"{node}: several etcd are here: {listed}", hint)

@@ -1,0 +1,148 @@
+"""A unit around a container: the unit starts the member, and the container's volumes say where its files lie. Pure."""
+
+from __future__ import annotations
+
+import posixpath
+import re
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, replace
+
+from ....remote.runners import ContainerUnit, Unit
+from ....values import untrusted
+from . import config
+from .containers import FoundContainer, Volumes, container_flags, user_id
+from .engine_command import EngineCommand, read_engine_command
+from .found import FoundEtcd
+from .services import FoundService
+
+_DELETES_VOLUMES = re.compile(r" down\b[^;]* (-v|--volumes)\b| volume (rm|prune)\b")
+
+
+def engine_command_of(service: FoundService) -> EngineCommand | None:
+    """Find the command in the unit, or in the script that it starts."""
+    script_words = re.sub(r"""["']|\$@""", "", service.facts.get("script", "")).split()
+    return read_engine_command(service.start.words) or read_engine_command(script_words)
+
+
+@dataclass(frozen=True)
+class ContainerService:
+    """A unit that starts some container."""
+
+    service: FoundService
+    command: EngineCommand
+    volumes: Volumes
+
+    def own_containers(self, containers: Sequence[FoundContainer]) -> list[FoundContainer]:
+        """Select those that this unit starts. One that runs while the unit is stopped was started by hand."""
+        return [
+            container
+            for container in containers
+            if container.runner.engine == self.command.engine
+            and not (container.etcd.pid and self.service.is_idle)
+            and self._starts(container)
+        ]
+
+    def around(self, container: FoundContainer) -> FoundEtcd:
+        """Return the member in one of the unit's containers."""
+        runner = replace(
+            self._runner, container=container.runner.name, engine_has_log=container.engine_has_log
+        )
+        etcd = replace(container.etcd, runner=runner, lost_at_stop=self._lost_at_stop)
+        if self.command.verb == "start":
+            return etcd
+        mounts = {
+            path: source
+            for path, source in (etcd.mounts or {}).items()
+            if path not in container.anonymous_volumes
+        }
+        etcd = replace(etcd, mounts=mounts, stops_others=self.command.verb == "up")
+        next_start = self.next_start()
+        if next_start is None or self._has_variables:
+            return etcd
+        if not etcd.pid:
+            return replace(next_start, runner=runner)
+        return replace(etcd, undeclared=tuple(_differences(etcd, container.declared_flags, next_start)))
+
+    def next_start(self) -> FoundEtcd | None:
+        """Return the member that the unit would create; None if its command does not tell."""
+        command = self.command
+        words = [command.value("--entrypoint"), *command.arguments]
+        flags = container_flags(command.image, words, list(self._environment()))
+        if not (command.image and flags):
+            return None
+        has_named_volume = any("/" not in source for _, source in command.mounts())
+        return FoundEtcd(
+            self._runner,
+            flags,
+            cwd=untrusted.clean(command.value("-w", "--workdir") or "/"),
+            mounts=dict(self._mounts()),
+            program=command.image,
+            own_network=command.value("--net", "--network") != "host",
+            container_user=user_id(command.value("-u", "--user")),
+            lost_at_stop=self._lost_at_stop,
+            mounts_unknown=self._has_variables or (has_named_volume and not self.volumes),
+        )
+
+    def without_settings(self) -> FoundEtcd:
+        """Return a member of which only this unit is known."""
+        return FoundEtcd(
+            self._runner,
+            {},
+            mounts={},
+            lost_at_stop=self._lost_at_stop,
+            stops_others=self.command.verb == "up",
+        )
+
+    @property
+    def _runner(self) -> ContainerUnit:
+        return ContainerUnit(Unit(self.service.name), self.command.engine)
+
+    @property
+    def _has_variables(self) -> bool:
+        return any("$" in word for word in (*self.command.options, *self.command.arguments))
+
+    @property
+    def _lost_at_stop(self) -> str:
+        deletes = _DELETES_VOLUMES.search(self.service.facts["show"])
+        return "its unit deletes volumes when it stops or starts" if deletes else ""
+
+    def _starts(self, container: FoundContainer) -> bool:
+        command = self.command
+        if container.labels.get("PODMAN_SYSTEMD_UNIT") == self.service.name:
+            return True
+        if command.verb == "start":
+            return container.runner.name in command.options
+        if command.verb == "up":
+            file = posixpath.join(self.service.cwd, command.value("-f", "--file"))
+            folder = posixpath.normpath(posixpath.dirname(file))
+            stays = {"-d", "--detach", "--wait"}.isdisjoint(command.options)
+            return stays and container.labels.get("com.docker.compose.project.working_dir") == folder
+        if name := command.value("--name"):
+            return name == container.runner.name
+        has_its_mounts = dict(self._mounts()).items() <= (container.etcd.mounts or {}).items()
+        return has_its_mounts and self.next_start() is not None
+
+    def _mounts(self) -> Iterator[tuple[str, str]]:
+        for target, source in self.command.mounts():
+            if source.startswith(("/", ".")):
+                directory = posixpath.normpath(posixpath.join(self.service.cwd, source))
+                yield untrusted.clean(target), untrusted.clean(directory)
+            elif source in self.volumes:
+                yield untrusted.clean(target), self.volumes[source]
+
+    def _environment(self) -> Iterator[str]:
+        """Yield `NAME=value` entries. A bare name passes the unit's own variable on."""
+        own = {given.variable: given.value for given in self.service.start.variables.values()}
+        for path in self.command.values("--env-file"):
+            yield from map(str.strip, self.service.facts.get(f"file {path}", "").splitlines())
+        for entry in self.command.values("-e", "--env"):
+            yield entry if "=" in entry else f"{entry}={own.get(entry, '')}"
+
+
+def _differences(running: FoundEtcd, created_with: config.Flags, next_start: FoundEtcd) -> Iterator[str]:
+    """Name what would give the next container other data than the running one has."""
+    yield from config.deciding_differences(created_with, next_start.flags)
+    paths = [running.flags["data-dir"]] if "data-dir" in running.flags else list(running.mounts or ())
+    same_process = replace(next_start, pid=running.pid)
+    if any(running.on_host(path) != same_process.on_host(path) for path in paths):
+        yield "volume"

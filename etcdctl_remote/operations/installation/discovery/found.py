@@ -1,0 +1,94 @@
+"""An etcd that was found on a host: what runs it, its settings, and where its files lie."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from pathlib import PurePosixPath
+
+from ....observed.host.addresses import Addresses, HostNetwork
+from ....remote.runners import Runner
+from . import config
+from .platforms import Platform
+
+UNREACHABLE = "/proc/0/"
+"""How the path of a file begins that lies inside a stopped container."""
+
+
+@dataclass(frozen=True)
+class FoundEtcd:
+    """One etcd, as it runs or as it would start."""
+
+    runner: Runner
+    flags: config.Flags
+    user: str = "0"
+    """The name or ID of the user who reads its files. A container's user may be unable to reach them, so root does."""
+    cwd: str = "/"
+    pid: int = 0
+    mounts: Mapping[str, str] | None = None
+    """The host's directory for each one in its container; None without a container."""
+    address: str = ""
+    """The address of its container, if that has a network of its own."""
+    program: str = ""
+    """The path in its unit, or the name of its image."""
+    ours: bool = False
+    undeclared: tuple[str, ...] = ()
+    """Flags that decide on its data, and that its unit gives differently, or through a script."""
+    config_file: str = ""
+    """The host's path of its `--config-file`, once `flags` are those of that file."""
+    environment_files: Mapping[str, str] = field(default_factory=dict)
+    """The `EnvironmentFile=` of each flag that one sets."""
+    missing_files: tuple[str, ...] = ()
+    """The `EnvironmentFile=` that its unit names, and that do not exist."""
+    unit_files: tuple[str, ...] = ()
+    """The paths of its unit and then of its drop-ins."""
+    own_network: bool = False
+    """Whether its container does not use the host's addresses."""
+    host_network: HostNetwork = field(default_factory=HostNetwork)
+    mounts_unknown: bool = False
+    """Whether a script's variables or a stopped engine hide some of its volumes."""
+    container_user: str = ""
+    """The ID of the user in its container, if known."""
+    published_ports: tuple[int, ...] = ()
+    platform: Platform | None = None
+    lost_at_stop: str = ""
+    """What a stop would delete, as a sentence."""
+    stops_others: bool = False
+    """Whether its unit runs a whole Compose project."""
+    fellow_members: tuple[str, ...] = ()
+    """The names of the other members of its cluster on the same host."""
+    remembered: bool = False
+    """Whether only the inventory says where its data is."""
+
+    @property
+    def data(self) -> str:
+        return self.flags["data-dir"]
+
+    @property
+    def has_volume(self) -> bool:
+        """Whether the host can reach its data without its process."""
+        return not self.data.startswith("/proc/")
+
+    @property
+    def is_wrapped(self) -> bool:
+        """Whether the main process of its unit may be another one than etcd."""
+        return self.mounts is not None or self.platform is not None
+
+    @property
+    def addresses(self) -> Addresses:
+        return Addresses(self.flags, HostNetwork() if self.own_network else self.host_network)
+
+    def source_of(self, flag: str) -> str:
+        """Say what decides a setting."""
+        if self.config_file:
+            return f"{self.config_file} (with a config file, etcd ignores its flags and its environment)"
+        return self.environment_files.get(flag) or str(self.runner)
+
+    def on_host(self, path: str) -> str:
+        """Translate a path that etcd sees. A file in no volume can be reached only while it runs."""
+        if self.mounts is None:
+            return path
+        for inside in sorted(self.mounts, key=len, reverse=True):
+            if PurePosixPath(path).is_relative_to(inside):
+                return str(self.mounts[inside] / PurePosixPath(path).relative_to(inside))
+        return f"/proc/{self.pid}/root{path}"

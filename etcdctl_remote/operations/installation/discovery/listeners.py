@@ -1,0 +1,36 @@
+"""Choose the URLs at which a host reaches its member. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from urllib.parse import SplitResult, urlsplit
+
+from ....desired.inventory.model import url
+from ....values import untrusted
+from .found import FoundEtcd
+
+_LOOPBACK = {"0.0.0.0": "127.0.0.1", "localhost": "127.0.0.1", "::": "::1"}  # noqa: S104 (recognised, not bound)
+
+
+def endpoint_of(etcd: FoundEtcd) -> SplitResult | None:
+    """Choose the listener for clients."""
+    return _nearest(etcd, etcd.flags.get("listen-client-urls", "http://localhost:2379"))
+
+
+def metrics_endpoint_of(etcd: FoundEtcd) -> SplitResult | None:
+    """Choose another listener if the client port serves only gRPC, as under k3s and RKE2."""
+    http_urls = etcd.flags.get("listen-client-http-urls")
+    return _nearest(etcd, etcd.flags.get("listen-metrics-urls", http_urls)) if http_urls else None
+
+
+def _nearest(etcd: FoundEtcd, urls: str) -> SplitResult | None:
+    """Prefer the loopback, which works without a network."""
+    return min(_listeners(etcd, urls), key=lambda parts: parts.hostname not in _LOOPBACK.values(), default=None)
+
+
+def _listeners(etcd: FoundEtcd, urls: str) -> Iterator[SplitResult]:
+    for text in urls.split(","):
+        parts = urlsplit(untrusted.url(text.strip().rstrip("/")))
+        if parts.scheme in ("http", "https") and parts.hostname and parts.port:
+            address = etcd.address or _LOOPBACK.get(parts.hostname, parts.hostname)
+            yield urlsplit(url(address, parts.port, plain=parts.scheme == "http"))

@@ -1,0 +1,60 @@
+"""Find the etcd of a platform such as k3s, whose unit does not tell etcd's settings."""
+
+from __future__ import annotations
+
+import posixpath
+import re
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from dataclasses import replace
+
+from ....remote.host import Host
+from ....remote.runners import Runner, StaticPod, Unit
+from ....values import untrusted
+from .candidates import UNREADABLE, HostScan
+from .files import read_files
+from .found import FoundEtcd
+from .platforms import Platform
+from .pods import read_pod
+from .processes import EtcdProcess
+from .services import FoundService
+
+_DATA_DIR = re.compile(r"""^\s*"?data-dir"?: *["']?(/[^"'\s]*)""", re.M)
+"""The key in a config file of k3s or RKE2, which is YAML or JSON."""
+
+
+def find_on_platforms(host: Host, scan: HostScan) -> Iterator[FoundEtcd]:
+    for service in scan.services:
+        if service.platform and (etcd := _find(host, service, service.platform, scan.processes)):
+            yield replace(etcd, platform=service.platform)
+
+
+def _find(
+    host: Host, service: FoundService, platform: Platform, processes: Sequence[EtcdProcess]
+) -> FoundEtcd | None:
+    if process := next(filter(service.runs, processes), None):
+        return process.running(FoundEtcd(Unit(service.name), {}))
+    root = _root(service, platform)
+    runner: Runner = Unit(service.name)
+    if platform.manifest:
+        pod = StaticPod(f"{root}/{platform.manifest}")
+        runner = pod
+        with suppress(*UNREADABLE):
+            manifest = read_files(host, "0", "whole", [pod.manifest])[pod.manifest]
+            return read_pod(pod, manifest.decode(), processes)
+    data = f"{root}/{platform.data}"
+    config_file = f"{root}/{platform.config}"
+    existing = read_files(host, "0", "exists", [config_file, f"{data}/member/snap/db"])
+    if not existing:
+        return None
+    flags = {"config-file": config_file} if config_file in existing else {"data-dir": data}
+    return FoundEtcd(runner, flags, cwd=data)
+
+
+def _root(service: FoundService, platform: Platform) -> str:
+    """Return the platform's own `data-dir`. A flag wins over the config files, and a later file over an earlier one."""
+    flags = service.start.flags
+    paths = [platform.root, *_DATA_DIR.findall(service.facts.get("config", ""))]
+    paths += [flags[name].value for name in ("d", "data-dir") if name in flags]
+    absolute = [path for path in paths if path.startswith("/")]
+    return untrusted.clean(posixpath.normpath(absolute[-1]))

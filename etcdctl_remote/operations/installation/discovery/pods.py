@@ -1,0 +1,65 @@
+"""Read the manifest of a static pod. Pure."""
+
+from __future__ import annotations
+
+import posixpath
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
+from typing import Any
+
+import yaml
+
+from ....remote.runners import KUBEADM_ETCD, StaticPod
+from ....values import untrusted
+from . import config
+from .found import FoundEtcd
+from .processes import EtcdProcess
+
+MANIFESTS = {
+    KUBEADM_ETCD.manifest: KUBEADM_ETCD,
+    KUBEADM_ETCD.stopped_manifest: replace(KUBEADM_ETCD, stopped=True),
+}
+
+
+def read_pod(pod: StaticPod, manifest: str, processes: Sequence[EtcdProcess]) -> FoundEtcd:
+    """Take the settings from the manifest, because kubelet restarts a pod whose manifest changes."""
+    spec = yaml.safe_load(manifest)["spec"]
+    container = {entry["name"]: entry for entry in spec["containers"]}["etcd"]
+    environment = [f"{entry['name']}={entry.get('value', '')}" for entry in container.get("env", ())]
+    flags = config.from_command([*container.get("command", ()), *container.get("args", ())], environment)
+    return FoundEtcd(
+        replace(pod, patience=_patience(container), probes=tuple(_probes(container))),
+        flags,
+        pid=next((process.pid for process in processes if process.flags == flags), 0),
+        mounts=dict(_mounts(spec, container)),
+        program=str(container["image"]),
+    )
+
+
+def _mounts(spec: Mapping[str, Any], container: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
+    volumes = {volume["name"]: volume["hostPath"]["path"] for volume in spec["volumes"] if "hostPath" in volume}
+    for mount in container["volumeMounts"]:
+        if mount["name"] in volumes:
+            source = posixpath.join(volumes[mount["name"]], mount.get("subPath", ""))
+            yield untrusted.clean(mount["mountPath"]), untrusted.clean(source)
+
+
+def _patience(container: Mapping[str, Any]) -> float | None:
+    probe = container.get("livenessProbe")
+    if not probe:
+        return None
+    return (int(probe.get("failureThreshold", 3)) - 1) * float(probe.get("periodSeconds", 10))
+
+
+def _probes(container: Mapping[str, Any]) -> Iterator[str]:
+    """Describe the probes whose failure stops a container. A probe may give its port by name."""
+    ports = {each.get("name"): each.get("containerPort") for each in container.get("ports") or ()}
+    for kind in filter(container.get, ("startupProbe", "livenessProbe")):
+        if request := container[kind].get("httpGet"):
+            port = ports.get(request.get("port"), request.get("port"))
+            target = untrusted.line(f"{request.get('path', '/')} on port {port}", 100).replace("`", "'")
+            yield f"{kind} ({target})"
+        else:
+            yield kind
+
+

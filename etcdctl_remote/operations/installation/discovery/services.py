@@ -1,0 +1,98 @@
+"""Read a systemd service, and the etcd that it runs without a container. Pure."""
+
+from __future__ import annotations
+
+from .platforms import Platform, platform_of_unit
+import re
+from collections.abc import Sequence
+from dataclasses import dataclass, field, replace
+from functools import cached_property
+
+from ....observed.diagnosis.start_sources import Launch, SourceKind, StartSource, launch
+from ....remote.runners import Unit
+from ....values import untrusted
+from . import config
+from .found import FoundEtcd
+from .processes import OUR_VARIABLE, EtcdProcess, Facts
+
+
+@dataclass(frozen=True)
+class FoundService:
+    """A unit as `scripts/attach/find.sh` describes it."""
+
+    name: str
+    facts: Facts = field(repr=False)
+
+    @cached_property
+    def _loaded(self) -> StartSource:
+        return StartSource(SourceKind.LOADED, text=self.facts.get("show", ""))
+
+    def shown(self, key: str) -> str:
+        return dict(self._loaded.options).get(key, "")
+
+    @property
+    def is_valid(self) -> bool:
+        """Whether its name is safe to use, and is no alias of another unit."""
+        return bool(untrusted.SERVICE.fullmatch(self.name)) and self.shown("Id") == self.name
+
+    @property
+    def is_idle(self) -> bool:
+        return self.shown("ActiveState") in ("inactive", "failed")
+
+    @property
+    def cwd(self) -> str:
+        return untrusted.clean(self.shown("WorkingDirectory").lstrip("!-") or "/")
+
+    @cached_property
+    def start(self) -> Launch:
+        files = [
+            StartSource(SourceKind.VARIABLES, text=text, named=key.removeprefix("file "))
+            for key, text in self.facts.items()
+        ]
+        return launch([self._loaded], files)
+
+    @property
+    def platform(self) -> Platform | None:
+        return platform_of_unit(self.name, next(iter(self.start.words), ""))
+
+    def runs(self, process: EtcdProcess) -> bool:
+        """Whether it has started this process. sshd's or cron's unit may merely contain one."""
+        is_near = self.shown("MainPID") in (str(process.pid), process.status("PPid"))
+        return is_near and self.name in process.facts["cgroup"]
+
+
+def read_service(service: FoundService, processes: Sequence[EtcdProcess]) -> FoundEtcd | None:
+    """Return the etcd that a unit runs or would start."""
+    declared = _declared(service)
+    next_flags = declared.flags if service.start.runs_etcd else {}
+    process = next(filter(service.runs, processes), None)
+    if process is None:
+        return declared if next_flags else None
+    return replace(
+        process.running(declared),
+        undeclared=config.deciding_differences(process.flags, next_flags),
+        mounts={} if "own_mounts" in process.facts else None,
+    )
+
+
+def _declared(service: FoundService) -> FoundEtcd:
+    settings = {**service.start.variables, **service.start.flags}
+    words = [f"--{flag}={given.value}" for flag, given in settings.items()]
+    program = re.search(r"/[\w./-]*/etcd(?= )", service.shown("ExecStart"), re.ASCII)
+    variable_files = re.findall(r"^EnvironmentFiles=(.*) \(", service.facts["show"], re.M)
+    unit_files = f"{service.shown('FragmentPath')} {service.shown('DropInPaths')}".split()
+    has_unknown_engine = "run" in service.start.words  # as in `nerdctl run`: the paths are not the host's
+    return FoundEtcd(
+        Unit(service.name),
+        config.from_process(words, (), strict=False),
+        user=untrusted.clean(service.shown("User") or "0"),
+        cwd=service.cwd,
+        mounts={} if has_unknown_engine else None,
+        program=program[0] if program else "",
+        ours=OUR_VARIABLE in service.facts["show"],
+        missing_files=tuple(untrusted.line(path) for path in variable_files if f"file {path}" not in service.facts),
+        unit_files=tuple(map(untrusted.clean, unit_files)),
+        environment_files={
+            flag: untrusted.line(given.source.named) for flag, given in settings.items() if given.source.named
+        },
+    )

@@ -1,0 +1,51 @@
+"""k3s, RKE2, k0s and the snap, as far as a real etcd in their layout can show."""
+
+from __future__ import annotations
+
+import pytest
+
+from etcdctl_remote.lab.hosts import execute
+from tests.cluster import adopting, attached, containers, distributions, drive
+from tests.cluster.distributions import DISTRIBUTIONS
+
+pytestmark = pytest.mark.cluster
+
+RESTORES = {
+    "k3s": "--etcd-s3=false",
+    "RKE2": "rke2-killall.sh",
+    "k0s": "k0s restore",
+    "snap": "--initial-cluster-token",
+}
+
+
+@pytest.fixture(scope="module")
+def host(tmp_path_factory):
+    with containers.lab(tmp_path_factory.mktemp("distributions")) as lab:
+        yield lab
+
+
+@pytest.fixture(params=DISTRIBUTIONS)
+def name(request, host):
+    attached.forget(host)
+    distributions.start(host.nodes[0], DISTRIBUTIONS[request.param])
+    yield request.param
+    distributions.remove(host.nodes[0], DISTRIBUTIONS[request.param])
+
+
+def test_it_is_found_and_saved_while_stopped_and_gets_first_aid_once_it_runs(host, name):
+    distribution = DISTRIBUTIONS[name]
+    execute(host.nodes[0], f"systemctl stop {distribution.unit}")
+    assert distribution.data in adopting.attach(host).out
+    assert "ready to serve" in attached.run(host, "logs --lines 200").out
+    assert "test restore passed" in attached.run(host, "backup").out
+    assert RESTORES[name] in attached.run(host, "restore --from latest -y", 4).err
+    assert distribution.unit in attached.follow_status(host)
+    attached.await_healthy(host)
+
+    containers.fill_database(host, distribution.etcdctl)
+    resolved = attached.run(host, f"alarms.resolve --confirm {host.name}")
+    assert ("the API server on" in resolved.out + resolved.err) == (name != "snap")
+    if name == "k3s":
+        assert "etcd's metrics" not in drive.run(host, "diagnose").out
+        assert "k3s certificate rotate" in str(drive.run(host, "certs", "--within", "9999d"))
+        attached.watch_until_healthy(host)

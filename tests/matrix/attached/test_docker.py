@@ -1,0 +1,97 @@
+"""Members in real Docker containers, each with a network of its own."""
+
+from __future__ import annotations
+
+import re
+
+import pytest
+import yaml
+
+from etcdctl_remote.lab.hosts import execute
+from tests.cluster import adopting, attached, containers
+from tests.cluster.containers import COMPOSE, DOCKER_RUN, IMAGE, LISTEN
+
+pytestmark = pytest.mark.cluster
+
+
+@pytest.fixture(scope="module")
+def docker(tmp_path_factory):
+    with containers.lab(tmp_path_factory.mktemp("docker"), "docker") as lab:
+        yield lab
+
+
+@pytest.fixture
+def host(docker):
+    attached.forget(docker)
+    execute(
+        docker.nodes[0],
+        f"systemctl disable --now store; rm -rf {DOCKER_RUN.file} /home/ops/volumes /var/lib/etcdctl-remote; "
+        "systemctl daemon-reload; docker ps -aq | xargs -r docker rm -f",
+    )
+    return docker
+
+
+def test_a_unit_around_docker_run(host):
+    (node,) = host.nodes
+    containers.go_through_trouble(host, DOCKER_RUN)
+    containers.restart(host)
+
+    execute(node, f"sed -i.old 's|-v keys:|-v /srv/other:|' {DOCKER_RUN.file}; systemctl daemon-reload")
+    assert "another volume" in attached.run(host, f"restore --from latest --confirm {host.name}", 4).err
+    execute(node, f"mv {DOCKER_RUN.file}.old {DOCKER_RUN.file}; systemctl daemon-reload; {DOCKER_RUN.stop}")
+
+    attached.forget(host)
+    assert DOCKER_RUN.data in adopting.attach(host).out
+    assert "test restore passed" in attached.run(host, "backup").out
+
+
+def test_compose(host):
+    (node,) = host.nodes
+    containers.go_through_trouble(host, COMPOSE)
+    assert list(yaml.safe_load(host.inventory.read_text())["nodes"]) == [node.address]
+    containers.restart(host)
+
+    execute(node, f"{COMPOSE.stop}; rm -r {COMPOSE.data}/member")
+    assert attached.follow_status(host) == "restore --from latest"
+    assert containers.value(host) == "kept"
+
+
+def test_the_data_of_a_container_that_is_gone_is_saved(host):
+    (node,) = host.nodes
+    execute(node, f"install -d -o ops {COMPOSE.data}")
+    containers.start(host, COMPOSE)
+    containers.etcdctl(host, "put precious kept")
+    adopting.attach(host)
+    execute(node, "cd /home/ops && docker compose down")
+    assert "create the container milvus-etcd" in attached.status(host)["advice"][0]
+    assert "test restore passed" in attached.run(host, "backup").out
+    assert "create the container" in attached.run(host, "restore --from latest -y", 4).err
+
+    attached.forget(host)
+    assert "--data-dir" in adopting.look(host, task="attach").err
+    adopting.attach(host, "--data-dir", COMPOSE.data)
+    attached.run(host, "backup")
+    execute(node, "cd /home/ops && docker compose create")
+    attached.run(host, f"restore --from latest --confirm {host.name}")
+    assert containers.value(host) == "kept"
+
+
+def test_one_of_three_members_without_volumes_is_chosen_and_only_read(host):
+    (node,) = host.nodes
+    peers = {name: f"http://{name}:2380" for name in ("e1", "e2", "e3")}
+    execute(node, "docker network create trio")
+    for number, name in enumerate(peers, 1):
+        flags = f"{LISTEN} {containers.member_flags(name, peers)}"
+        execute(
+            node, f"docker run -d --name {name} --network trio -p {number}2379:2379 {IMAGE} /etcd {flags}"
+        )
+    containers.await_etcd(host)
+    refusal = adopting.look(host, task="attach")
+    assert refusal.code == 4, refusal
+    assert "no volume" in adopting.attach(host, *re.search("`(--run-by .*)`", refusal.err)[1].split()).err
+    assert "remove-node" not in attached.run(host, "status").out
+    assert "test restore passed" in attached.run(host, "backup").out
+    assert "only look at it and back it up" in attached.run(host, "defrag -y", 4).err
+
+    attached.forget(host)
+    assert "container e2" in adopting.attach(host, "--endpoint", "http://127.0.0.1:22379").out

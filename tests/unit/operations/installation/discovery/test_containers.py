@@ -1,0 +1,98 @@
+"""Who starts a member in a container, and where its files lie."""
+
+from __future__ import annotations
+
+import pytest
+
+from etcdctl_remote.operations.installation.attached.owners_only import owners_only
+
+from .scans import candidates, container, find, process, unit
+
+ANONYMOUS = "a" * 64
+VOLUMES = f"""@@volumes docker
+keys|local|/volumes/keys||
+bound|local|/volumes/bound|none|/disk
+remote|local|/volumes/remote|nfs|:/export
+{ANONYMOUS}|local|/volumes/anonymous||
+"""
+RUN = "/usr/bin/docker run --rm --name store -v /srv/store:/d etcd:v3.5.21 etcd --data-dir /d"
+PROJECT = {"com.docker.compose.project.working_dir": "/app"}
+
+
+def volume(name):
+    return [{"Type": "volume", "Name": name, "Destination": "/d"}]
+
+
+@pytest.mark.parametrize(
+    ("options", "data"),
+    [
+        ("-v /srv/q/:/d/:Z --rm etcd etcd --data-dir /d/a", "/srv/q/a"),
+        ("--name etcd --volume=keys:/d -e ETCD_DATA_DIR=/d -it coreos/etcd", "/volumes/keys"),
+        ("--mount type=volume,src=bound,dst=/d --env-file /etc/default/etcd etcd", "/disk/file"),
+        ("--health-cmd etcdctl endpoint health -v /q:/d -e ETCD_DATA_DIR etcd", "/q/file"),
+        ("-v /q:/bitnami/etcd bitnami/etcd:3.5", "/q/data"),
+    ],
+)
+def test_the_data_of_a_stopped_unit_is_where_its_command_mounts_it(options, data):
+    etcd = find(unit(f"/usr/bin/docker run {options}", variables="ETCD_DATA_DIR=/d/file") + VOLUMES)
+    assert etcd.data == data
+    assert owners_only("n1", etcd) is None
+
+
+@pytest.mark.parametrize(
+    ("command", "script", "run_by"),
+    [
+        (RUN, "", "store.service"),
+        (RUN.replace("--name store ", ""), "", "store.service"),
+        ("/usr/local/bin/etcd", f'{RUN} "$@"', "store.service"),
+        ("/usr/bin/docker start -a store", "", "store.service"),
+        ("/usr/bin/docker compose -f /app/compose.yml up", "", "store.service"),
+        ("/usr/bin/docker compose -f /app/compose.yml up -d", "", "docker:store"),
+        ("/usr/bin/docker run --link store app", "", "docker:store"),
+        ("/usr/bin/docker run -v /srv/store:/d etcd etcdutl defrag --data-dir /d", "", "docker:store"),
+    ],
+)
+def test_only_the_unit_that_would_start_a_container_again_runs_it(command, script, run_by):
+    (etcd,) = candidates(container(pid=7, labels=PROJECT) + unit(command, 5, script=script))
+    assert etcd.runner.key == run_by
+    assert etcd.undeclared == ()
+
+
+def test_a_container_that_runs_beside_its_stopped_unit_was_started_by_hand():
+    assert find(container(pid=7) + unit(RUN), run_by="store.service", data_dir="/srv/store").pid == 7
+
+
+def test_an_edited_unit_would_start_with_other_data():
+    edited = RUN.replace("/srv/store", "/new")
+    assert find(container(pid=7) + unit(edited, 5)).undeclared == ("volume",)
+    assert find(container() + unit(edited)).data == "/new"
+
+
+def test_the_inventory_tells_what_the_variables_of_a_script_hide():
+    output = unit("/usr/local/bin/etcd", script=RUN.replace("/srv", "$BASE"))
+    assert not find(output).has_volume
+    etcd = find(output, run_by="store.service", data_dir="/srv/store")
+    assert etcd.data == "/srv/store"
+    assert etcd.remembered
+
+
+REASONS = {
+    "no mount": (container(pid=7, Mounts=[]), "no volume"),
+    "nfs": (container(Mounts=volume("remote")), "no volume"),
+    "anonymous": (container(pid=7, Mounts=volume(ANONYMOUS)) + unit(RUN, 5), "no volume"),
+    "other engine": (unit("/usr/bin/nerdctl run -v /q:/d etcd etcd --data-dir /d"), "no volume"),
+    "own mounts": (process("etcd", own_mounts="yes") + unit("/usr/bin/etcd", 7), "no volume"),
+    "--rm": (container(pid=7, HostConfig={"AutoRemove": True}), "delete its container"),
+    "down -v": (
+        container(pid=7, labels=PROJECT)
+        + unit("docker compose up", 5, shown="WorkingDirectory=/app\nExecStop=docker compose down -v"),
+        "deletes volumes",
+    ),
+    "RKE1": (container(labels={"io.rancher.rke.container.name": "etcd"}), "RKE1"),
+}
+
+
+@pytest.mark.parametrize("case", REASONS)
+def test_a_member_that_might_not_come_back_with_its_data_is_left_to_its_owner(case):
+    output, reason = REASONS[case]
+    assert reason in owners_only("n1", find(output + VOLUMES)).reason
