@@ -19,7 +19,7 @@ from etcdctl_remote.operations.patroni.with_patroni import with_patroni
 from etcdctl_remote.operations.session.observer import Contact
 from etcdctl_remote.operations.session.session import Session
 from etcdctl_remote.operations.session.user_interface import UserInterface
-from etcdctl_remote.operations.unfinished.our_pause import has_our_pause
+from etcdctl_remote.operations.unfinished.in_etcd import has_our_pause
 from etcdctl_remote.plan.events import Waiting
 from etcdctl_remote.plan.permit import over
 from etcdctl_remote.plan.quorum_gate import Risk

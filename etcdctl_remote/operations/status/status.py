@@ -40,7 +40,7 @@ from ..rollout.stability import SHORT_SETTLE, settled
 from ..rollout.trials.connection_faults import connection_faults
 from ..session.session import Session
 from ..team import inventory_check, store_check
-from ..unfinished.our_pause import has_our_pause
+from ..unfinished.in_etcd import has_our_pause
 from ..unfinished.traces import has_traces, trace_paths
 from .former_addresses import address_faults
 from .stop_signals import MINUTE, find_told_to_stop, read_recent_logs

@@ -9,12 +9,12 @@ from ...errors import Problem
 from ...local.background import result_within, started
 from ...values.codes import Coded
 from ..session.session import Session
-from .our_pause import has_our_pause
+from .in_etcd import has_trace_in_etcd
 
 SECONDS = 8.0
 """How long the end of a task waits for a host that hangs."""
-PAUSE_SECONDS = 1.0
-"""How long the end of a task waits for `has_our_pause`, which has run since the task began."""
+ETCD_SECONDS = 1.0
+"""How long the end of a task waits for `has_trace_in_etcd`, which has run since the task began."""
 
 
 @contextmanager
@@ -24,10 +24,10 @@ def reporting_unfinished(session: Session) -> Iterator[None]:
     if report is None:
         yield
         return
-    paused = started(has_our_pause, session)
+    trace_in_etcd = started(has_trace_in_etcd, session)
 
     def report_changes(*, failed_half_way: bool) -> None:
-        if failed_half_way or _saw_traces(session) or result_within(PAUSE_SECONDS, paused):
+        if failed_half_way or _saw_traces(session) or result_within(ETCD_SECONDS, trace_in_etcd):
             report(_unfinished_in_time(session))
         else:
             report(())

@@ -22,6 +22,7 @@ LIVES = {
     "undo-after-new-address": "deployed,3.4.23 restore readdress undo",
     "undo-with-lost-password": "percona,3.5.37,auth restore replace-ca lost-laptop undo",
     "half-lost-during-upgrade": "deployed,3.5.37 add-node open-upgrade-3.6 lost-half",
+    "learner-left-unsaid": "deployed,3.5.37 killed-addition:a:5",
     "salvage-after-a-restore": "attached-percona,3.5.37,alone restore damaged-databases",
 }
 FOUND_IN_RELEASES = {
