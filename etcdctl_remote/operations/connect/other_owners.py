@@ -50,7 +50,9 @@ def judge_owners(session: Session, duties: Duties, token: str | None, *, timeout
         for name, host in hosts.items()
         if not duties.adopts and (reason := ownership.other_installation_reason(cluster, host))
     }
-    if other_installations and duties.during_adoption:
+    # Without its data such a host looks blank, but a rebuild would leave its old unit enabled beside ours.
+    half_prepared = any(Layout.OLD_UNIT_NAME in host.paths and not host.installed for host in hosts.values())
+    if duties.during_adoption and (other_installations or half_prepared):
         refuse_early_repair(cluster, hosts)
     if duties.mode == "change" and not duties.adopts and (other_installations or not duties.during_adoption):
         refuse_adoption(hosts)
@@ -97,7 +99,9 @@ def _observe_hosts(session: Session, timeout: float) -> Mapping[str, HostState]:
     def look(host: Host) -> HostState:
         node = session.cluster.node(host.name)
         question = Question(
-            node, (session.cluster.paths.identity, *trace_paths(session.cluster)), etcdctl=False
+            node,
+            (session.cluster.paths.identity, Layout.OLD_UNIT_NAME, *trace_paths(session.cluster)),
+            etcdctl=False,
         )
         return parse(host.name, host.run(replace(command(session.cluster, question), timeout=timeout)).text)
 
