@@ -12,9 +12,9 @@ from dataclasses import dataclass, replace
 from datetime import datetime
 from pathlib import Path
 
-from etcdctl_remote.backups.listing import look
+from etcdctl_remote.backups.listing import read_listing
 from etcdctl_remote.backups.manifest import Manifest
-from etcdctl_remote.backups.open import opened
+from etcdctl_remote.backups.open import open_backup_stores
 from etcdctl_remote.desired.inventory import reader as inventory
 from etcdctl_remote.plan.entries import beside
 
@@ -73,8 +73,8 @@ class Program:
 
     def _newest(self) -> tuple[Path, Manifest]:
         cluster = inventory.load(self.inventory)
-        (folder,) = opened(cluster)
-        return Path(folder.url), look(folder, cluster.name).manifests[0]
+        (folder,) = open_backup_stores(cluster)
+        return Path(folder.url), read_listing(folder, cluster.name).manifests[0]
 
     def knows(self, task: str) -> bool:
         """Whether it has a task."""

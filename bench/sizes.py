@@ -8,7 +8,7 @@ import time
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
-from etcdctl_remote.backups.programs import local
+from etcdctl_remote.backups.programs import unpack_local_programs
 from etcdctl_remote.errors import Failed
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import each
@@ -55,7 +55,7 @@ class _Database:
     def restore_by_ssh(self) -> None:
         """Measure the plain restore, which also gives the cluster its data."""
         floor = self.bench.floor
-        programs = local(floor.cluster.release, floor.cluster.version, cache_dir())
+        programs = unpack_local_programs(floor.cluster.release, floor.cluster.version, cache_dir())
         if programs is None:
             raise Failed(f"this computer cannot run etcd {floor.cluster.version}")
         self.measure("ssh restore", floor.restore(snapshot_with(KEYS[self.size], programs)))

@@ -10,7 +10,7 @@ from invoke.program import Program
 
 from .command_line.rewriting import rewritten
 from .command_line.typos import explained
-from .console.terminal.std_streams import flushed, hook
+from .console.terminal.std_streams import flush_at_exit, hook
 from .tasks.help import print_task, print_tasks
 
 _PARSE_TASKS = Program.parse_tasks
@@ -26,7 +26,7 @@ def patch_invoke() -> None:
     Program.print_task_help = _print_task_help  # type: ignore[method-assign,assignment]
     Program.parse_tasks = _parse_tasks  # type: ignore[method-assign,assignment]
     sys.excepthook = hook
-    atexit.register(flushed)
+    atexit.register(flush_at_exit)
 
 
 adopt = patch_invoke

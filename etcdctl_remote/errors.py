@@ -223,7 +223,7 @@ def gather(failures: Mapping[str, Exception], doing: str) -> Problem:
     problems = {host: _as_problem(host, error, doing) for host, error in failures.items()}
     if len(problems) == 1:
         host, problem = problems.popitem()
-        return on(host, problem)
+        return set_host(host, problem)
     kind = _most_serious_kind(problems)
     host_lines = {host: _host_line(host, problem) for host, problem in problems.items()}
     rerun = any(problem.rerun for problem in problems.values())
@@ -237,7 +237,9 @@ def _most_serious_kind(problems: Mapping[str, Problem]) -> type[Problem]:
     return Failed
 
 
-def answered(answers: Mapping[str, _T | Exception], doing: str) -> tuple[dict[str, _T], dict[str, Problem]]:
+def split_answers(
+    answers: Mapping[str, _T | Exception], doing: str
+) -> tuple[dict[str, _T], dict[str, Problem]]:
     """Split what hosts answered into results and problems. Any other exception is a bug, and is raised."""
     failures = {host: answer for host, answer in answers.items() if isinstance(answer, Exception)}
     if bugs := {host: answer for host, answer in failures.items() if not isinstance(answer, Problem)}:
@@ -246,7 +248,7 @@ def answered(answers: Mapping[str, _T | Exception], doing: str) -> tuple[dict[st
     return results, {host: answer for host, answer in failures.items() if isinstance(answer, Problem)}
 
 
-def on(host: str, problem: Problem) -> Problem:
+def set_host(host: str, problem: Problem) -> Problem:
     """Record the host in the problem, and return the problem."""
     problem.host = host
     return problem
@@ -259,12 +261,12 @@ def unchanged(problem: _P) -> _P:
 
 
 @contextmanager
-def at(host: str) -> Iterator[None]:
+def attribute_to_host(host: str) -> Iterator[None]:
     """Record this host in any problem raised inside."""
     try:
         yield
     except Problem as problem:
-        on(host, problem)
+        set_host(host, problem)
         raise
 
 
@@ -281,14 +283,18 @@ def bare(host: str, problem: Problem) -> Coded:
 
 def in_full(host: str, error: BaseException) -> str:
     """Render any error with its details, but without the host's name."""
-    return "\n".join((bare(host, error), *error.details)) if isinstance(error, Problem) else worded(error)
+    return (
+        "\n".join((bare(host, error), *error.details))
+        if isinstance(error, Problem)
+        else describe_error(error)
+    )
 
 
 CLOSED = "it closed the connection"
 """The error when the other side closes without a response."""
 
 
-def worded(error: BaseException) -> str:
+def describe_error(error: BaseException) -> str:
     """Say why a connection or a request failed, without Python's wording. What etcd answered is kept."""
     import http.client  # noqa: PLC0415 (`--help` loads this module, and these two are slow)
     import ssl  # noqa: PLC0415

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from enum import StrEnum
 
 from ..values.untrusted import line
-from .fields import SAID, Message, NodeName
+from .manifest_fields import MESSAGE_LENGTH, Message, NodeName
 
 
 class Confirmation(StrEnum):
@@ -46,5 +46,5 @@ class Agreement:
             "verdict": self.verdict.value,
             "members": list(self.members),
             "others": list(self.others),
-            "why": line(self.why, SAID),
+            "why": line(self.why, MESSAGE_LENGTH),
         }

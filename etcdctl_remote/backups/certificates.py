@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from contextlib import suppress
 from dataclasses import dataclass
 
-from ..desired.inventory.places import copying, is_address
+from ..desired.inventory.places import copy_command, is_address
 from ..errors import Problem
 from .listing import newest_pki
 from .store import BackupStore
@@ -24,11 +24,11 @@ class Certificates:
     def command(self) -> str:
         """The commands that import the certificates."""
         if is_address(self.url):
-            return f"`{copying(self.url, self.name)}`, then `certs.restore --from {self.name}`"
+            return f"`{copy_command(self.url, self.name)}`, then `certs.restore --from {self.name}`"
         return f"`certs.restore --from {shlex.quote(f'{self.url}/{self.name}')}`"
 
 
-def certificates(stores: Iterable[BackupStore], cluster: str) -> Certificates | None:
+def find_certificates(stores: Iterable[BackupStore], cluster: str) -> Certificates | None:
     """Find the newest certificates in any store. A store that does not respond is skipped."""
     copies: list[Certificates] = []
     for store in stores:

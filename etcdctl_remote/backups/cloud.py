@@ -22,15 +22,15 @@ from typing import TYPE_CHECKING, Any, BinaryIO, TypeVar
 from urllib.parse import quote, urlencode
 from xml.etree import ElementTree
 
-from ..desired.inventory.encoding import whole
+from ..desired.inventory.encoding import read_bounded
 from ..desired.inventory.places import StoreAddress
 from ..errors import Failed, Problem, UsageError
-from ..local.extras import adding
+from ..local.extras import extra_install_command
 from ..remote.fleet import Fleet
+from .cloud_credentials import S3_ENDPOINT, drop_empty_variables, read_store_options
 from .cloud_errors import CREDENTIALS, Missing, describe, wants_sums
-from .credentials import S3_ENDPOINT, drop_empty_variables, options
-from .local_files import piece_writer, taken, writing
-from .store import Check, Sent, listed
+from .local_files import name_taken_error, piece_writer, writing
+from .store import Check, Sent, visible_files
 
 if TYPE_CHECKING:
     from obstore import ObjectMeta
@@ -45,9 +45,9 @@ AT_A_TIME = 4
 """Parts uploaded in parallel."""
 PIECE = 16 << 20
 """Bytes that are fetched in one request."""
-WORD = timedelta(seconds=20)
+QUICK_TIMEOUT = timedelta(seconds=20)
 """The timeout of a request without data."""
-LOAD = timedelta(minutes=5)
+TRANSFER_TIMEOUT = timedelta(minutes=5)
 """The timeout of a request with a part. Four parts take that long at 1 Mbit/s."""
 PATIENCE = timedelta(seconds=30)
 """How long a request is retried after a lost connection. A request without data gets a third of that."""
@@ -71,14 +71,15 @@ class Bucket:
             import obstore.exceptions
         except ImportError as error:
             raise UsageError(
-                f"{self.url}: the library for {self.place.kind}:// is not installed", adding("offsite")
+                f"{self.url}: the library for {self.place.kind}:// is not installed",
+                extra_install_command("offsite"),
             ) from error
         drop_empty_variables()
-        self._options = options(self.place)
+        self._options = read_store_options(self.place)
         self._uses_http = any(value.startswith("http://") for value in self._options.values())
         self._ca_options = _read_ca_bundle() if self.place.kind == "s3" else {}
         try:
-            self._quick_client = self._new_client(WORD, self.patience / 3)
+            self._quick_client = self._new_client(QUICK_TIMEOUT, self.patience / 3)
         except (obstore.exceptions.BaseError, ValueError) as error:
             raise UsageError(f"{self.url}: {str(error).partition(chr(10))[0]}", CREDENTIALS) from error
 
@@ -89,7 +90,7 @@ class Bucket:
         objects = self._request(
             "cannot be listed", lambda: obstore.list_with_delimiter(self._quick_client)["objects"]
         )
-        return listed({metadata["path"]: metadata["size"] for metadata in objects})
+        return visible_files({metadata["path"]: metadata["size"] for metadata in objects})
 
     def put(self, name: str, source: Path, sent: Sent) -> None:
         """Store a file; see `BackupStore.put`."""
@@ -99,7 +100,7 @@ class Bucket:
             if self._holds(name, upload, just_uploaded=just_uploaded):
                 return
         if not just_uploaded:
-            raise taken(self.url, name)
+            raise name_taken_error(self.url, name)
         self.remove(name)
         raise Failed(
             f"{self.url}: the stored copy of {name} differs from the uploaded file", "run the task again"
@@ -142,7 +143,7 @@ class Bucket:
             )
             if self._ca_options:
                 trust.load_verify_locations(Path(os.environ["AWS_CA_BUNDLE"]).expanduser())
-            with urllib.request.urlopen(url, timeout=WORD.total_seconds(), context=trust) as answer:  # noqa: S310 (a checked endpoint)
+            with urllib.request.urlopen(url, timeout=QUICK_TIMEOUT.total_seconds(), context=trust) as answer:  # noqa: S310 (a checked endpoint)
                 return ElementTree.fromstring(answer.read(PIECE))  # noqa: S314 (bounded; expat limits entities)
         return None
 
@@ -154,7 +155,7 @@ class Bucket:
         root = store.S3Store(
             self.place.host, client_options=client, retry_config={"max_retries": 0}, **settings
         )
-        return self._request("cannot be read", lambda: sign(root, "GET", "", LOAD))
+        return self._request("cannot be read", lambda: sign(root, "GET", "", TRANSFER_TIMEOUT))
 
     def _try_upload(self, name: str, upload: Upload) -> bool:
         """Upload a file. False if that failed but the name exists now: maybe only the response was lost."""
@@ -178,7 +179,7 @@ class Bucket:
             if self.summing or self.place.kind != "s3" or not wants_sums(error):
                 raise
             self.summing = True
-            self._data_client = self._new_client(LOAD, self.patience)
+            self._data_client = self._new_client(TRANSFER_TIMEOUT, self.patience)
             upload.again()
             self._send(name, upload)
 
@@ -193,7 +194,7 @@ class Bucket:
             return
         content = upload.read(PART)
         try:
-            obstore.put(self._new_client(LOAD, timedelta(0)), name, content, mode="create")
+            obstore.put(self._new_client(TRANSFER_TIMEOUT, timedelta(0)), name, content, mode="create")
         except AlreadyExistsError:
             raise
         except BaseError as error:
@@ -254,7 +255,7 @@ class Bucket:
 
     @cached_property
     def _data_client(self) -> Any:
-        return self._new_client(LOAD, self.patience)
+        return self._new_client(TRANSFER_TIMEOUT, self.patience)
 
     def _new_client(self, timeout: timedelta, patience: timedelta) -> Any:
         """Create the library's store. It keeps its connections open, and retries interrupted requests."""
@@ -326,7 +327,7 @@ def _read_ca_bundle() -> dict[str, Any]:
     """Read the CAs that Amazon's own tools would trust as well."""
     name = os.environ.get("AWS_CA_BUNDLE")
     try:
-        return {"root_certificate": whole(Path(name).expanduser())} if name else {}
+        return {"root_certificate": read_bounded(Path(name).expanduser())} if name else {}
     except OSError as error:
         raise UsageError(
             f"AWS_CA_BUNDLE: {name} cannot be read: {error.strerror}", "set it to a readable file"

@@ -24,7 +24,7 @@ from ..pki.temporary_root import temporary_root
 from ..plan.requests.choice import member_on
 from ..plan.requests.interface import HASH_WAIT
 from ..plan.steps.restore import MARGIN, restore_timeout
-from ..plan.steps.snapshot import said
+from ..plan.steps.snapshot import main_error_line
 from ..remote import compression
 from ..remote.host import Command, Host
 from ..values import untrusted
@@ -33,7 +33,7 @@ from .manifest import Content
 
 ROOM = 160 << 20
 """Bytes that a member needs besides its database: two log segments, and its own writes."""
-BAD = 65
+EXIT_UNRESTORABLE = 65
 """The script's exit code if the snapshot cannot be restored."""
 NO_ROOM = 28
 """The script's exit code if there is not enough free space."""
@@ -126,15 +126,17 @@ def _space_needed(snapshot: Path) -> int:
 
 def _explain_failure(where: str, snapshot: Path, code: int, stderr: str) -> Failed:
     """Say whether the snapshot or the place is at fault."""
-    if code == BAD:
+    if code == EXIT_UNRESTORABLE:
         return Unrestorable(
-            f"{snapshot.name} cannot be restored ({where}): {said(stderr)}",
+            f"{snapshot.name} cannot be restored ({where}): {main_error_line(stderr)}",
             "choose another backup from `backup.list`",
         )
     if code == NO_ROOM:
-        return NoRoom(f"{where}: {said(stderr)} to restore {snapshot.name}", "free some space there")
+        return NoRoom(
+            f"{where}: {main_error_line(stderr)} to restore {snapshot.name}", "free some space there"
+        )
     return Failed(
-        f"{where}: {snapshot.name} could not be restored: {said(stderr)}",
+        f"{where}: {snapshot.name} could not be restored: {main_error_line(stderr)}",
         "see `health`, then run the task again",
     )
 

@@ -13,8 +13,8 @@ from ..desired.inventory import places
 from ..desired.inventory.model import ClusterSpec
 from ..errors import Failed
 from ..local import durable, gitignore
-from .local_files import PIECE, explain_errors, failed, piece_writer, sweep, taken, writing
-from .store import Check, Sent, listed
+from .local_files import PIECE, explain_errors, name_taken_error, piece_writer, sweep, write_error, writing
+from .store import Check, Sent, visible_files
 
 _READING = os.O_RDONLY | os.O_CLOEXEC | os.O_NOFOLLOW | os.O_NONBLOCK
 """A listed file may have become a link or a pipe since. Do not follow the link, and do not block on the pipe."""
@@ -45,7 +45,7 @@ class Folder:
                 )
             entries = list(os.scandir(self.path)) if self.path.exists() else []
             regular = [entry for entry in entries if entry.is_file(follow_symlinks=False)]
-            return listed({entry.name: entry.stat(follow_symlinks=False).st_size for entry in regular})
+            return visible_files({entry.name: entry.stat(follow_symlinks=False).st_size for entry in regular})
 
     def put(self, name: str, source: Path, sent: Sent) -> None:
         """Copy a file in, and read it back from the disk; see `BackupStore.put`."""
@@ -63,7 +63,7 @@ class Folder:
                 if not _same_content(file, origin):
                     raise _bad_disk(target)
         except OSError as error:
-            raise failed(target, error) from error
+            raise write_error(target, error) from error
 
     def take_over(self, source: Path, sha256: str, sent: Sent) -> None:
         """Store a private file that the caller needs no more. On the same file system, it is not copied."""
@@ -90,7 +90,7 @@ class Folder:
                 return False
             durable.sync_folder(self.path)
         except OSError as error:
-            raise failed(target, error) from error
+            raise write_error(target, error) from error
         return True
 
     def get(self, name: str, into: Path, sent: Sent, check: Check | None = None) -> None:
@@ -121,7 +121,7 @@ class Folder:
         """Refuse unless the existing file is identical to the new one."""
         with target.open("rb") as existing, source.open("rb") as new:
             if not _same_content(existing, new):
-                raise taken(self.url, target.name)
+                raise name_taken_error(self.url, target.name)
 
 
 def _drop_from_cache(file: BinaryIO) -> None:

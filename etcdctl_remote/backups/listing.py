@@ -20,7 +20,7 @@ from .manifest import LARGEST, PKI, STAMP, SUFFIX, Manifest, NoManifest, name_of
 from .provenance import Provenance
 from .store import BackupStore, at_most
 
-TRIED = 10
+MANIFESTS_TRIED = 10
 """How many manifests of one backup are read to find a proven one. A store can hold any number of forged ones."""
 MANIFEST = r"(?:\.[0-9]{1,9})?\.json"
 """What a manifest adds to the name of its backup."""
@@ -40,12 +40,12 @@ class Listing:
     """The backups whose origin is not proven, and why."""
 
 
-def look(store: BackupStore, cluster: str, provenance: Provenance | None = None) -> Listing:
+def read_listing(store: BackupStore, cluster: str, provenance: Provenance | None = None) -> Listing:
     """List a store's backups of a cluster; Failed or Unreachable if it does not respond."""
     provenance = provenance or Provenance()
     files = _manifests_by_backup(store.sizes(), cluster)
     backups = {name: name for name in files}
-    answers = Fleet({}).spread(backups, lambda name: known(store, name, files[name], provenance))
+    answers = Fleet({}).spread(backups, lambda name: read_best_manifest(store, name, files[name], provenance))
     _refuse_unresponsive(answers.values())
     manifests = []
     unknown = {}
@@ -65,7 +65,7 @@ def read_backwards(store: BackupStore, cluster: str, provenance: Provenance) -> 
     """Read a cluster's manifests one at a time, the newest first. Leave out those that are invalid or may be forged."""
     for backup, files in sorted(_manifests_by_backup(store.sizes(), cluster).items(), reverse=True):
         try:
-            manifest = known(store, backup, files, provenance)
+            manifest = read_best_manifest(store, backup, files, provenance)
         except NoManifest:
             continue
         if manifest is None or _mismatch(manifest, backup, cluster):
@@ -100,7 +100,9 @@ def _refuse_unresponsive(answers: Collection[Manifest | Exception | None]) -> No
         raise errors[0]
 
 
-def known(store: BackupStore, backup: str, names: Sequence[str], provenance: Provenance) -> Manifest | None:
+def read_best_manifest(
+    store: BackupStore, backup: str, names: Sequence[str], provenance: Provenance
+) -> Manifest | None:
     """Read a backup's last proven manifest, or else its last; None if it has none."""
     fallback: Manifest | Problem | None = None
     for name in _names_to_try(backup, names, provenance):
@@ -124,11 +126,11 @@ def _names_to_try(backup: str, names: Sequence[str], provenance: Provenance) -> 
     """
     if not (provenance.has_key or provenance.noted):
         return names[-1:]
-    first = [name for name in names[:-TRIED] if name == f"{backup}{SUFFIX}"]
-    return *reversed(names[-TRIED:]), *first
+    first = [name for name in names[:-MANIFESTS_TRIED] if name == f"{backup}{SUFFIX}"]
+    return *reversed(names[-MANIFESTS_TRIED:]), *first
 
 
-def note(store: BackupStore, manifest: Manifest) -> None:
+def store_manifest(store: BackupStore, manifest: Manifest) -> None:
     """Store a new manifest next to its backup. Then delete the older ones, if the store allows it."""
     older_files = manifest_files(store.sizes(), manifest.name)
     number = _number(older_files[-1]) + 1 if older_files else 1

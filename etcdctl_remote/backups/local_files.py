@@ -39,9 +39,9 @@ def writing(path: Path) -> Iterator[BufferedRandom]:
         with durable.atomic(path, rename=_give_free_name) as file:
             yield file
     except FileExistsError as error:
-        raise taken(str(path.parent), path.name) from error
+        raise name_taken_error(str(path.parent), path.name) from error
     except OSError as error:
-        raise failed(path, error) from error
+        raise write_error(path, error) from error
 
 
 @contextmanager
@@ -63,7 +63,7 @@ def piece_writer(
         try:
             file.write(piece)
         except OSError as error:
-            raise failed(path, error) from error
+            raise write_error(path, error) from error
         if check:
             check(piece)
         sent(len(piece))
@@ -71,7 +71,7 @@ def piece_writer(
     return take
 
 
-def failed(path: Path, error: OSError) -> Failed:
+def write_error(path: Path, error: OSError) -> Failed:
     """Say why a file could not be written."""
     fix = f"check that {path.parent} exists and that you can write to it"
     if error.errno in (errno.ENOSPC, errno.EDQUOT):
@@ -79,7 +79,7 @@ def failed(path: Path, error: OSError) -> Failed:
     return Failed(f"{path} cannot be written: {error.strerror or error}; the file was not created", fix)
 
 
-def taken(where: str, name: str) -> Refused:
+def name_taken_error(where: str, name: str) -> Refused:
     """Say that a different file already has this name."""
     return Refused(f"{where}: a different file named {name} already exists; it was not overwritten")
 

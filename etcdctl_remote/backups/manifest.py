@@ -25,8 +25,8 @@ from ..desired.inventory.words import NAME
 from ..errors import Failed
 from ..values.untrusted import RELEASE, SHA256, line, number
 from .agreement import Agreement
-from .fields import (
-    SAID,
+from .manifest_fields import (
+    MESSAGE_LENGTH,
     Count,
     Hex,
     Message,
@@ -34,10 +34,10 @@ from .fields import (
     Seconds,
     Sha256,
     Time,
+    format_time,
     having,
     matching,
     with_keys,
-    written,
 )
 
 PLAIN = 1
@@ -51,7 +51,7 @@ SUFFIX = ".json"
 PKI = ".pki.age"
 """The suffix of the encrypted certificates that go with a backup."""
 STAMP = "%Y%m%dT%H%M%SZ"
-APART = timedelta(minutes=5)
+CLOCK_TOLERANCE = timedelta(minutes=5)
 """By how much the clocks of two computers that take backups may differ."""
 DRILLS = 100
 """How many drills a manifest keeps: the most recent ones."""
@@ -182,7 +182,7 @@ class Manifest:
 
     def ahead(self, now: datetime) -> str:
         """Say that the backup is dated in the future, so that its age is unknown; empty if it is not."""
-        if self.taken_at - now <= APART:
+        if self.taken_at - now <= CLOCK_TOLERANCE:
             return ""
         return (
             f"it is dated {self.taken_at.astimezone(UTC):%Y-%m-%d %H:%M} UTC, but the time on this computer is "
@@ -262,9 +262,9 @@ def _document(manifest: Manifest) -> dict[str, Any]:
     drills = [
         {
             **asdict(drill),
-            "at": written(drill.at),
+            "at": format_time(drill.at),
             "seconds": float(drill.seconds),
-            "said": line(drill.said, SAID),
+            "said": line(drill.said, MESSAGE_LENGTH),
         }
         for drill in manifest.drills
     ]
@@ -272,7 +272,7 @@ def _document(manifest: Manifest) -> dict[str, Any]:
         **asdict(manifest),
         "cluster_id": f"{manifest.cluster_id:x}",
         "member_id": f"{manifest.member_id:x}",
-        "taken_at": written(manifest.taken_at),
+        "taken_at": format_time(manifest.taken_at),
         "content": content,
         "drills": drills,
         "seconds": float(manifest.seconds),

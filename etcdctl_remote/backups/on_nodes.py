@@ -37,9 +37,9 @@ class OnNode:
     next: datetime | None = None
     result: str = "success"
     """How the last run ended, in systemd's word."""
-    said: str = ""
+    last_line: str = ""
     """The last line of the last run."""
-    said_at: datetime | None = None
+    last_line_at: datetime | None = None
     backups: tuple[Manifest, ...] = ()
     """Oldest first."""
     passed: tuple[str, ...] = ()
@@ -58,7 +58,7 @@ class OnNode:
         return self.result not in ("", "success")
 
 
-def look(cluster: ClusterSpec, host: Host) -> OnNode:
+def read_node_schedule(cluster: ClusterSpec, host: Host) -> OnNode:
     """Ask one node; Failed if its answer is incomplete."""
     values = (TIMER, SERVICE, cluster.paths.backup_script, schedule.folder(cluster))
     command = Command(scripts.load("backups/list"), values, about="list its backups", writes=False)
@@ -80,8 +80,8 @@ def parse(cluster: ClusterSpec, node: str, text: str, now: datetime) -> OnNode:
         waits=answer["timer"] == ["active", "enabled"],
         next=_time(_first(answer["next"])),
         result=line(_first(answer["result"]), 40),
-        said=last_line,
-        said_at=last_line_at,
+        last_line=last_line,
+        last_line_at=last_line_at,
         backups=manifests,
         passed=skipped,
         current=installed is None or _script_lines(cluster, installed, node) == answer["schedule"],

@@ -15,7 +15,7 @@ from .store import BackupStore
 Ask = Callable[[str], Secret]
 
 
-def opened(cluster: ClusterSpec, ask: Ask | None = None) -> tuple[BackupStore, ...]:
+def open_backup_stores(cluster: ClusterSpec, ask: Ask | None = None) -> tuple[BackupStore, ...]:
     """Return the stores of an inventory; UsageError lists everything that one of them lacks: credentials, a library.
 
     Nothing is contacted yet. `ask` is asked for the passphrase of an SSH key.
@@ -24,12 +24,12 @@ def opened(cluster: ClusterSpec, ask: Ask | None = None) -> tuple[BackupStore, .
     mistakes: list[UsageError] = []
     for text in cluster.backup.to:
         with collecting(mistakes):
-            stores.append(store_of(text, cluster.source, ask))
+            stores.append(open_backup_store(text, cluster.source, ask))
     refuse_mistakes(mistakes)
     return tuple(stores)
 
 
-def store_of(text: str, inventory: Path, ask: Ask | None = None) -> BackupStore:
+def open_backup_store(text: str, inventory: Path, ask: Ask | None = None) -> BackupStore:
     """Open one location: an address, or a folder. A relative folder is relative to the inventory."""
     if not places.is_address(text):
         return folder_of(text, inventory)
@@ -46,10 +46,10 @@ def store_of(text: str, inventory: Path, ask: Ask | None = None) -> BackupStore:
     return Bucket(text, place)
 
 
-def file_of(text: str, inventory: Path, ask: Ask | None = None) -> tuple[BackupStore, str]:
+def open_backup_file(text: str, inventory: Path, ask: Ask | None = None) -> tuple[BackupStore, str]:
     """Open the store of one backup, given by its path or address, and return the store and the backup's name."""
     path, mark, options = text.partition("?") if places.is_address(text) else (text, "", "")
     folder, slash, name = path.rpartition("/")
     if not name:
         raise UsageError(f"{text} has no file name", "`backup.list` shows the available backups")
-    return store_of(f"{folder or slash or '.'}{mark}{options}", inventory, ask), name
+    return open_backup_store(f"{folder or slash or '.'}{mark}{options}", inventory, ask), name

@@ -19,7 +19,7 @@ from typing import IO, NamedTuple, TypeVar
 from ..errors import Damaged, Refused, unchanged
 from ..values.quantities import size
 from ..values.untrusted import line
-from .raw import has_magic
+from .raw_database import has_magic
 from .spool import refuse_full
 from .store import Sent
 

@@ -10,7 +10,7 @@ import tempfile
 from collections.abc import Callable
 from pathlib import Path
 
-from ..desired.host.hostspec import programs
+from ..desired.host.build_host_spec import programs
 from ..desired.inventory.model import ReleaseSpec, Version
 from ..errors import Failed
 from ..releases.acquire import acquire, cached
@@ -19,7 +19,7 @@ ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64"}
 """etcd's name for each architecture, by Linux's name."""
 
 
-def local(
+def unpack_local_programs(
     release: ReleaseSpec, version: Version, cache: Path, download: Callable[[str], None] | None = None
 ) -> Path | None:
     """Return the folder with the binaries of a version; None if they are not available for this platform.

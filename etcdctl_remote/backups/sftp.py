@@ -27,14 +27,14 @@ from ..remote.sftp import RemoteFile, Sftp
 from ..remote.ssh_config import route
 from ..remote.wire import Timeouts
 from ..values.secret import Secret
-from .local_files import PIECE, explain_errors, is_abandoned, piece_writer, taken, writing
-from .store import Check, Sent, listed
+from .local_files import PIECE, explain_errors, is_abandoned, name_taken_error, piece_writer, writing
+from .store import Check, Sent, visible_files
 
 T = TypeVar("T")
 
 PAUSES = (0.5, 2.0, 5.0, 15.0)
 """Seconds before each retry after a lost connection. The sequence restarts whenever the transfer has advanced."""
-AGAIN = 32 << 20
+RESENT_BYTES = 32 << 20
 """Bytes that are sent again after a lost connection: more than can be in flight at a time."""
 HASHING = 600.0
 """Seconds that a server may take to hash a file. After that, the file is read back instead."""
@@ -66,7 +66,7 @@ class SftpFolder:
         """List the files; where there is no folder yet, there are none."""
         with self._reporting("its files cannot be listed"):
             files = self._run_with_retries(self._files)
-            return listed({name: file.size for name, file in files.items()})
+            return visible_files({name: file.size for name, file in files.items()})
 
     def put(self, name: str, source: Path, sent: Sent) -> None:
         """Store a file; see `BackupStore.put`. After a lost connection it resumes near where it stopped."""
@@ -95,7 +95,7 @@ class SftpFolder:
         partial_path = posixpath.join(self.folder, f".{name}{PART}")
         if server.size(path) is not None:
             if self._hash_file(server, path) != upload.sum():
-                raise taken(self.url, name)
+                raise name_taken_error(self.url, name)
             return
         if not upload.begun:
             self._make(server)
@@ -189,7 +189,7 @@ class SftpUpload:
 
     def begin(self, partial_size: int) -> int:
         """Start, or resume a little before the end of the partial file: its last pieces may have come in any order."""
-        position = max(0, partial_size - AGAIN) if self.begun else 0
+        position = max(0, partial_size - RESENT_BYTES) if self.begun else 0
         self.begun = True
         return self.file.seek(position)
 

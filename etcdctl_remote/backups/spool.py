@@ -63,5 +63,5 @@ def refuse_full(folder: Path, need: int) -> None:
 
 def write(path: Path, content: bytes) -> Path:
     """Write a small file for its owner only."""
-    disk.file(path, content)
+    disk.write_new_file(path, content)
     return path

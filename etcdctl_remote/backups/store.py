@@ -17,7 +17,7 @@ Check = Callable[[bytes], None]
 _NAME = re.compile(r"[^./\x00-\x1f\x7f][^/\x00-\x1f\x7f]{0,254}")
 
 
-def listed(sizes: Mapping[str, int]) -> dict[str, int]:
+def visible_files(sizes: Mapping[str, int]) -> dict[str, int]:
     """Return what a store may list, in order: plain names, of files that are not hidden. No name is a path."""
     return {name: sizes[name] for name in sorted(sizes) if _NAME.fullmatch(name)}
 

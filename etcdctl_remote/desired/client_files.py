@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from ..values.secret import Login, Secret
 from . import client_config
 from .client_config import TlsFiles
-from .host.hostspec import generation
+from .host.build_host_spec import generation
 from .host.spec import FileSpec
 from .inventory.model import ClientSpec, ClusterSpec
 from .monitoring import files as monitoring

@@ -18,7 +18,7 @@ from ..errors import CLOSED, Problem
 from ..remote.host import Host, Tunnel
 from ..values.secret import Login
 from .denial import DENIAL
-from .responses import DIAL_SECONDS, LIMIT, Incoming, begun, body_of
+from .responses import DIAL_SECONDS, LIMIT, Incoming, begin_response, body_of
 from .stream import stream_over
 
 ERRORS = (OSError, EOFError, http.client.HTTPException, ValueError, RecursionError, zlib.error, Problem)
@@ -102,7 +102,7 @@ class Gateway:
         The first request is sent at once, because a stopping member waits five seconds for connections that
         never sent one (`Server.Shutdown` of Go's net/http).
         """
-        with opening(host.dial(address, port, DIAL_SECONDS)) as tunnel:
+        with close_on_failure(host.dial(address, port, DIAL_SECONDS)) as tunnel:
             gateway = cls(tunnel, context(), address, wait)
             gateway.ask(STATUS, {})
             return gateway
@@ -114,7 +114,7 @@ class Gateway:
         data = json.dumps(body).encode()
         head = f"POST {path} HTTP/1.1\r\nHost: etcd\r\nContent-Length: {len(data)}\r\n\r\n"
         self._stream.send(head.encode() + data)
-        response = begun(Incoming(self._stream))
+        response = begin_response(Incoming(self._stream))
         text = response.read(LIMIT)
         if len(text) == LIMIT:
             raise ConnectionError(f"its response is larger than {LIMIT >> 20} MiB")
@@ -142,7 +142,7 @@ class Gateway:
 
 
 @contextmanager
-def opening(tunnel: Tunnel) -> Iterator[Tunnel]:
+def close_on_failure(tunnel: Tunnel) -> Iterator[Tunnel]:
     """Close the tunnel if the block fails."""
     try:
         yield tunnel

@@ -39,14 +39,14 @@ class Incoming(io.RawIOBase):
 
 def body_of(stream: AnyStream) -> str:
     """Read the body of an HTTP response; ConnectionError if the other side closed instead."""
-    response = begun(Incoming(stream))
+    response = begin_response(Incoming(stream))
     body = response.read(LIMIT)
     if response.getheader("Content-Encoding") == "gzip":
         body = zlib.decompressobj(16 + zlib.MAX_WBITS).decompress(body, LIMIT)
     return body.decode("utf-8", "replace")
 
 
-def begun(incoming: Incoming) -> http.client.HTTPResponse:
+def begin_response(incoming: Incoming) -> http.client.HTTPResponse:
     """Read the head of a response; read the body from the returned object."""
     response = http.client.HTTPResponse(incoming)  # type: ignore[arg-type]
     response.begin()

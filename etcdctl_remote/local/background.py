@@ -19,7 +19,7 @@ def start_thread(name: str, work: Callable[P, object], /, *args: P.args, **optio
     return thread
 
 
-def started(work: Callable[P, T], *args: P.args, **options: P.kwargs) -> Future[T]:
+def start_in_background(work: Callable[P, T], *args: P.args, **options: P.kwargs) -> Future[T]:
     """Start a function that waits for the network, to take its result or its error later."""
     future: Future[T] = Future()
 

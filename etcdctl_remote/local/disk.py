@@ -22,17 +22,17 @@ _WRITERS = 4
 """Files written in parallel: nearly all of the time is spent waiting for the disk."""
 
 
-def directory(path: Path) -> None:
+def make_directory(path: Path) -> None:
     """Create a directory and its parents with mode 0700, unless it exists."""
     if path.is_dir():
         return
-    directory(path.parent)
+    make_directory(path.parent)
     path.mkdir(mode=0o700, exist_ok=True)
     path.chmod(0o700)
     durable.sync_folder(path.parent)
 
 
-def tree(path: Path, files: Mapping[str, bytes]) -> None:
+def write_tree(path: Path, files: Mapping[str, bytes]) -> None:
     """Create the directory `path` with all of `files` (relative names), durably, in one rename."""
     partial = path.with_name(f"{PARTIAL}{path.name}")
     shutil.rmtree(partial, ignore_errors=True)
@@ -40,14 +40,14 @@ def tree(path: Path, files: Mapping[str, bytes]) -> None:
     for folder in folders:
         folder.mkdir(mode=0o700)
         folder.chmod(0o700)
-    in_parallel(lambda name: file(partial / name, files[name]), files, _WRITERS)
+    in_parallel(lambda name: write_new_file(partial / name, files[name]), files, _WRITERS)
     for folder in reversed(folders):
         durable.sync_folder(folder)
     partial.rename(path)
     durable.sync_folder(path.parent)
 
 
-def file(path: Path, content: bytes) -> None:
+def write_new_file(path: Path, content: bytes) -> None:
     """Write a new file of mode 0600 and sync it."""
     with durable.new_file(path) as new:
         new.write(content)

@@ -9,7 +9,7 @@ from importlib.metadata import PackageNotFoundError, requires
 from importlib.util import find_spec
 
 
-def adding(extra: str) -> str:
+def extra_install_command(extra: str) -> str:
     """Return the command that installs an extra's packages into the running environment."""
     try:
         requirements = requires("etcdctl-remote") or []

@@ -8,7 +8,7 @@ from contextlib import suppress
 from fnmatch import fnmatchcase
 from pathlib import Path
 
-from . import durable, safe_write
+from . import durable, shared_files
 
 FILE = ".gitignore"
 EVERYTHING = ("*",)
@@ -21,7 +21,7 @@ def ignore(folder: Path, ours: Sequence[str] = EVERYTHING) -> None:
 
     A folder that cannot take the file must not stop a backup or a repair.
     """
-    with suppress(OSError), safe_write.opened(folder.absolute()) as descriptor:
+    with suppress(OSError), shared_files.open_folder(folder.absolute()) as descriptor:
         names = os.listdir(descriptor)  # noqa: PTH208 (by descriptor)
         if FILE in names:
             if os.lstat(FILE, dir_fd=descriptor).st_size:

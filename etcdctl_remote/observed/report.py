@@ -8,10 +8,10 @@ from typing import TYPE_CHECKING, Literal
 
 from ..desired.inventory.model import ClusterSpec
 from ..values.codes import Coded
-from .diagnosis.advice import advise, version_key
 from .diagnosis.faults import Fault, diagnose, listed
 from .diagnosis.first_identity import keeps_first_identity
 from .diagnosis.split import describe_split
+from .diagnosis.status_advice import advise, version_key
 from .health import StatusRow
 from .member.member_state import CORRUPT
 from .rows import raised, rows

@@ -11,7 +11,7 @@ from .diagnosis.first_identity import keeps_first_identity
 from .diagnosis.remedies import runner_on
 from .health import Role, StatusRow
 from .member.auth import denial
-from .member.matching import at, member_of, peer_url
+from .member.matching import member_at_url, member_of, peer_url
 from .member.member_state import Member
 from .state import ClusterState, HostState
 
@@ -25,7 +25,9 @@ def rows(
     shown = {row.id for row in node_rows}
     if not state.members:  # without a quorum, a node whose host tells no id is known by its address
         shown |= {
-            member.id for node in cluster.nodes if (member := at(state.last_members, peer_url(cluster, node)))
+            member.id
+            for node in cluster.nodes
+            if (member := member_at_url(state.last_members, peer_url(cluster, node)))
         }
     return (
         *node_rows,

@@ -11,10 +11,10 @@ from ..errors import unchanged
 from ..observed.state import ClusterState
 from ..plan.confirmed import ConfirmedPlan
 from ..plan.permit import refuse_closed_gates
-from ..plan.starts import unsafe_start
 from ..plan.step import Plan, Stage, Step
+from ..plan.unsafe_starts import unsafe_start
 from .rollout.canary import with_canary
-from .rollout.checks.replaced_data import refuse_unlinked_log
+from .rollout.checks.left_behind import refuse_unlinked_log
 from .rollout.trials.peer_links import refuse_unreachable_peers
 from .session.consent import Consent
 from .session.session import Session
@@ -82,19 +82,19 @@ class Sequel:
         self.asked = True
         return self._extend(self.after(own_plan))
 
-    def confirmed(self, session: Session, own_plan: Plan) -> Session:
+    def confirm(self, session: Session, own_plan: Plan) -> Session:
         """Return a session for the addition's steps. If the task had nothing to ask about, ask now. Not for a dry run."""
         if not self.asked:
             self.consent.given(own_plan)
-        return confirmed(session, self.part(own_plan))
+        return confirmed_session(session, self.part(own_plan))
 
 
-def confirmed(session: Session, part: Plan) -> Session:
+def confirmed_session(session: Session, part: Plan) -> Session:
     """Return a session without the canary, for a `part` of a confirmed plan that disturbs no member."""
     return replace(session, guards=replace(session.guards, begin=lambda: None, confirmed=ConfirmedPlan(part)))
 
 
-def announced(session: Session, *kinds: type[Step]) -> Session:
+def allow_announced(session: Session, *kinds: type[Step]) -> Session:
     """Also allow these kinds of steps. A note in the plan must announce them: they depend on how its steps turn out."""
     agreed = session.guards.confirmed
     if agreed:
@@ -114,4 +114,4 @@ def before_each_stage(session: Session, prepare: Callable[[Stage], None]) -> Ses
 
 def take_back(session: Session, undo: Plan) -> None:
     """Undo a confirmed step that has failed, within the accepted risks. That needs no further confirmation."""
-    announced(session, *map(type, undo.steps)).execute(undo)
+    allow_announced(session, *map(type, undo.steps)).execute(undo)

@@ -127,15 +127,15 @@ def _content(tar: tarfile.TarFile, entry: tarfile.TarInfo, name: str) -> bytes |
 def write(archive: StoreArchive, root: Path) -> None:
     """Write a store to `root`, durably. `root` must not be in use: anything there is removed."""
     shutil.rmtree(root, ignore_errors=True)
-    disk.directory(root)
+    disk.make_directory(root)
     if gitignore.FILE not in archive.tree:
         gitignore.ignore(root)
     for name, content in archive.tree.items():
         path = root / name
-        disk.directory(path.parent)
+        disk.make_directory(path.parent)
         if isinstance(content, str):
             path.symlink_to(content)
         else:
-            disk.file(path, content)
+            disk.write_new_file(path, content)
     for folder in (*(path for path in root.rglob("*") if path.is_dir() and not path.is_symlink()), root):
         durable.sync_folder(folder)

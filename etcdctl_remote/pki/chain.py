@@ -44,7 +44,7 @@ WEAK = ("md2", "md4", "md5", "sha1")
 """Hashes under which a signature proves nothing; Go refuses them too."""
 
 
-def weak(certificate: x509.Certificate) -> str:
+def weak_hash(certificate: x509.Certificate) -> str:
     """Return the name of the hash in a certificate's signature if that hash is too weak; else empty."""
     digest = certificate.signature_hash_algorithm
     return digest.name if digest is not None and digest.name in WEAK else ""
@@ -57,7 +57,7 @@ def is_root(certificate: x509.Certificate) -> bool:
     A root's own signature proves nothing, so a root with a weak hash, which cannot be verified, counts too.
     """
     self_issued = certificate.subject == certificate.issuer
-    return self_issued and (bool(weak(certificate)) or signed(certificate, certificate))
+    return self_issued and (bool(weak_hash(certificate)) or signed(certificate, certificate))
 
 
 def roots(certificates: Iterable[x509.Certificate]) -> tuple[x509.Certificate, ...]:

@@ -167,7 +167,7 @@ def _sequence_content(der: bytes) -> bytes | None:
     return der[2 + (der[1] & 0x7F) :]
 
 
-def imported(
+def import_list(
     content: bytes,
     source: str,
     signers: Mapping[Port, Authority],

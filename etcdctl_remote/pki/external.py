@@ -20,7 +20,7 @@ from ..local.disk import exclusive, writing
 from ..values.secret import Secret
 from . import formats
 from .authority import Credential
-from .outgoing_csr import KeyedCsr, Request, accepted
+from .outgoing_csr import KeyedCsr, Request, accept_answer
 
 PENDING = "pending"
 """Where in the store the private keys of requests wait."""
@@ -39,7 +39,7 @@ def by_command(
         keyed_csr = KeyedCsr.make(request.profile)
         try:
             answer = formats.certificates(_run(spec, request, keyed_csr, home))
-            signed[request.label] = accepted(keyed_csr, request, answer, now)
+            signed[request.label] = accept_answer(keyed_csr, request, answer, now)
         except ValueError as error:
             errors[request.label] = str(error)
         except subprocess.TimeoutExpired as error:
@@ -149,13 +149,13 @@ class RequestFolder:
         """Read the answer to a request; None if there is none for this key. ValueError says what is wrong."""
         path = self.path / f"{request.label}.crt"
         answer = formats.read(path) if path.exists() else ()
-        return accepted(keyed_csr, request, answer, now) if any(map(keyed_csr.is_for, answer)) else None
+        return accept_answer(keyed_csr, request, answer, now) if any(map(keyed_csr.is_for, answer)) else None
 
     def _write(self, unanswered: Mapping[str, KeyedCsr]) -> None:
         """Save each key before its request: a request is useless without its key."""
         with writing("the requests", self.path, _DISK_HINT):
             for folder in (self.store / PENDING, self.path):
-                disk.directory(folder)
+                disk.make_directory(folder)
             gitignore.ignore(self.store)
             with exclusive(self.store / ".lock"):
                 for label, keyed_csr in unanswered.items():

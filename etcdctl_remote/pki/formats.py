@@ -15,7 +15,7 @@ from cryptography import x509
 from cryptography.exceptions import UnsupportedAlgorithm
 from cryptography.hazmat.primitives.serialization import pkcs7
 
-from ..desired.inventory.encoding import as_ascii, whole
+from ..desired.inventory.encoding import as_ascii, read_bounded
 
 _BLOCK = re.compile(
     rb"-----BEGIN (CERTIFICATE|X509 CERTIFICATE|PKCS7|CMS)-----(.+?)-----END \1-----", re.DOTALL
@@ -32,7 +32,7 @@ warnings.filterwarnings("ignore", "PKCS#7 certificates could not be parsed as DE
 def read(path: Path) -> tuple[x509.Certificate, ...]:
     """Read the certificates of a file; ValueError says why there are none."""
     try:
-        return certificates(whole(path))
+        return certificates(read_bounded(path))
     except OSError as error:
         raise ValueError(f"cannot be read: {error.strerror}") from error
 

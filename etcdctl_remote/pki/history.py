@@ -81,7 +81,7 @@ def parts(root: Path, generation: Generation) -> dict[str, str]:
 
 
 def _contents(paths: Iterable[Path]) -> list[bytes]:
-    with reading.explained():
+    with reading.explain_disk_errors():
         return [path.read_bytes() for path in paths if path.exists()]
 
 
@@ -89,7 +89,7 @@ def read(root: Path) -> StoreHistory:
     """Read a store's history; UsageError if it is damaged."""
     if not (root / FILE).exists():
         return StoreHistory()
-    with reading.explained(), reading.record(root / FILE) as fields:
+    with reading.explain_disk_errors(), reading.open_record(root / FILE) as fields:
         states = frozenset(Stamp(int(number), str(content)) for number, content in fields["states"])
         return StoreHistory(states, frozenset(map(str, fields["copies"])))
 

@@ -16,7 +16,7 @@ from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ec, rsa
 from cryptography.x509.oid import ExtendedKeyUsageOID
 
-from ..desired.inventory.encoding import as_ascii, whole
+from ..desired.inventory.encoding import as_ascii, read_bounded
 from ..errors import UsageError
 from ..values.secret import Secret
 from . import chain, formats
@@ -48,7 +48,7 @@ class Use:
     passphrase: Ask
 
 
-def pair(text: str, flag: str) -> tuple[Path, Path]:
+def parse_pair(text: str, flag: str) -> tuple[Path, Path]:
     """Split `CERT,KEY`."""
     parts = [part.strip() for part in text.split(",")]
     if len(parts) != 2 or not all(parts):
@@ -58,7 +58,7 @@ def pair(text: str, flag: str) -> tuple[Path, Path]:
     return Path(parts[0]).expanduser(), Path(parts[1]).expanduser()
 
 
-def candidate(certificate: Path, key_file: Path, use: Use) -> Candidate:
+def read_candidate(certificate: Path, key_file: Path, use: Use) -> Candidate:
     """Read a CA and its key, and check that they are usable."""
     result = Candidate()
     certificates = _certificates(certificate, result)
@@ -91,7 +91,7 @@ def _certificates(path: Path, result: Candidate) -> tuple[x509.Certificate, ...]
 
 def _read_key(path: Path, passphrase: Ask, result: Candidate) -> PrivateKey | None:
     try:
-        content = Secret(as_ascii(whole(path)))
+        content = Secret(as_ascii(read_bounded(path)))
         key = _load_key(content, path, passphrase)
     except OSError as error:
         result.wrong.append(f"{path} cannot be read: {error.strerror}")
@@ -154,8 +154,8 @@ def _ca_errors(ca: x509.Certificate, depth: int, now: datetime) -> Iterator[str]
     kind = key_type(ca)
     if kind not in ("ecdsa-p256", "ecdsa-p384") and not _long_rsa(ca):
         yield f"has a key of type {kind}; {ACCEPTED}"
-    if not chain.is_root(ca) and chain.weak(ca):
-        yield f"is signed with {chain.weak(ca)}, which is too weak to be accepted"
+    if not chain.is_root(ca) and chain.weak_hash(ca):
+        yield f"is signed with {chain.weak_hash(ca)}, which is too weak to be accepted"
 
 
 def _long_rsa(ca: x509.Certificate) -> bool:

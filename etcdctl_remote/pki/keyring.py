@@ -18,7 +18,7 @@ import pyrage
 from cryptography.exceptions import UnsupportedAlgorithm
 from cryptography.hazmat.primitives import serialization as keys
 
-from ..desired.inventory.encoding import whole
+from ..desired.inventory.encoding import read_bounded
 from ..desired.inventory.model import CaKeySpec
 from ..errors import UsageError
 from ..values.secret import Secret
@@ -277,7 +277,7 @@ def _recipient_hint(text: str) -> str:
 def identities(path: Path, ask: Ask | None = None) -> list[object]:
     """Read a file as `age-keygen` writes it, or an SSH private key. Its passphrase is asked for, if it has one."""
     try:
-        content = whole(path)
+        content = read_bounded(path)
     except OSError as error:
         raise UsageError(f"the identity {path} cannot be read: {error.strerror}") from error
     lines = content.decode("utf-8", "replace").splitlines()

@@ -95,7 +95,7 @@ class KeyedCsr:
         return load_key(self.key).public_key() == certificate.public_key()
 
 
-def accepted(
+def accept_answer(
     keyed_csr: KeyedCsr, request: Request, answer: Sequence[x509.Certificate], now: datetime
 ) -> Credential:
     """Check the CA's answer and return it as a credential; ValueError lists every problem.
@@ -150,6 +150,6 @@ def _chain_errors(path: Sequence[x509.Certificate], trusted: Authority, now: dat
         if certificate.not_valid_before_utc > now + BACKDATE or certificate.not_valid_after_utc <= now:
             yield f"was signed by {plain_name(certificate.subject)!r}, which is not valid now"
     for certificate in path:
-        if not chain.is_root(certificate) and chain.weak(certificate):
+        if not chain.is_root(certificate) and chain.weak_hash(certificate):
             name = plain_name(certificate.subject)
-            yield f"{name!r} is signed with {chain.weak(certificate)}, which is too weak to be accepted"
+            yield f"{name!r} is signed with {chain.weak_hash(certificate)}, which is too weak to be accepted"

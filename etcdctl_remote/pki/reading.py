@@ -48,7 +48,7 @@ def load(root: Path, opener: Opener) -> Generation | None:
 
     Encrypted keys stay encrypted; `opener` decrypts them when something has to be signed.
     """
-    with explained():
+    with explain_disk_errors():
         directory = current(root)
         sets = numbered(root / "ca")
         if directory is None and not sets:
@@ -57,11 +57,11 @@ def load(root: Path, opener: Opener) -> Generation | None:
             generation = from_cas(authorities(root / "ca" / _require_single(sets, root / "ca"), opener))
         else:
             generation = _read_generation(root, directory, opener)
-        return replace(generation, seen=seen(root))
+        return replace(generation, seen=change_marker(root))
 
 
 @contextmanager
-def explained() -> Iterator[None]:
+def explain_disk_errors() -> Iterator[None]:
     """Turn an error of the disk into a UsageError that names the file."""
     try:
         yield
@@ -82,16 +82,18 @@ def former(root: Path, opener: Opener) -> tuple[str, Generation] | None:
         if int(name) < int(directory.name):
             earlier = _read_generation(root, root / "generations" / name, opener)
             if _content(earlier) != _content(present):
-                return name, replace(earlier, seen=seen(root))
+                return name, replace(earlier, seen=change_marker(root))
     return None
 
 
-def with_leaves(root: Path, opener: Opener) -> list[tuple[str, Generation]]:
+def generations_with_leaves(root: Path, opener: Opener) -> list[tuple[str, Generation]]:
     """List the generations on disk that have certificates of nodes, by name, newest first."""
     names = reversed(numbered(root / "generations"))
     generations = ((name, _read_generation(root, root / "generations" / name, opener)) for name in names)
     return [
-        (name, replace(generation, seen=seen(root))) for name, generation in generations if generation.leaves
+        (name, replace(generation, seen=change_marker(root)))
+        for name, generation in generations
+        if generation.leaves
     ]
 
 
@@ -117,7 +119,7 @@ def _content(generation: Generation) -> tuple[object, ...]:
     return generation.token, generation.ca_bundle, generation.peer_ca_bundle, generation.credentials
 
 
-def seen(root: Path) -> tuple[str, ...]:
+def change_marker(root: Path) -> tuple[str, ...]:
     """Return what a concurrent change would alter: the CA sets and the current generation."""
     directory = current(root)
     return (*numbered(root / "ca"), directory.name if directory else "-")
@@ -160,7 +162,7 @@ def _require_single(names: tuple[str, ...], place: Path) -> str:
 
 
 def _read_generation(root: Path, directory: Path, opener: Opener) -> Generation:
-    with record(directory / META) as meta:
+    with open_record(directory / META) as meta:
         token = str(meta["token"])
         signs = str(meta["signs"])
         rotation = meta.get("rotation")
@@ -193,10 +195,10 @@ def _read_generation(root: Path, directory: Path, opener: Opener) -> Generation:
 
 
 @contextmanager
-def record(path: Path) -> Iterator[Mapping[str, Any]]:
+def open_record(path: Path) -> Iterator[Mapping[str, Any]]:
     """Open a JSON file of the store; UsageError if its format is unknown, or a field that is read is wrong."""
     try:
-        fields = json.loads(required(path))
+        fields = json.loads(read_required(path))
         if fields["format"] != FORMAT:
             raise UsageError(
                 f"{path} has format {fields['format']}, but this version reads format {FORMAT}",
@@ -235,7 +237,7 @@ def _read_formed(path: Path) -> Formed | None:
 
 
 def _read_bundle(path: Path, signer: Authority) -> bytes:
-    bundle = required(path)
+    bundle = read_required(path)
     if missing := [root for root in chain.roots(signer.chain) if chain.pem([root]).strip() not in bundle]:
         raise UsageError(f"{path} lacks the signing CA {plain_name(missing[0].subject)}", RESTORE)
     return bundle
@@ -253,7 +255,7 @@ def authorities(directory: Path, opener: Opener) -> Authorities:
 def authority(path: Path, opener: Opener) -> Authority:
     """Read one CA. An unencrypted key is checked against the certificate now, an encrypted one on decryption."""
     key, key_file = _ca_key(path, opener)
-    ca = Authority(required(path), key, str(key_file), path.with_suffix(f".{OUTSIDE}").exists())
+    ca = Authority(read_required(path), key, str(key_file), path.with_suffix(f".{OUTSIDE}").exists())
     try:
         may_sign = is_ca(ca.parsed)
         matches = not isinstance(key, Secret) or key_matches(ca.parsed, key)
@@ -314,7 +316,7 @@ def _read_pair(path: Path) -> tuple[Credential, Leaf] | None:
         ) from error
 
 
-def required(path: Path) -> bytes:
+def read_required(path: Path) -> bytes:
     """Read a file that every complete store has."""
     content = _read(path)
     if content is None:

@@ -21,7 +21,7 @@ _NEW = Reason(Trigger.NEW, "new")
 _ASKED = Reason(Trigger.ASKED, "requested")
 
 
-def begin(cluster: ClusterSpec, now: datetime) -> Generation:
+def first_generation(cluster: ClusterSpec, now: datetime) -> Generation:
     """Start from nothing: the CAs and a token, and no leaf yet."""
     authorities = new_authorities(cluster, now)
     return replace(
@@ -42,7 +42,7 @@ def new_authorities(cluster: ClusterSpec, now: datetime) -> Authorities:
     return Authorities(client, Authority.create(f"{cluster.name} etcd peer CA", pki.key, pki.ca_days, now))
 
 
-def renewed(
+def renew_leaves(
     generation: Generation, cluster: ClusterSpec, now: datetime, due: Due = EXPIRED, *, moving: bool = False
 ) -> Generation:
     """Issue what `cluster` needs and `generation` lacks; leaves that are fine stay as they are.
@@ -95,7 +95,7 @@ def renewed(
     )
 
 
-def completed(generation: Generation, signed: Mapping[Slot, Credential]) -> Generation:
+def with_signed_leaves(generation: Generation, signed: Mapping[Slot, Credential]) -> Generation:
     """Replace the placeholders with the real certificates."""
     leaves = {slot: read_leaf(credential.certificate_pem) for slot, credential in signed.items()}
     return replace(

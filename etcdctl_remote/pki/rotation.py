@@ -34,7 +34,7 @@ def title(state: State) -> str:
     return f"state {list(TITLES).index(state) + 1} of {len(TITLES)}, {TITLES[state]}"
 
 
-def waits(generation: Generation | None) -> tuple[str, ...]:
+def unfinished_ca_notes(generation: Generation | None) -> tuple[str, ...]:
     """Return a note about an unfinished replacement, if there is one."""
     if generation is None or generation.rotation is None:
         return ()
@@ -50,7 +50,7 @@ def of(generation: Generation) -> Rotation:
     return generation.rotation
 
 
-def reached(generation: Generation) -> str:
+def ca_state_title(generation: Generation) -> str:
     """Name the state that a replacement is in."""
     return title(of(generation).state)
 
@@ -89,7 +89,7 @@ def _with_new_secrets(generation: Generation) -> Generation:
     )
 
 
-def advanced(generation: Generation) -> Generation:
+def next_ca_state(generation: Generation) -> Generation:
     """Return the state after this one, none after the last; ValueError where no CA is being replaced.
 
     The leaves of the new CAs are issued by `renewal.renewed`, as those of any changed issuer.
@@ -108,7 +108,7 @@ def advanced(generation: Generation) -> Generation:
     return replace(later, issued=(*generation.issued, *lines))
 
 
-def at_once(generation: Generation, cluster: ClusterSpec, now: datetime) -> Generation:
+def replace_at_once(generation: Generation, cluster: ClusterSpec, now: datetime) -> Generation:
     """Replace expired CAs in one step: an expired CA cannot be trusted during a transition.
 
     CAs that an unfinished replacement has already created are reused.

@@ -42,7 +42,7 @@ from .generation import EXPIRED, Authorities, Due, Formed, Generation
 from .keyring import Keyring, Sealed, by_passphrase
 from .outgoing_csr import Request
 from .reasons import Reversal
-from .renewal import begin, completed, refuse_other_signer, renewed
+from .renewal import first_generation, refuse_other_signer, renew_leaves, with_signed_leaves
 
 _ELSEWHERE = b"The key of this CA is not on this computer: see pki.external in the inventory.\n"
 
@@ -90,13 +90,13 @@ class Store:
         """
         current = self.load()
         if current is None:
-            current = replace(begin(cluster, now), seen=reading.seen(self.root))
+            current = replace(first_generation(cluster, now), seen=reading.change_marker(self.root))
         if not replacing:
             refuse_other_signer(current, cluster)
-        prepared = renewed(current, cluster, now, due, moving=moving)
+        prepared = renew_leaves(current, cluster, now, due, moving=moving)
         return prepared.with_shared(*shared_secrets.needed(cluster, prepared.leaves))
 
-    def former(self) -> Generation:
+    def require_former(self) -> Generation:
         """Return the previous state, to be saved as the next one; Refused if this cluster has none."""
         current = self.load()
         earlier = reading.former(self.root, self.keys.open)
@@ -125,7 +125,7 @@ class Store:
         A restore changes the cluster's id, so the last state with leaves is taken if none has this one. Any state
         can run the data; the right one also has its CAs and its login for etcd's auth.
         """
-        newest_first = reading.with_leaves(self.root, self.keys.open)
+        newest_first = reading.generations_with_leaves(self.root, self.keys.open)
         if not newest_first:
             return current
         with_this_id = (
@@ -139,7 +139,7 @@ class Store:
         lists = current.revocations if former.ca_bundle == current.ca_bundle else former.revocations
         return replace(former, revocations=lists, issued=(Reversal(name),))
 
-    def signed(self, generation: Generation, cluster: ClusterSpec, now: datetime) -> Generation:
+    def sign_pending(self, generation: Generation, cluster: ClusterSpec, now: datetime) -> Generation:
         """Replace the placeholders with real certificates, signed by a decrypted key or by the external CA.
 
         Returns the same generation if it has no placeholders. Refused while requests wait in a folder.
@@ -154,11 +154,11 @@ class Store:
             slot: request.authority.issue(request.profile, now) for slot, request in for_own_ca.items()
         }
         if for_external_ca:
-            answers = self.requested(cluster, list(for_external_ca.values()), now)
+            answers = self.request_signatures(cluster, list(for_external_ca.values()), now)
             credentials |= {slot: answers[request.label] for slot, request in for_external_ca.items()}
-        return completed(generation, credentials) if credentials else generation
+        return with_signed_leaves(generation, credentials) if credentials else generation
 
-    def requested(
+    def request_signatures(
         self, cluster: ClusterSpec, requests: Sequence[Request], now: datetime
     ) -> Mapping[str, Credential]:
         """Have requests signed as `pki.external` says; return the certificates by label."""
@@ -200,8 +200,8 @@ class Store:
         content = {"cluster_id": f"{formed.cluster_id:x}", "seen": formed.seen.isoformat()}
         with self._writing(), exclusive(self.root / ".lock"):
             if not place.exists():
-                disk.directory(place.parent)
-                disk.tree(place, {reading.FORMED: json.dumps(content, indent=1).encode() + b"\n"})
+                disk.make_directory(place.parent)
+                disk.write_tree(place, {reading.FORMED: json.dumps(content, indent=1).encode() + b"\n"})
 
     def append(self, files: Mapping[str, bytes], folder: str = issued.FOLDER) -> str:
         """Add a numbered record to the register, durably; return its number. See `issued.entry_files`, `delivery.record`."""
@@ -224,7 +224,7 @@ class Store:
                 "run `certs.restore --from-hosts`",
             )
         with self._writing():
-            disk.directory(self.root)
+            disk.make_directory(self.root)
             gitignore.ignore(self.root)
         with self._writing(), exclusive(self.root / ".lock"):
             if not (self.root / backup_key.FILE).exists():
@@ -237,9 +237,9 @@ class Store:
 
     def _save(self, generation: Generation) -> None:
         files = _files(generation)
-        disk.directory(self.root)
+        disk.make_directory(self.root)
         with exclusive(self.root / ".lock"):
-            if reading.seen(self.root) != generation.seen:
+            if reading.change_marker(self.root) != generation.seen:
                 raise Refused(
                     f"{self.root} was changed by another run in the meantime",
                     "run the task again: it starts from the current certificates",
@@ -268,7 +268,7 @@ class Store:
             if (before := reading.private_key(place / name, self.root)) != content:
                 if before:
                     self._add(str((place / "former").relative_to(self.root)), {name: before.reveal})
-                disk.directory(place)
+                disk.make_directory(place)
                 disk.put(place / name, content.reveal)
 
     def _save_authorities(self, authorities: Authorities) -> str:
@@ -304,10 +304,10 @@ class Store:
 
     def _add(self, folder: str, files: dict[str, bytes]) -> str:
         """Write `files` as the next numbered directory; return its name."""
-        disk.directory(self.root / folder)
+        disk.make_directory(self.root / folder)
         last = max(map(int, reading.numbered(self.root / folder)), default=0)
         name = f"{last + 1:04d}"
-        disk.tree(self.root / folder / name, files)
+        disk.write_tree(self.root / folder / name, files)
         return name
 
     def _make_current(self, name: str) -> None:

@@ -8,8 +8,8 @@ from __future__ import annotations
 from collections.abc import Callable, Collection
 from dataclasses import replace
 
-from ..observed.diagnosis.obstacles import obstacles_to_stop
 from ..observed.diagnosis.other_clusters import several_clusters
+from ..observed.diagnosis.start_obstacles import obstacles_to_stop
 from ..observed.health import LAG
 from ..observed.host.unit_state import UnitState
 from ..observed.member.auth import denial, denials
@@ -172,7 +172,7 @@ def not_shown(state: ClusterState, node: str, client: str, peer: str) -> str:
     return _why_unlinked(state, node)
 
 
-def every(*gates: Gate) -> Gate:
+def all_gates(*gates: Gate) -> Gate:
     """All of these gates are open. The first closed gate gives the reason."""
 
     def combined(state: ClusterState) -> str | None:

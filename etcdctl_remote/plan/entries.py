@@ -77,7 +77,7 @@ def lines(path: Path) -> Iterator[str]:
         ) from error
 
 
-def saved(lines: Iterable[str]) -> tuple[tuple[str, ...], frozenset[str]]:
+def recorded_backups(lines: Iterable[str]) -> tuple[tuple[str, ...], frozenset[str]]:
     """Return the names of the backups taken from here, in order, and the checksums of all recorded manifests.
 
     An entry of `backup.verify` adds only a checksum: it does not show when that backup was taken.

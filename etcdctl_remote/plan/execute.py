@@ -23,9 +23,9 @@ from .events import Listener, Said, StageStarted, StepDone, StepFailed, StepStar
 from .key_uploads import refuse_recorded
 from .permit import Permit, disturbance, refuse_unpermitted, stops
 from .quorum_gate import Risk
-from .starts import starting, unsafe_start
 from .step import Gate, Plan, Stage, Step, Transient
 from .steps.leadership import MoveLeader
+from .unsafe_starts import starting, unsafe_start
 
 HOSTS_FRESH = 5.0
 """Seconds after the last host has answered in which a permit asks only the members again."""
@@ -39,13 +39,13 @@ SETTLE = 15.0
 TRANSIENT = 60.0
 """Seconds for which a gate is asked again if its reason goes away by itself, as on a busy or just booted host."""
 
-BEGUN = 5.0
+START_WITHIN = 5.0
 """Seconds after the observation within which a disturbing step must start on its host: a connection may stall."""
 
 ATTEMPTS = 3
 """Times a gate is asked at least: a busy host gets a second chance, however long its answer takes."""
 
-AGAIN = 3.0
+RETRY_PAUSE = 3.0
 """Seconds until a step that came too soon is tried again. etcd counts a link only after five."""
 
 PATIENCE = 4.0
@@ -213,13 +213,13 @@ class Executor:
             if state and isinstance(step, MoveLeader) and step.needless(state):
                 return None, state
             urgent = state and self.disturbs(step) and not _confirmed_outage(stage.gate, state)
-            fenced = due(host, state) if urgent else host
+            fenced = with_start_deadline(host, state) if urgent else host
             try:
                 return step.run(fenced, partial(self._report_transfer, step.host)), state
             except (Overdue, TooSoon) as error:
                 if next(attempts) >= ATTEMPTS:
                     raise
-                self.sleep(AGAIN if isinstance(error, TooSoon) else 0)
+                self.sleep(RETRY_PAUSE if isinstance(error, TooSoon) else 0)
                 state = self._check(stage)
 
     def _report_transfer(self, host: str, done: int, total: int, remark: str = "") -> None:
@@ -289,11 +289,11 @@ def _is_down(host: HostState, state: ClusterState) -> bool:
     return not host.unit.preparing
 
 
-def due(host: Host, state: ClusterState | None) -> Host:
+def with_start_deadline(host: Host, state: ClusterState | None) -> Host:
     """Return the host with a deadline: its first write must start soon after the observation `state`."""
     host_state = state.hosts.get(host.name) if state else None
     if state is None or host_state is None or host_state.up is None:
         return host
     asked_later = max(0.0, state.taken_at - host_state.read_at)
-    start_by = StartBy(host_state.up + asked_later + BEGUN, halting=bool(host_state.halting))
+    start_by = StartBy(host_state.up + asked_later + START_WITHIN, halting=bool(host_state.halting))
     return Fenced(host.name, host, start_by)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from ..desired.inventory.model import ClusterSpec
 from ..errors import Failed, Problem, TimedOut
-from ..observed.diagnosis.member import find_cause
+from ..observed.diagnosis.member_cause import find_cause
 from ..observed.state import ClusterState
 from .conditions import why_unhealthy
 

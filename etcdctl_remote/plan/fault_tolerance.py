@@ -12,7 +12,7 @@ from math import comb
 
 from ..observed.health import MemberView
 from ..observed.state import ClusterState, quorum
-from .quorum_gate import together
+from .quorum_gate import largest_linked_group
 from .quorum_view import quorum_view
 
 TRIALS = 10_000
@@ -23,8 +23,8 @@ TRIALS = 10_000
 class BrokenLink:
     """Two healthy members that have no link."""
 
-    one: str
-    other: str
+    first: str
+    second: str
 
 
 def broken_links(state: ClusterState) -> tuple[BrokenLink, ...]:
@@ -53,14 +53,16 @@ def tolerates(state: ClusterState) -> int | None:
     need = quorum(len(voters))
     for lost in range(1, spare + 1):
         survivors = combinations(live, len(live) - lost)
-        if comb(len(live), lost) > TRIALS or any(len(together(left)) < need for left in survivors):
+        if comb(len(live), lost) > TRIALS or any(
+            len(largest_linked_group(left)) < need for left in survivors
+        ):
             return lost - 1
     return spare
 
 
 def describe(state: ClusterState) -> str:
     """Say which members have no link, and what that costs; empty if all are linked."""
-    pairs = ", ".join(f"{link.one} and {link.other}" for link in broken_links(state))
+    pairs = ", ".join(f"{link.first} and {link.second}" for link in broken_links(state))
     if not pairs:
         return ""
     spare = tolerates(state)

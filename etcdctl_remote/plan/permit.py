@@ -88,17 +88,19 @@ def permit(*intents: Intent, accepted: Collection[Risk] = (), also: Gate | None 
     return Permit(intents, frozenset(accepted), also)
 
 
-def over(steps: Iterable[Step], *, accepted: Collection[Risk] = (), also: Gate | None = None) -> Permit:
+def permit_for_steps(
+    steps: Iterable[Step], *, accepted: Collection[Risk] = (), also: Gate | None = None
+) -> Permit:
     """Make the gate for what these steps disturb."""
     return permit(*filter(None, map(disturbance, steps)), accepted=accepted, also=also)
 
 
-def stopping(state: ClusterState) -> Permit:
+def permit_to_stop_all(state: ClusterState) -> Permit:
     """Make the gate for stopping etcd on all hosts. The caller must have it confirmed with the cluster's name."""
     return permit(*(Intent(Act.STOP, name) for name in state.hosts), accepted=(Risk.OUTAGE,))
 
 
-def planned(
+def planned_permit(
     *intents: Intent, state: ClusterState, repaired: Collection[str] = (), also: Gate | None = None
 ) -> Permit:
     """Make a gate that accepts the risks visible during planning; the plan shows them.
@@ -164,7 +166,7 @@ ROUTINE = tuple(risk for risk in Risk if not risk.severe)
 """The risks that `--yes` alone accepts."""
 
 
-def within(plan: Plan, agreed: Collection[Risk]) -> Plan:
+def limit_risks(plan: Plan, agreed: Collection[Risk]) -> Plan:
     """Return the plan with gates that accept only the risks that the operator agreed to."""
     stages = tuple(
         replace(stage, gate=replace(stage.gate, accepted=stage.gate.accepted & frozenset(agreed)))

@@ -124,7 +124,7 @@ def _judge_against_quorum(act: Act, affected: tuple[MemberView, ...], view: Quor
     others = tuple(voter for voter in view.voters if voter not in affected)
     remaining, voter_count = _voters_afterwards(act, affected, others, view)
     needed = quorum(voter_count)
-    available = len(together(remaining))
+    available = len(largest_linked_group(remaining))
     if available > needed or (available == needed and not _costs_a_vote(act, affected)):
         return Verdict()
     if available == needed:
@@ -232,7 +232,7 @@ def _reliable(members: Collection[MemberView]) -> tuple[MemberView, ...]:
     return tuple(member for member in members if member.counts_for_quorum)
 
 
-def together(members: Collection[MemberView]) -> tuple[MemberView, ...]:
+def largest_linked_group(members: Collection[MemberView]) -> tuple[MemberView, ...]:
     """Return the largest group that one member could lead: itself and the members it has links with."""
     groups = [
         tuple(member for member in members if member.name not in leader.cut and leader.name not in member.cut)

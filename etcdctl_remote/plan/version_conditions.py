@@ -48,7 +48,7 @@ def no_downgrade(state: ClusterState) -> str | None:
     return "; ".join(reasons) or None
 
 
-def going_back(state: ClusterState) -> str:
+def downgrade_target(state: ClusterState) -> str:
     """Return the target of the downgrade that any member reports; empty if there is none."""
     return max((endpoint.downgrade for endpoint in state.endpoints.values()), default="")
 

@@ -16,7 +16,7 @@ TTL = 30
 """Seconds after which the connections close, even if this run has died."""
 
 
-def look_again(
+def retry_with_bash(
     fleet: Fleet, hosts: Mapping[str, Host], trials: Sequence[Trial], stack: ExitStack
 ) -> list[Trial]:
     """Retry failed or forbidden connections with the node's own bash, which reports the reason."""
@@ -76,7 +76,7 @@ def judge(trial: Trial, result: str | None) -> Trial:
     return Trial(trial.conn, "refused", result)
 
 
-def connected(conn: Connection, result: str | None) -> Trial:
+def trial_from_bash(conn: Connection, result: str | None) -> Trial:
     """Use bash's result alone, for a connection that is not tested with TLS."""
     trial = judge(Trial(conn, "unknown", "the host has no bash that can open connections"), result)
     return replace(trial, outcome="connected", seen="") if trial.outcome == "tcp" else trial

@@ -22,10 +22,10 @@ from .facts import Facts
 from .host_checks import RECORDED, judge
 from .latency import latency
 from .names import names
-from .network import probe
 from .network_checks import CHECK as NETWORK
-from .network_checks import blocked, mistaken, reach
-from .release import obtainable, offered
+from .network_checks import blocked_findings, handshake_findings, network_findings
+from .network_probe import probe
+from .release import check_archives, check_offers
 from .storage import room_to_join
 from .unit import lint
 
@@ -73,21 +73,24 @@ def run(
     to_lint = {name: host for name, host in hosts.facts.items() if name in scope.units}
     if to_lint:
         with scope.part("verify the systemd unit", len(to_lint)) as sent:
-            findings += lint(cluster, generation, fleet, to_lint, counted(sent))
+            findings += lint(cluster, generation, fleet, to_lint, progress_counter(sent))
     if scope.network and hosts.facts and not _untrusted(cluster, generation, hosts.facts.values()):
-        facts = {name: replace(host_facts, settled=scope.moving) for name, host_facts in hosts.facts.items()}
+        facts = {
+            name: replace(host_facts, etcd_on_other_ports=scope.moving)
+            for name, host_facts in hosts.facts.items()
+        }
         with scope.part("test the connections between the hosts", len(list(among(cluster, facts)))) as sent:
-            probed = probe(cluster, generation, fleet, facts, counted(sent))
+            probed = probe(cluster, generation, fleet, facts, progress_counter(sent))
         facts = _with_rules(fleet, facts, probed.trials)
-        findings += [*reach(cluster, generation, facts, probed), *latency(cluster, probed.trips)]
+        findings += [*network_findings(cluster, generation, facts, probed), *latency(cluster, probed.trips)]
     if scope.disk:
         answering = {name: host for name, host in fleet.hosts.items() if name in hosts.facts}
         with scope.part("measure the disks", len(answering)) as sent:
-            findings += measure(cluster, replace(fleet, hosts=answering), counted(sent))
+            findings += measure(cluster, replace(fleet, hosts=answering), progress_counter(sent))
     if scope.cache and cluster.release.distribution:
-        findings += offered(cluster, fleet, hosts.facts)
+        findings += check_offers(cluster, fleet, hosts.facts)
     elif scope.cache:
-        findings += obtainable(cluster, hosts.facts.values(), scope.cache)
+        findings += check_archives(cluster, hosts.facts.values(), scope.cache)
     order = {node.name: number for number, node in enumerate(cluster.nodes)}
     return tuple(sorted(dict.fromkeys(findings), key=lambda finding: order.get(finding.node, len(order))))
 
@@ -135,7 +138,7 @@ def refuse_failing(
     return findings
 
 
-def cut_off(
+def find_blocked_peers(
     cluster: ClusterSpec,
     generation: Generation,
     fleet: Fleet,
@@ -156,13 +159,13 @@ def cut_off(
         trial for trial in trials if trial.conn.kind == "peer" and _joins(trial.conn, set(nodes), ends)
     ]
     facts = _with_rules(fleet, facts, relevant)
-    return (*blocked(cluster, facts, relevant), *(mistaken(relevant) if leaves else ()))
+    return (*blocked_findings(cluster, facts, relevant), *(handshake_findings(relevant) if leaves else ()))
 
 
 def explain_blocked(cluster: ClusterSpec, fleet: Fleet, trials: Collection[Trial]) -> tuple[Finding, ...]:
     """Say why these connections failed, by the names and firewall rules of their hosts."""
     facts = _gather_facts(cluster, fleet, network_only=True).facts
-    return tuple(blocked(cluster, _with_rules(fleet, facts, trials), trials))
+    return tuple(blocked_findings(cluster, _with_rules(fleet, facts, trials), trials))
 
 
 def _with_rules(fleet: Fleet, facts: Mapping[str, Facts], trials: Iterable[Trial]) -> dict[str, Facts]:
@@ -189,7 +192,7 @@ class _Gathered:
     failed: tuple[Finding, ...]
 
 
-def counted(sent: Sent) -> Callable[[], None]:
+def progress_counter(sent: Sent) -> Callable[[], None]:
     """Return a thread-safe callback that reports one finished item."""
     lock = threading.Lock()
 
@@ -205,7 +208,7 @@ def _gather_facts(
 ) -> _Gathered:
     """Collect every host's facts. A host that denies root or does not respond becomes a finding."""
 
-    done = counted(sent)
+    done = progress_counter(sent)
 
     def ask(host: Host) -> Facts:
         try:

@@ -10,13 +10,13 @@ from ..desired.inventory.model import ClusterSpec
 from ..observed.certificates.wire import LINK_SECONDS
 from ..observed.state import ClusterState
 from ..remote.fleet import Fleet
-from .bash_dial import connected, dial
+from .bash_dial import dial, trial_from_bash
 from .checks import explain_blocked
 from .connections import Connection
 from .network_checks import CHECK
 
 
-def suspects(cluster: ClusterSpec, fleet: Fleet) -> list[str]:
+def find_suspect_ports(cluster: ClusterSpec, fleet: Fleet) -> list[str]:
     """Name the nodes whose port the next host does not reach at once. That takes one round trip, and no command."""
     names = list(fleet.hosts)
     following = dict(zip(names, (*names[1:], *names[:1]), strict=True))
@@ -29,7 +29,7 @@ def suspects(cluster: ClusterSpec, fleet: Fleet) -> list[str]:
     return [name for name, answer in answers.items() if isinstance(answer, Exception)]
 
 
-def unreached(
+def check_client_ports(
     cluster: ClusterSpec, fleet: Fleet, state: ClusterState, names: Collection[str]
 ) -> Iterator[str]:
     """Try these members from all other healthy ones. Warn of those that none reaches, and say what helps."""
@@ -46,7 +46,7 @@ def unreached(
             conns += [Connection(source, name, "client", url.hostname, url.port) for source in sources]
     with ExitStack() as stack:
         results = dial(fleet, fleet.hosts, conns, stack)
-    trials = [connected(conn, results.get(conn)) for conn in conns]
+    trials = [trial_from_bash(conn, results.get(conn)) for conn in conns]
     reached = {trial.conn.target for trial in trials if trial.outcome not in ("refused", "lost")}
     closed = [trial for trial in trials if trial.conn.target not in reached]
     findings = explain_blocked(cluster, fleet, closed) if closed else ()

@@ -105,7 +105,7 @@ class Facts:
     occupied: tuple[Occupied, ...] = ()
     """`paths.config` and its `pki` if they hold other files, unless one of our links marks them as ours."""
     token: str | None = None
-    sent: tuple[DataDirOverride, ...] = ()
+    data_dir_overrides: tuple[DataDirOverride, ...] = ()
     marker: str | None = None
     """The cluster the host says it is a member of; empty if that cannot be read."""
     data: Data = Data.ABSENT
@@ -140,7 +140,7 @@ class Facts:
     proxies: tuple[str, ...] = ()
     fapolicyd: bool = False
     enforcing: bool | None = None
-    settled: bool = False
+    etcd_on_other_ports: bool = False
     """Whether the free ports are certain to stay free, because etcd already runs on other ports."""
 
     @property
@@ -149,9 +149,9 @@ class Facts:
         return self.unit.running and bool(self.unit.digest)
 
     @property
-    def awaited(self) -> bool:
+    def etcd_needs_ports(self) -> bool:
         """Whether systemd is running etcd, or may start it at any moment, so that etcd needs its ports."""
-        if self.settled:
+        if self.etcd_on_other_ports:
             return False
         return self.unit.enabled.startswith("enabled") or self.unit.active not in ("inactive", "failed")
 
@@ -235,7 +235,7 @@ def _read(cluster: ClusterSpec, node: str, raw: Mapping[str, list[str]]) -> Fact
         foreign=tuple(lines("foreign", [])),
         occupied=tuple(_occupied(line) for line in lines("config", [])),
         token=_first_line(by_section, "token"),
-        sent=tuple(
+        data_dir_overrides=tuple(
             DataDirOverride(by, path, what == "member")
             for by, what, path in _override_fields(lines("sent", []))
         ),

@@ -37,10 +37,12 @@ def ports(cluster: ClusterSpec) -> dict[str, int]:
 
 def sandbox_paths(cluster: ClusterSpec) -> tuple[str, ...]:
     """List the paths that the unit has to let etcd use."""
-    return tuple(dict.fromkeys([*written(cluster), cluster.paths.config, cluster.paths.bin, Layout.RELEASES]))
+    return tuple(
+        dict.fromkeys([*writable_paths(cluster), cluster.paths.config, cluster.paths.bin, Layout.RELEASES])
+    )
 
 
-def written(cluster: ClusterSpec) -> tuple[str, ...]:
+def writable_paths(cluster: ClusterSpec) -> tuple[str, ...]:
     """List the directories that etcd writes to."""
     logging = (path for node in cluster.nodes for path in logs.directories(node.settings))
     return (*cluster.paths.directories, *logging)

@@ -86,7 +86,7 @@ def read(lines: Iterable[str]) -> Rules:
     return Rules({name: tuple(found) for name, found in tables.items()}, tuple(chains))
 
 
-def opening(source: HostRules, target: HostRules, port: int) -> Iterator[tuple[str, str]]:
+def opening_commands(source: HostRules, target: HostRules, port: int) -> Iterator[tuple[str, str]]:
     """Yield node and command for each chain that may keep `source` from that port of `target`."""
     first = Packet(source.address, target.address, port)
     back = Packet(target.address, source.address, port, answer=True)
@@ -97,7 +97,7 @@ def opening(source: HostRules, target: HostRules, port: int) -> Iterator[tuple[s
         (source, "INPUT", back),
     )
     for end, side, packet in passed:
-        if closed(end, side, packet):
+        if may_drop(end, side, packet):
             yield end.node, f"sudo {packet.tables} -I {side} {_iptables_match(packet)} -j ACCEPT"
         elif not packet.answer and not end.services & _SERVICES:
             yield from ((end.node, command) for command in _nft_commands(end, side, packet))
@@ -119,7 +119,7 @@ def _nft_commands(end: HostRules, side: Side, packet: Packet) -> Iterator[str]:
             )
 
 
-def closed(end: HostRules, side: Side, packet: Packet) -> bool:
+def may_drop(end: HostRules, side: Side, packet: Packet) -> bool:
     """Whether a chain of iptables may drop a packet; the chains of ufw and firewalld are left to them.
 
     The conditions of a rule are not evaluated: one ACCEPT too many opens only what etcd needs anyway.

@@ -57,13 +57,13 @@ def open_listeners(
         if facts.serves(port, bind) and tls and (tls.plain_peers if kind == "peer" else tls.plain_clients):
             listeners.open[kind] = "http"
         elif facts.serves(port, bind):
-            listeners.open[kind] = "former" if facts.settled else "etcd"
+            listeners.open[kind] = "former" if facts.etcd_on_other_ports else "etcd"
         elif facts.other_listeners(port):
             listeners.why[kind] = "the port is in use"
     wanted = {
         kind: port for kind, port in ports.items() if kind not in listeners.open and kind not in listeners.why
     }
-    if wanted and facts.awaited:
+    if wanted and facts.etcd_needs_ports:
         why = "etcd is installed and not listening now, but may start at any moment"
         if facts.unit.running:
             why = "etcd is running but not listening on it: it is still starting, or uses other ports than the inventory"

@@ -16,7 +16,7 @@ from .facts_command import host_names
 from .sockets import as_address
 
 NAMES = "names"
-Found = frozenset[Address]
+AddressSet = frozenset[Address]
 
 
 def names(cluster: ClusterSpec, facts: Mapping[str, Facts]) -> Iterator[Finding]:
@@ -37,7 +37,7 @@ def names(cluster: ClusterSpec, facts: Mapping[str, Facts]) -> Iterator[Finding]
             yield Finding(host, NAMES, Grade.PASS, text)
 
 
-def misled(cluster: ClusterSpec, facts: Mapping[str, Facts], conn: Connection) -> Finding | None:
+def explain_by_name(cluster: ClusterSpec, facts: Mapping[str, Facts], conn: Connection) -> Finding | None:
     """Explain a failed connection by the name that it used; None if that leads to the right host."""
     host_facts = facts.get(conn.source)
     node = cluster.node(conn.target)
@@ -63,12 +63,12 @@ def misled(cluster: ClusterSpec, facts: Mapping[str, Facts], conn: Connection) -
     return Finding(host_facts.node, NAMES, Grade.FAIL, text)
 
 
-def addresses(texts: Iterable[str]) -> Found:
+def addresses(texts: Iterable[str]) -> AddressSet:
     """Read the addresses that a resolver gave."""
     return frozenset(address for text in texts if (address := as_address(text)))
 
 
-def _unresolved(host: str, by_name: Mapping[str, Found]) -> Iterator[Finding]:
+def _unresolved(host: str, by_name: Mapping[str, AddressSet]) -> Iterator[Finding]:
     if unresolved := [name for name, resolved in by_name.items() if not resolved]:
         fix = "fix DNS or /etc/hosts, or advertise an IP address"
         yield Finding(host, NAMES, Grade.FAIL, f"this host cannot resolve {', '.join(unresolved)}: {fix}")
@@ -96,11 +96,11 @@ def _loopback(host_facts: Facts, node: NodeSpec) -> Iterator[Finding]:
         yield Finding(host_facts.node, NAMES, Grade.FAIL, f"{where}, {effect}; {fix}")
 
 
-def _listed(resolved: Found) -> str:
+def _listed(resolved: AddressSet) -> str:
     return ", ".join(sorted(map(str, resolved)))
 
 
-def _hosts_file_line(host_facts: Facts, name: str, resolved: Found) -> str:
+def _hosts_file_line(host_facts: Facts, name: str, resolved: AddressSet) -> str:
     """Name the line of /etc/hosts with this entry; empty if the answer came from DNS."""
     for number, text in host_facts.hosts:
         address, *known = text.partition("#")[0].split() or [""]

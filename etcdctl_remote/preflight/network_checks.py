@@ -11,9 +11,9 @@ from ..pki.generation import Generation
 from ..pki.profiles import Kind
 from .connections import Connection, Trial
 from .facts import Facts
-from .firewall import HostRules, opening
-from .names import misled
-from .network import Probe
+from .firewall import HostRules, opening_commands
+from .names import explain_by_name
+from .network_probe import Probe
 from .sockets import Source, admitted
 
 CHECK = "network"
@@ -22,13 +22,13 @@ UNREAD = "ALERT_INTERNAL_ERROR"
 _REJECTED = ("ALERT_UNKNOWN_CA", "ALERT_BAD_CERTIFICATE")
 
 
-def reach(
+def network_findings(
     cluster: ClusterSpec, generation: Generation, facts: Mapping[str, Facts], probe: Probe
 ) -> list[Finding]:
     """Turn a probe into findings: one for each blocked port, wrong address or wrong certificate."""
     problems = [
-        *blocked(cluster, facts, probe.trials),
-        *mistaken(trial for trial in probe.trials if not _awaits_signature(generation, trial)),
+        *blocked_findings(cluster, facts, probe.trials),
+        *handshake_findings(trial for trial in probe.trials if not _awaits_signature(generation, trial)),
         *_sources(cluster, generation, probe),
         *_unprobed(cluster, facts, probe),
     ]
@@ -69,11 +69,15 @@ def _pass_finding(node: str, probe: Probe) -> Finding:
 # -- blocked ---------------------------------------------------------------------------------
 
 
-def blocked(cluster: ClusterSpec, facts: Mapping[str, Facts], trials: Iterable[Trial]) -> Iterator[Finding]:
+def blocked_findings(
+    cluster: ClusterSpec, facts: Mapping[str, Facts], trials: Iterable[Trial]
+) -> Iterator[Finding]:
     """Report blocked connections: first those that a wrong name explains, then the others, grouped by port."""
     groups: dict[tuple[str, int, str, str], list[Connection]] = {}
     failed = {
-        trial: misled(cluster, facts, trial.conn) for trial in trials if trial.outcome in ("refused", "lost")
+        trial: explain_by_name(cluster, facts, trial.conn)
+        for trial in trials
+        if trial.outcome in ("refused", "lost")
     }
     yield from dict.fromkeys(filter(None, failed.values()))
     closed = [trial for trial, by_name in failed.items() if not by_name]
@@ -123,7 +127,7 @@ def _commands(
     for conn in conns:
         source = _host_rules(cluster, facts, conn.source)
         target = _host_rules(cluster, facts, conn.target)
-        for node, command in opening(source, target, conn.port):
+        for node, command in opening_commands(source, target, conn.port):
             by_node.setdefault(node, {})[command] = None
     return {node: list(commands) for node, commands in by_node.items()}
 
@@ -163,7 +167,7 @@ def open_port(target: Facts | None, sources: Iterable[NodeSpec], port: int) -> s
 # -- the wrong end ---------------------------------------------------------------------------
 
 
-def mistaken(trials: Iterable[Trial]) -> Iterator[Finding]:
+def handshake_findings(trials: Iterable[Trial]) -> Iterator[Finding]:
     """Find connections that reach another process, or an etcd whose certificates are rejected."""
     for trial in trials:
         if trial.outcome == "certificate" and UNREAD in trial.seen.upper():

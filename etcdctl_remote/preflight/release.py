@@ -18,7 +18,7 @@ LAPTOP = "laptop"
 """The `node` of findings that are about this computer."""
 
 
-def offered(cluster: ClusterSpec, fleet: Fleet, facts: Mapping[str, Facts]) -> list[Finding]:
+def check_offers(cluster: ClusterSpec, fleet: Fleet, facts: Mapping[str, Facts]) -> list[Finding]:
     """Say which etcd each host's package mirror offers. A host that has the version needs no package."""
     hosts = {name: host for name, host in fleet.hosts.items() if name in facts}
     findings = []
@@ -35,7 +35,7 @@ def offered(cluster: ClusterSpec, fleet: Fleet, facts: Mapping[str, Facts]) -> l
     return findings
 
 
-def obtainable(cluster: ClusterSpec, facts: Collection[Facts], cache: Path) -> list[Finding]:
+def check_archives(cluster: ClusterSpec, facts: Collection[Facts], cache: Path) -> list[Finding]:
     """Look for the archive of each architecture that lacks the version. Returns at most one finding."""
     arches = {arch for host in facts if not host.installed and (arch := arch_of(host.machine))}
     if facts and all(host.installed for host in facts):
@@ -45,7 +45,9 @@ def obtainable(cluster: ClusterSpec, facts: Collection[Facts], cache: Path) -> l
     messages: list[str] = []
     try:
         for arch in sorted(arches):
-            messages.append(acquire.look(cluster.release, cluster.version, arch, cache, messages.append))
+            messages.append(
+                acquire.check_availability(cluster.release, cluster.version, arch, cache, messages.append)
+            )
     except Problem as problem:
         messages.append(problem.message + (f" → {problem.hint}" if problem.hint else ""))
         return [Finding(LAPTOP, "release", Grade.FAIL, "; ".join(messages))]

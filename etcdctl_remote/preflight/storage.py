@@ -9,15 +9,15 @@ from ..desired.host import sandbox
 from ..desired.inventory.model import ClusterSpec
 from ..desired.layout import Layout
 from ..observed.diagnosis.data_loss import HOLDS, NOT_OURS, shared_with_others
-from ..observed.diagnosis.obstacles import chown_command
 from ..observed.diagnosis.remedies import command_for_lost_member
+from ..observed.diagnosis.start_obstacles import chown_command
 from ..observed.host.findings import Finding, Grade
 from ..observed.host.foreign import STAYS
 from ..observed.state import Data
 from ..values.quantities import size
 from .checked_host import GIB, MIB, CheckedHost
 from .facts import DataDirOverride, Facts, FileSystem
-from .facts_command import sandbox_paths, written
+from .facts_command import sandbox_paths, writable_paths
 
 INSTALL_SPACE = 256 * MIB
 """Archive (25 MB) and unpacked release (80 MB), and the same again while a broken one is replaced."""
@@ -32,7 +32,9 @@ def data(host: CheckedHost) -> Iterator[Finding]:
     facts = host.facts
     paths = host.cluster.paths
     marked = facts.marker is not None
-    overrides = (sent for sent in facts.sent if host.deployed and (sent.holds or facts.data == "member"))
+    overrides = (
+        sent for sent in facts.data_dir_overrides if host.deployed and (sent.holds or facts.data == "member")
+    )
     if override := next(overrides, None):
         yield _other_data_dir(host, override)
         return
@@ -191,7 +193,7 @@ def sandbox_findings(host: CheckedHost) -> Iterator[Finding]:
     restricted = False
     for path in sandbox_paths(host.cluster):
         real = host.facts.links.get(path, path)
-        writes = path in written(host.cluster)
+        writes = path in writable_paths(host.cluster)
         restrictions = [sandbox.restriction(place, options, writes=writes) for place in (path, real)]
         if restriction := next(filter(None, restrictions), None):
             restricted = True

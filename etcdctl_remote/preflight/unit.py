@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Mapping
 
 from ..desired.etcd.release import arch_of
-from ..desired.host import hostspec, service
-from ..desired.host.hostspec import Membership, host_spec
+from ..desired.host import build_host_spec, service
+from ..desired.host.build_host_spec import Membership, host_spec
 from ..desired.host.spec import Platform
 from ..desired.inventory.model import ClusterSpec
 from ..desired.layout import Layout
@@ -24,7 +24,9 @@ from .facts import Facts
 def customised(cluster: ClusterSpec, nodes: Collection[str]) -> tuple[str, ...]:
     """Keep the nodes whose unit the inventory customises. The default unit is known to be good."""
     return tuple(
-        node.name for node in cluster.nodes if node.name in nodes and hostspec.customised(cluster, node)
+        node.name
+        for node in cluster.nodes
+        if node.name in nodes and build_host_spec.customised(cluster, node)
     )
 
 

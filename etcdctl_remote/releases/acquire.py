@@ -20,7 +20,7 @@ from ..desired.inventory.encoding import as_ascii
 from ..desired.inventory.model import ReleaseSpec, Version
 from ..errors import Failed, Problem, UsageError
 from ..local import disk, durable
-from ..local.background import started
+from ..local.background import start_in_background
 from ..plan.steps.install import Origin
 from .download import BY_HAND, CHUNK, Download, Say, host_of
 
@@ -59,7 +59,7 @@ def acquire(release: ReleaseSpec, version: Version, arch: str, cache: Path, say:
     return _download(Download(url, release.login, say), path, expected)
 
 
-def for_hosts(release: ReleaseSpec, version: Version, arch: str, cache: Path, say: Say) -> Archive:
+def acquire_for_hosts(release: ReleaseSpec, version: Version, arch: str, cache: Path, say: Say) -> Archive:
     """Get the archive for an installation. If hosts download it themselves, get only its checksum until one cannot."""
     if not release.fetched_by_hosts:
         return acquire(release, version, arch, cache, say)
@@ -75,7 +75,7 @@ def for_hosts(release: ReleaseSpec, version: Version, arch: str, cache: Path, sa
 
     @functools.cache
     def start_download() -> Future[Archive]:
-        return started(lambda: acquire(pinned, version, arch, cache, say))
+        return start_in_background(lambda: acquire(pinned, version, arch, cache, say))
 
     def fallback() -> Archive:
         """Get the archive onto this computer. All hosts share this one download, and its failure."""
@@ -113,7 +113,7 @@ def cached(release: ReleaseSpec, version: Version, arch: str, cache: Path) -> Ar
     return archive if archive.sha256 == expected else None
 
 
-def look(release: ReleaseSpec, version: Version, arch: str, cache: Path, say: Say) -> str:
+def check_availability(release: ReleaseSpec, version: Version, arch: str, cache: Path, say: Say) -> str:
     """Say where `acquire` would get the archive, or raise the error it would raise.
 
     Only the checksums are downloaded; the request for the archive is closed at once.

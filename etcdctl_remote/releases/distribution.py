@@ -81,7 +81,9 @@ def read_offer(output: str) -> Offer:
     )
 
 
-def packages(fleet: Fleet, version: Version, has: Mapping[str, str | None], *, refresh: bool) -> Packages:
+def choose_packages(
+    fleet: Fleet, version: Version, has: Mapping[str, str | None], *, refresh: bool
+) -> Packages:
     """Choose a build for each host that lacks the version, or has an older build of it.
 
     `has` is each host's build: None without the version, and empty if that did not come from a package.

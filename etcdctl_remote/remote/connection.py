@@ -82,12 +82,12 @@ class Link:
         """
         tick = min(1.0, self.patience.ask_after / 3)
         silent_seconds = 0.0
-        bytes_received = self.pulse.seen
+        bytes_received = self.pulse.received_bytes
         asking: threading.Thread | None = None
         while not self._over.wait(tick) and self.transport.is_active():
-            heard = self.pulse.seen != bytes_received
+            heard = self.pulse.received_bytes != bytes_received
             silent_seconds = 0.0 if heard else silent_seconds + tick
-            bytes_received = self.pulse.seen
+            bytes_received = self.pulse.received_bytes
             if silent_seconds >= self.patience.lost_after:
                 self.give_up(f"no response for {self.patience.lost_after:g} s")
             elif self.unread > UNREAD:

@@ -51,14 +51,14 @@ def write(
     a link too, is made with 0755. All files are verified before the first one takes its place.
     `by` is a command whose script includes `lib/write.sh`, and may do more in the same round trip.
     """
-    command, payload = written(files, dirs, links, secrets.token_hex(6), by)
+    command, payload = build_write_command(files, dirs, links, secrets.token_hex(6), by)
     try:
         host.run(command, payload)
     except CommandFailed as error:
-        raise explained(error) from error
+        raise with_write_hint(error) from error
 
 
-def written(
+def build_write_command(
     files: Sequence[FileSpec],
     dirs: Sequence[DirSpec],
     links: Sequence[LinkSpec],
@@ -68,7 +68,7 @@ def written(
     """Build the command that writes these files, and its input. `nonce` names the temporary directories."""
     placed = [file.path for file in files] + [link.path for link in links]
     for path in placed + [entry.path for entry in dirs]:
-        refuse_odd(path)
+        require_absolute_path(path)
     parents = dict.fromkeys(posixpath.dirname(path) for path in placed)
     aside = {place: posixpath.join(place, f".etcdctl-remote.{nonce}") for place in parents}
     payload = archive(files, links, aside)
@@ -96,7 +96,7 @@ def entries(
             yield f"generations={posixpath.dirname(link.path)}"
 
 
-def refuse_odd(path: str) -> None:
+def require_absolute_path(path: str) -> None:
     """Refuse a path that is relative, ends in a slash or holds a NUL. All other characters are quoted."""
     if not path.startswith("/") or path.endswith("/") or "\0" in path:
         raise UsageError(f"not an absolute file path: {path!r}")
@@ -164,7 +164,7 @@ def upload(
     Memory stays flat whatever the size. `sent` gets the number of bytes after each piece. The file
     is not synced: an archive is unpacked and removed at once, and sent again after a power cut.
     """
-    refuse_odd(remote)
+    require_absolute_path(remote)
     part = f"{remote}.part-{secrets.token_hex(6)}"
     args = (remote, part, sha256, kib(local.stat().st_size))
     command = Command(
@@ -174,12 +174,12 @@ def upload(
         with local.open("rb") as stream:
             host.run(command, stream, sent=sent)
     except CommandFailed as error:
-        raise explained(error) from error
+        raise with_write_hint(error) from error
 
 
 def download(host: Host, url: str, login: Login | None, remote: str, sha256: str) -> str:
     """Have the host fetch a file itself, and keep it like `upload`. Return why it could not; "" if it has the file."""
-    refuse_odd(remote)
+    require_absolute_path(remote)
     args = (remote, f"{remote}.part-{secrets.token_hex(6)}", sha256, kib(USUAL_SIZE))
     command = Command(
         scripts.load("files/download"),
@@ -194,7 +194,7 @@ def download(host: Host, url: str, login: Login | None, remote: str, sha256: str
         host.run(command, f"{scheme}://{user}{rest}\n".encode())
     except CommandFailed as error:
         if error.exit_status != BAD_SUM:
-            raise explained(error) from error
+            raise with_write_hint(error) from error
         # A line with a URL may show the login, or the token of a redirect.
         messages = [line for line in error.stderr.splitlines() if line.strip() and "://" not in line]
         return untrusted.line(messages[0]) if messages else "no message"
@@ -203,7 +203,7 @@ def download(host: Host, url: str, login: Login | None, remote: str, sha256: str
     return ""
 
 
-def explained(error: CommandFailed) -> CommandFailed:
+def with_write_hint(error: CommandFailed) -> CommandFailed:
     """Add what to do about the failures that have a code of their own."""
     hints = {
         NO_SPACE: "free some space on that file system, then run the task again",

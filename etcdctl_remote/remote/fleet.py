@@ -167,7 +167,7 @@ class Fleet:
         reads a password has switched echo off, and never gets to switch it on again.
         """
         main = threading.current_thread() is threading.main_thread()
-        restore = terminal_state() if main else lambda: None
+        restore = save_terminal_state() if main else lambda: None
         try:
             yield
         except BaseException:
@@ -193,7 +193,7 @@ def _exit_at_once(restore: Callable[[], None]) -> None:
     os._exit(130)
 
 
-def terminal_state() -> Callable[[], None]:
+def save_terminal_state() -> Callable[[], None]:
     """Save the terminal settings, and return a function that restores them."""
     try:
         descriptor = os.open("/dev/tty", os.O_RDWR | os.O_NOCTTY)

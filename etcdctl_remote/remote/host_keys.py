@@ -98,12 +98,12 @@ def parse(line: str, file: Path, number: int) -> KnownKey | None:
         blob = base64.b64decode(encoded, validate=True)
     except (ValueError, binascii.Error):
         return None
-    if not whole(kind, blob):
+    if not is_complete_key(kind, blob):
         return None
     return KnownKey(names, kind, blob, revoked=revoked, file=file, line=number)
 
 
-def whole(kind: str, blob: bytes) -> bool:
+def is_complete_key(kind: str, blob: bytes) -> bool:
     """Whether a key blob names its own kind, and its fields fill it exactly."""
     fields = []
     while blob:

@@ -24,11 +24,11 @@ from cryptography.hazmat.primitives.serialization import (
     load_ssh_public_identity,
 )
 
-from ..desired.inventory.encoding import whole
+from ..desired.inventory.encoding import read_bounded
 from ..errors import LoginFailed, Problem
 from ..values.secret import Secret
 from .host_keys import OfferedKey
-from .keys import is_public, may_exist, public_blob
+from .private_key_files import is_public, may_exist, public_blob
 from .ssh_config import Server
 
 
@@ -121,13 +121,13 @@ class SshKeys:
             if blob in agent_keys:
                 yield agent_keys.pop(blob)
             elif path == server.required:
-                yield certified(self.load(path), server)
+                yield attach_certificate(self.load(path), server)
             else:
                 key_files.append(path)
         if not server.identities_only:
             yield from agent_keys.values()
         for key in self.files(filter(may_exist, key_files), refused, ask=ask):
-            yield certified(key, server)
+            yield attach_certificate(key, server)
 
 
 def refuse_open_to_others(path: Path) -> None:
@@ -155,7 +155,7 @@ def has_passphrase(path: Path) -> bool:
 def read_key(path: Path, password: bytes | None) -> paramiko.PKey:
     """Read one key file; TypeError if it has a passphrase and none was given."""
     try:
-        text = whole(path)
+        text = read_bounded(path)
         if b"-----BEGIN PRIVATE" in text or b"-----BEGIN ENCRYPTED" in text:
             return read_pkcs8(path, password)
         return paramiko.PKey.from_path(path, password)  # type: ignore[arg-type]
@@ -196,7 +196,7 @@ def _private_key_needed(path: Path) -> LoginFailed:
     )
 
 
-def certified(key: paramiko.PKey, server: Server) -> paramiko.PKey:
+def attach_certificate(key: paramiko.PKey, server: Server) -> paramiko.PKey:
     """Attach the CertificateFile that belongs to the key, if there is one."""
     for path in server.certificates:
         with suppress(OSError, ValueError, UnsupportedAlgorithm, paramiko.SSHException):
@@ -252,7 +252,7 @@ class KeyLogin:
         try:
             further_methods = transport.auth_publickey(self.server.user, key)
         except paramiko.BadAuthenticationType as error:
-            raise self.wants(error.allowed_types) from error
+            raise self.other_methods_error(error.allowed_types) from error
         except paramiko.AuthenticationException as error:
             if "timeout" in str(error):  # the host did not respond, which says nothing about the key
                 raise paramiko.SSHException(str(error)) from error
@@ -260,10 +260,10 @@ class KeyLogin:
                 raise self.refused(tried) from error
             return False
         if further_methods:
-            raise self.wants(further_methods)
+            raise self.other_methods_error(further_methods)
         return True
 
-    def wants(self, methods: list[str]) -> LoginFailed:
+    def other_methods_error(self, methods: list[str]) -> LoginFailed:
         return LoginFailed(
             f"{self.host}: {self.server} requires {', '.join(methods)} to log in, but etcdctl-remote only uses keys",
             "allow login with a key alone (`PubkeyAuthentication`, `AuthenticationMethods` in its sshd_config). Or share "

@@ -22,9 +22,9 @@ from ..errors import HostKeyRefused, LoginFailed, Unreachable
 from ..local.background import start_thread
 from .connection import Link, pause
 from .host_keys import OfferedKey, verify
-from .keys import may_exist, public_blob, wants_touch
 from .login import KeyLogin, SshKeys, has_passphrase, unlock
-from .openssh import DROPPED, logged_in, shared
+from .openssh import DROPPED, log_in_with_ssh, open_shared_connection
+from .private_key_files import may_exist, public_blob, wants_touch
 from .ssh_config import Server
 from .transport import NoCommonAlgorithm, SharedTransport, transport
 from .wire import CountingSocket, Timeouts, Unanswered, dial, endless, not_connected, stalled
@@ -72,7 +72,7 @@ def open_link(
     except (Unreachable, NoCommonAlgorithm) as error:
         if server.required and not may_exist(server.required) and public_blob(server.required) is None:
             raise  # the key that the inventory names is missing
-        shared_socket = shared(server, patience) if isinstance(error, LoginFailed) else None
+        shared_socket = open_shared_connection(server, patience) if isinstance(error, LoginFailed) else None
         greeted = isinstance(error, LoginFailed | HostKeyRefused | NoCommonAlgorithm)
         if shared_socket is None and any(map(wants_touch, server.identities)):
             keyring.tell(f"{host}: logging in with ssh; if your security key blinks, touch it")
@@ -83,7 +83,7 @@ def open_link(
                 Link(host, server, patience, SharedTransport(counting_socket), counting_socket)
             )
         if isinstance(error, NoCommonAlgorithm):
-            raise disagreed(error, socket_or_error, server, host) from error
+            raise no_algorithm_error(error, socket_or_error, server, host) from error
         locked = any(may_exist(path) and has_passphrase(path) for path in server.identities)
         passphrase_may_help = isinstance(error, LoginFailed) and locked and keyring.asks
         if server.required or not passphrase_may_help:
@@ -96,7 +96,7 @@ def _connect_by_ssh(
 ) -> socket.socket | str:
     """Have ssh log in. Retry if the connection was only dropped, at the host or at a jump host."""
     with _AT_A_TIME:
-        socket_or_error = logged_in(server, hops, patience)
+        socket_or_error = log_in_with_ssh(server, hops, patience)
     if runs == 1 or not isinstance(socket_or_error, str) or not DROPPED.search(socket_or_error):
         return socket_or_error
     pause(random.uniform(0.3, 1.0))  # noqa: S311 (jitter, no secret)
@@ -167,7 +167,7 @@ def _open(login: KeyLogin, patience: Timeouts, via: Link | None) -> Link:
         connection.client.close()
         counting_socket.close()
         if timed_out and isinstance(error, (paramiko.SSHException, EOFError)):
-            raise stalled(server, host, patience, greeted=counting_socket.seen > 0) from error
+            raise stalled(server, host, patience, greeted=counting_socket.received_bytes > 0) from error
         raise
     return _start_watchdog(
         Link(host, server, patience, connection.transport, counting_socket, held=connection)
@@ -179,7 +179,7 @@ def _start_watchdog(link: Link) -> Link:
     return link
 
 
-def disagreed(error: NoCommonAlgorithm, ssh_error: str, server: Server, host: str) -> Unreachable:
+def no_algorithm_error(error: NoCommonAlgorithm, ssh_error: str, server: Server, host: str) -> Unreachable:
     """Say what the server offers, why the fallback to ssh failed, and what to change."""
     if "Host key verification failed" in ssh_error:
         return HostKeyRefused(

@@ -50,7 +50,7 @@ LONGEST = 120.0
 """Seconds for a login: a person may have to touch a token; a server hangs up after that time."""
 
 
-def logged_in(server: Server, hops: Sequence[Server], patience: Timeouts) -> socket.socket | str:
+def log_in_with_ssh(server: Server, hops: Sequence[Server], patience: Timeouts) -> socket.socket | str:
     """Return a socket that speaks the connection protocol with a server, or what ssh said when it could not."""
     with (
         tempfile.TemporaryDirectory(prefix="etcdctl-remote-", dir=SHORT) as folder,
@@ -84,7 +84,7 @@ def logged_in(server: Server, hops: Sequence[Server], patience: Timeouts) -> soc
             return untrusted.line(useful[-1], 200) if useful else str(error)
 
 
-def shared(server: Server, patience: Timeouts) -> socket.socket | None:
+def open_shared_connection(server: Server, patience: Timeouts) -> socket.socket | None:
     """Return a connection that the operator opened by hand and shares (ControlMaster), perhaps after typing a code.
 
     A path that does not name the host is ignored: it could lead to any host.

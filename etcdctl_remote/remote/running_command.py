@@ -36,7 +36,7 @@ class RunningCommand:
         return self.started
 
     @property
-    def asked(self) -> int:
+    def password_prompts(self) -> int:
         """How often sudo asked for a password."""
         return self.output.stderr.count(prompt(self.nonce))
 
@@ -55,7 +55,7 @@ class RunningCommand:
         return after
 
     @property
-    def said(self) -> str:
+    def output_tail(self) -> str:
         """The end of standard error, or else of standard output, as text."""
         output = self.stderr.strip() or bytes(self.output.stdout[-2000:]).strip()
         return output[-2000:].decode("utf-8", "replace")

@@ -10,7 +10,7 @@ from collections import deque
 from collections.abc import Callable
 from concurrent.futures import Future
 
-from ..local.background import started
+from ..local.background import start_in_background
 from .exchange import Channel, hang_up
 
 SPARES = 2
@@ -30,7 +30,7 @@ class SpareShells:
         """Start the shells that are missing."""
         with self._lock:
             while len(self._spares) < self._wanted:
-                self._spares.append(started(self._start_or_give_up))
+                self._spares.append(start_in_background(self._start_or_give_up))
 
     def take(self) -> Channel | None:
         """Return a waiting shell, and start the next. None: the caller opens a session of its own."""

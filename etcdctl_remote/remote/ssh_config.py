@@ -354,14 +354,14 @@ def known_hosts_of(
         user_files: tuple[Path, ...] = (user_file.expanduser(),)
         global_files: tuple[Path, ...] = (global_file.expanduser(),)
     else:
-        user_files = each_of(config, "userknownhostsfile", token_values)
-        global_files = each_of(config, "globalknownhostsfile", token_values)
+        user_files = paths_in_line(config, "userknownhostsfile", token_values)
+        global_files = paths_in_line(config, "globalknownhostsfile", token_values)
     if spec.known_hosts is not None:
         user_files = (spec.known_hosts.expanduser(),)
     return (*user_files, *global_files) or (NOWHERE,)
 
 
-def each_of(
+def paths_in_line(
     config: Mapping[str, Sequence[str]], keyword: str, token_values: Mapping[str, str]
 ) -> tuple[Path, ...]:
     """Return the files that `ssh -G` names in one line: it puts no quotes around one with a space in its name."""

@@ -200,7 +200,7 @@ class SshHost:
         hang_up(running.channel)
         status = self._read_exit_code(running)
         if status == 127:
-            raise refused(self.name, self.link.server.user, running.said, missing=not self._has_sudo())
+            raise refused(self.name, self.link.server.user, running.output_tail, missing=not self._has_sudo())
         return None
 
     def _has_sudo(self) -> bool:
@@ -212,12 +212,12 @@ class SshHost:
         """Start by `sudo --stdin`: the password goes out only after our own prompt was seen."""
         running = self._start(command, text, "password", limit)
         try:
-            self._read_until(running, lambda: running.ready or running.asked > 0)
-            if running.asked and not running.ready:
+            self._read_until(running, lambda: running.ready or running.password_prompts > 0)
+            if running.password_prompts and not running.ready:
                 self._type_password(running)
             if not running.ready:
                 self._read_exit_code(running)
-                raise refused(self.name, self.link.server.user, running.said, missing=False)
+                raise refused(self.name, self.link.server.user, running.output_tail, missing=False)
         except BaseException:
             hang_up(running.channel)
             raise
@@ -242,17 +242,19 @@ class SshHost:
         running.deadline = time.monotonic() + running.command.timeout + GRACE
         with suppress(OSError, EOFError):
             running.channel.sendall(secret.reveal + b"\n")
-        self._read_until(running, lambda: running.ready or running.asked > 1)
+        self._read_until(running, lambda: running.ready or running.password_prompts > 1)
         if running.ready:
             self.password.accept()
             return
         user = self.link.server.user
-        if running.asked > 1:
+        if running.password_prompts > 1:
             raise self.password.reject(self.name, f"sudo rejected the password of {user}")
         self._read_exit_code(running)
-        if NOT_ALLOWED.search(running.said):
-            raise refused(self.name, user, running.said, missing=False)
-        raise self.password.reject(self.name, f"sudo did not accept the password of {user} ({running.said})")
+        if NOT_ALLOWED.search(running.output_tail):
+            raise refused(self.name, user, running.output_tail, missing=False)
+        raise self.password.reject(
+            self.name, f"sudo did not accept the password of {user} ({running.output_tail})"
+        )
 
     def _read_until(self, running: RunningCommand, condition: Callable[[], bool]) -> bool:
         try:
@@ -273,14 +275,15 @@ class SshHost:
         status = self._read_exit_code(running)
         if not running.ready:
             raise LoginFailed(
-                f"{self.name}: {self.link.server.user} can log in, but cannot run commands: exit {status}: {running.said}",
+                f"{self.name}: {self.link.server.user} can log in, but cannot run commands: "
+                f"exit {status}: {running.output_tail}",
                 "check the user's login shell, and ForceCommand in sshd_config",
             )
         if status in (124, KILLED) and took >= running.command.timeout:
             raise self._timeout_error(running)
         result = Result(status, bytes(running.output.stdout), running.stderr)
         if check and status:
-            raise CommandFailed(self.name, running.command.about or "a command", status, running.said)
+            raise CommandFailed(self.name, running.command.about or "a command", status, running.output_tail)
         return result
 
     def _read_exit_code(self, running: RunningCommand) -> int:

@@ -46,7 +46,7 @@ class CountingSocket:
 
     def __init__(self, sock: Any) -> None:
         self.sock = sock
-        self.seen = 0
+        self.received_bytes = 0
         self.ended = False
         """Whether the peer has closed its side, or the connection has failed."""
         self.settimeout = sock.settimeout
@@ -58,7 +58,7 @@ class CountingSocket:
         except (OSError, EOFError) as error:
             self._note_failure(error)
             raise
-        self.seen += len(data)
+        self.received_bytes += len(data)
         if not data:
             self.ended = True
         return data
@@ -100,14 +100,14 @@ class SocketWithCleanup(socket.socket):
 def dial(server: Server, patience: Timeouts) -> socket.socket:
     """A connected byte stream to the server: direct, or by ProxyCommand."""
     if server.proxy_command:
-        return proxied(server)
+        return start_proxy_command(server)
     source = (server.source, 0) if server.source else None
     connection = socket.create_connection((server.host, server.port), patience.connect, source)
     connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
     return connection
 
 
-def proxied(server: Server) -> socket.socket:
+def start_proxy_command(server: Server) -> socket.socket:
     """Run ProxyCommand in the user's shell, with a socket for input and output, and hang up on it, as OpenSSH does."""
     argv = [os.environ.get("SHELL") or "/bin/sh", "-c", f"exec {server.proxy_command}"]
     pair, theirs = socket.socketpair()

@@ -64,7 +64,7 @@ class MemberFiles:
         return [path for name, path in sorted(self.by_name.items()) if name.endswith(suffixes)]
 
 
-def in_folder(data: Path, wal: Path | None = None) -> MemberFiles:
+def find_member_files(data: Path, wal: Path | None = None) -> MemberFiles:
     """Find the files in a data directory, or in its folder `member`. `wal` is the log's folder, if it is elsewhere."""
     folders = [data / name for name in _FOLDERS]
     if wal:
@@ -82,7 +82,7 @@ def in_folder(data: Path, wal: Path | None = None) -> MemberFiles:
     return _require_data(MemberFiles(by_name), data)
 
 
-def in_archive(
+def unpack_member_files(
     archive: Path, into: Path, sent: Callable[[int], None], folders: Collection[str] = ("snap", "wal")
 ) -> MemberFiles:
     """Unpack etcd's files from these `folders`, and choose the outermost data directory.

@@ -15,7 +15,7 @@ from itertools import chain
 from pathlib import Path
 
 from .. import scripts
-from ..backups.raw import complete
+from ..backups.raw_database import append_checksum
 from ..desired.host.identity import cluster_id, member_id
 from ..desired.layout import Layout
 from ..errors import CommandFailed, Failed
@@ -24,7 +24,7 @@ from ..etcd_files import wal
 from ..etcd_files.bbolt import Database, Malformed
 from ..etcd_files.bbolt_writer import write_database
 from ..plan.steps.restore import MARGIN, restore_timeout
-from ..plan.steps.snapshot import said
+from ..plan.steps.snapshot import main_error_line
 from ..remote.exchange import ErrorTail
 from ..remote.host import Command, Host
 from ..remote.local import ThisComputer
@@ -87,7 +87,7 @@ def replay_here(programs: Path, folder: Path) -> None:
     try:
         done = ThisComputer("this computer", folder).run(command)
     except CommandFailed as error:
-        raise _failure(error.host, said(error.stderr)) from error
+        raise _failure(error.host, main_error_line(error.stderr)) from error
     _finish(folder / RESULT, done.stderr.decode(errors="replace"))
 
 
@@ -110,10 +110,10 @@ def replay_on_host(host: Host, programs: str, folder: Path) -> None:
             result.write(piece)
 
         if host.stream(command, stdin, take, errors.take):
-            raise _failure(host.name, said(str(errors)))
+            raise _failure(host.name, main_error_line(str(errors)))
     upload.unlink()
     _finish(folder / RESULT, str(errors))
-    complete(folder / RESULT)
+    append_checksum(folder / RESULT)
 
 
 def _finish(result: Path, errors: str) -> None:
@@ -126,7 +126,7 @@ def _finish(result: Path, errors: str) -> None:
     except Malformed as damage:
         raise _failure(result.name, str(damage)) from damage
     if b"%x" % _REPLAYING_MEMBER not in removed:
-        raise _failure(result.name, f"it stopped before the last entry: {said(errors)}")
+        raise _failure(result.name, f"it stopped before the last entry: {main_error_line(errors)}")
     os.truncate(result, database.state.pages * database.state.page_size)
 
 

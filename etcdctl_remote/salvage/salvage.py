@@ -20,7 +20,7 @@ from ..backups.drill import ROOM, Restored, drill_locally
 from ..backups.spool import refuse_full
 from ..errors import Refused, unchanged
 from ..etcd_files.loose_pages import collect_pages
-from ..local.background import started
+from ..local.background import start_in_background
 from ..values import untrusted
 from ..values.quantities import counted
 from . import replay
@@ -54,7 +54,7 @@ def _prove_here(programs: Path, database: Path) -> Restored:
     The checksum is computed during the drill, because a local drill does not need it.
     """
     with database.open("r+b") as file:
-        checksum = started(hashlib.file_digest, file, "sha256")
+        checksum = start_in_background(hashlib.file_digest, file, "sha256")
         proof = drill_locally(programs, database, database.parent)
         file.write(checksum.result().digest())
     return proof

@@ -21,7 +21,7 @@ from .runner.running import ChangeFlags, change, changing, screen, user_interfac
 
 if TYPE_CHECKING:
     from ..desired.inventory.model import ClusterSpec
-    from ..operations.adoption.look import LookRequest
+    from ..operations.adoption.write_inventory import LookRequest
     from ..operations.certificates.init import Imports
     from ..operations.session.session import Session
     from ..pki.keyring import Passphrase
@@ -67,7 +67,7 @@ def attach(
     from ..desired.inventory import attached
     from ..desired.inventory.init import SshFlags
     from ..desired.inventory.model import MemberPlace
-    from ..operations.adoption.look import LookRequest
+    from ..operations.adoption.write_inventory import LookRequest
     from ..operations.attach.attach import MemberChoice
     from ..operations.attach.attach import attach as operation
 
@@ -134,7 +134,7 @@ def adopt(
     """
     from ..desired.inventory.init import SshFlags
     from ..desired.inventory.reader import load
-    from ..operations.adoption.look import LookRequest
+    from ..operations.adoption.write_inventory import LookRequest
     from ..operations.certificates.init import Imports
 
     looks = bool(cluster or host or user or key or known_hosts)
@@ -158,7 +158,7 @@ def adopt(
 
 def _look(asked: ChangeFlags, request: LookRequest) -> None:
     from ..console.views.adoption import survey_document, survey_table
-    from ..operations.adoption.look import look
+    from ..operations.adoption.write_inventory import look
 
     path = Path(asked.inventory or DEFAULT).expanduser()
     written = not asked.dry_run
@@ -170,7 +170,7 @@ def _look(asked: ChangeFlags, request: LookRequest) -> None:
 
 def _look_attached(asked: ChangeFlags, cluster: ClusterSpec, root: Passphrase) -> None:
     from ..console.views.adoption import survey_document, survey_table
-    from ..operations.adoption.look import look_attached
+    from ..operations.adoption.write_inventory import look_attached
 
     out = screen(asked.output)
     written = not asked.dry_run
@@ -199,13 +199,15 @@ def _undo_or_finish(asked: ChangeFlags, *, undo: bool) -> None:
 
 def _backup(session: Session) -> None:
     """Take the backup that comes before the first restart, as `backup` does."""
-    from ..backups.open import opened
+    from ..backups.open import open_backup_stores
     from ..console.views.backup_results import saved
     from ..operations.backups.save import BackupRequest, backup, refuse_locked_out
 
     refuse_locked_out(session.cluster)
     with work_folder() as folder:
-        result = backup(session, opened(session.cluster, session.ui.password), folder, BackupRequest())
+        result = backup(
+            session, open_backup_stores(session.cluster, session.ui.password), folder, BackupRequest()
+        )
     session.ui.tell(saved(result))
     if result.problems:
         raise Failed(

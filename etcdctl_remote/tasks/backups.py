@@ -44,24 +44,24 @@ def backup_save(
 
     Example: `etcdctl-remote backup`
     """
-    from ..backups.open import opened as stores_of
+    from ..backups.open import open_backup_stores as stores_of
     from ..console.run.progress import progress
     from ..console.views.backup_results import saved, saved_document
     from ..desired.inventory.reader import load
-    from ..operations.backups.save import BackupRequest, refuse_locked_out, sealed_pki
+    from ..operations.backups.save import BackupRequest, refuse_locked_out, seal_pki
     from ..operations.backups.save import backup as operation
     from ..operations.members import arguments
     from .runner.open_session import catch_up, session
 
     out = screen(output)
     path = inventory_path(inventory)
-    arguments.known(path, node)
+    arguments.refuse_unknown_names(path, node)
     cluster = load(path)
     refuse_locked_out(cluster)
     stores = stores_of(cluster, user_interface(out).password)
     if with_pki:
         catch_up(path, user_interface(out))
-    pki = sealed_pki(cluster) if with_pki else b""
+    pki = seal_pki(cluster) if with_pki else b""
     noted = {"node": node, "drill": drill, "with_pki": with_pki, "accept": accept}
     with progress(out) as listen, work_folder() as folder:
         ui = user_interface(out, listen)
@@ -91,7 +91,7 @@ def backup_verify(
 
     Example: `etcdctl-remote backup.verify --all`
     """
-    from ..backups.open import opened as stores_of
+    from ..backups.open import open_backup_stores as stores_of
     from ..console.run.progress import progress
     from ..console.views.backup_results import verified, verified_document
     from ..operations.backups.verify import verify as operation
@@ -131,18 +131,20 @@ def backup_list(
 
     Example: `etcdctl-remote backup.list --check`
     """
-    from ..backups.open import opened
+    from ..backups.open import open_backup_stores
     from ..console.views.backup_list import BackupsView, document
     from ..desired.inventory.reader import load
-    from ..operations.backups.list import listed, write_metrics
-    from ..operations.session.prometheus import writable
+    from ..operations.backups.list import read_listings, write_metrics
+    from ..operations.session.prometheus import require_writable
 
     out = screen(output)
     file = Path(metrics).expanduser() if metrics else None
     if file:
-        writable(file)
+        require_writable(file)
     cluster = load(inventory_path(inventory))
-    report = listed(cluster, opened(cluster, user_interface(out).password), datetime.now(UTC))
+    report = read_listings(
+        cluster, open_backup_stores(cluster, user_interface(out).password), datetime.now(UTC)
+    )
     out.result(BackupsView(report), document(report))
     if file:
         write_metrics(file, report)
@@ -164,20 +166,20 @@ def backup_prune(
 
     Example: `etcdctl-remote backup.prune --dry-run`
     """
-    from ..backups.open import opened
+    from ..backups.open import open_backup_stores
     from ..console.terminal.ask import TerminalAsker
     from ..console.views.backup_list import BackupsView, pruned, question
-    from ..operations.backups.list import listed
-    from ..operations.backups.prune import Pruned, prune, staying
-    from .runner.open_session import recorded
+    from ..operations.backups.list import read_listings
+    from ..operations.backups.prune import Pruned, describe_unknown_files, prune
+    from .runner.open_session import open_journal
 
     out = screen(output)
     ui = user_interface(out)
     noted = {"yes": yes, "dry_run": dry_run}
-    with recorded(inventory_path(inventory), "backup.prune", noted, ui) as (cluster, journal):
-        stores = opened(cluster, ui.password)
-        report = listed(cluster, stores, datetime.now(UTC))
-        for line in staying(report):
+    with open_journal(inventory_path(inventory), "backup.prune", noted, ui) as (cluster, journal):
+        stores = open_backup_stores(cluster, ui.password)
+        report = read_listings(cluster, stores, datetime.now(UTC))
+        for line in describe_unknown_files(report):
             out.warn(line)
         to_delete = BackupsView(report, going=True)
         if dry_run:

@@ -47,7 +47,7 @@ def certs_init(
 
     Example: `etcdctl-remote certs.init --import ca.crt,ca.key`
     """
-    from ..operations.certificates.init import Imports, refuse_second
+    from ..operations.certificates.init import Imports, refuse_second_ca
     from ..operations.certificates.init import certs_init as operation
     from ..operations.rollout.lost_certificates import deployed
     from ..pki.store import Store
@@ -62,7 +62,7 @@ def certs_init(
         store = Store.beside(cluster, keys)
         if store.load() is None and deployed(cluster):
             with session(path, looking("certs.init"), ui=ui) as opened:
-                refuse_second(opened)
+                refuse_second_ca(opened)
         result = operation(cluster, store, imports, dry_run=dry_run)
     for warning in result.warnings:
         out.warn(warning)

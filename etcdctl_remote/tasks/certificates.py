@@ -79,7 +79,7 @@ def _parse_list_flags(
     within: str | None, fail_within: str | None, metrics: str
 ) -> tuple[timedelta | None, timedelta | None, Path | None]:
     """Parse the flags of `certs`, and report all mistakes at once."""
-    from ..operations.session.prometheus import writable
+    from ..operations.session.prometheus import require_writable
 
     file = Path(metrics).expanduser() if metrics else None
     mistakes: list[UsageError] = []
@@ -91,7 +91,7 @@ def _parse_list_flags(
         limit = parse_duration(fail_within, "--fail-within") if fail_within is not None else None
     if file:
         with collecting(mistakes):
-            writable(file)
+            require_writable(file)
     refuse_mistakes(mistakes)
     return window, limit, file
 
@@ -172,13 +172,13 @@ def certs_export(
     from ..console.views import applications
     from ..operations.certificates.export import export as operation
     from ..pki.clients.applications import IssueOptions
-    from .runner.open_session import addressed, changing_store
+    from .runner.open_session import changing_store, fill_in_addresses
 
     terminal = screen(output)
     path = inventory_path(inventory)
     ui = user_interface(terminal)
     with changing_store(path, "certs.export", {"name": name}, ui) as (cluster, keys):
-        known = addressed(cluster, path, ui)
+        known = fill_in_addresses(cluster, path, ui)
         issuance = operation(known, IssueOptions(name, out=out), datetime.now(UTC), keys)
     issuance = _with_auth_state(known, issuance, path, ui)
     terminal.result(*applications.exported(known, issuance))
@@ -214,7 +214,7 @@ def certs_revoke(
     Example: `etcdctl-remote certs.revoke --name billing`
     """
     from ..desired.inventory.reader import load
-    from ..operations.certificates.revocation import RevokeOptions, refuse_bad_input
+    from ..operations.certificates.revocation_targets import RevokeOptions, refuse_bad_input
     from ..operations.certificates.revoke import revoke as operation
     from .runner.open_session import catch_up
 

@@ -12,7 +12,7 @@ from ..desired.inventory.durations import parse_duration
 from ..errors import Problem, UsageError
 from ..operations.session.cache import work_folder
 from ..operations.session.duties import looking
-from .recovery import fetched
+from .recovery import fetch_backup
 from .runner.flags import command, helps, inventory_path
 from .runner.running import look, screen, user_interface
 
@@ -73,7 +73,7 @@ def usage(
     from ..console.views.usage import UsageView, document
     from ..desired.inventory.reader import load
     from ..observed.diagnosis.remedies import OURS, wording_of
-    from ..operations.diagnose.usage import usage as operation
+    from ..operations.status.usage import usage as operation
     from ..values.untrusted import typed_key
 
     if from_ and node:
@@ -81,7 +81,7 @@ def usage(
     out = screen(output)
     with work_folder() as folder:
         if from_:
-            backup = fetched(inventory, out, from_, folder, foreign=True)
+            backup = fetch_backup(inventory, out, from_, folder, foreign=True)
             title = backup.name
             path = backup.path
             wal = None
@@ -95,17 +95,17 @@ def usage(
 def _snapshot(inventory: Path, out: Output, node: str, folder: Path) -> tuple[str, Path, WalSize | None]:
     from ..console.run.progress import progress
     from ..observed.data.wal_size import measure
-    from ..operations.backups.save import fresh_snapshot
-    from ..operations.members.arguments import known
+    from ..operations.backups.save import save_fresh_snapshot
+    from ..operations.members.arguments import refuse_unknown_names
     from .runner.open_session import session
 
-    known(inventory, node)
+    refuse_unknown_names(inventory, node)
     with (
         progress(out) as listen,
         session(inventory, looking("usage", "command"), ui=user_interface(out, listen)) as opened,
     ):
         opened.require_a_host()
-        source, path = fresh_snapshot(opened, folder, node)
+        source, path = save_fresh_snapshot(opened, folder, node)
         try:
             wal = measure(opened.observer.placement(source).wal, opened.fleet.hosts[source])
         except Problem as problem:
@@ -126,13 +126,13 @@ def compare(context: Context, inventory: str = "", output: str = "text") -> None
     """
     from ..console.views.comparison import document, table
     from ..operations.compare.compare import compare as operation
-    from ..operations.rollout.stability import settled
+    from ..operations.rollout.stability import observe_stable
     from .runner.open_session import session
 
     out = screen(output)
     with session(inventory_path(inventory), looking("compare", "command"), ui=user_interface(out)) as opened:
         opened.require_a_host()
-        comparison = operation(opened, settled(opened))
+        comparison = operation(opened, observe_stable(opened))
         if not comparison.ok and opened.journal:
             opened.journal.exit = 1
     out.result(table(comparison), document(comparison))

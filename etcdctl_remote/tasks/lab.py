@@ -92,9 +92,9 @@ def lab_down(context: Context, name: str = "lab", output: str = "text") -> None:
 def _lab_nodes() -> ModuleType:
     """Import the lab, which is an extra: an operator of real hosts does not need it."""
     if find_spec("docker") is None:
-        from ..local.extras import adding
+        from ..local.extras import extra_install_command
 
-        raise UsageError("the lab needs the docker package", adding("lab"))
+        raise UsageError("the lab needs the docker package", extra_install_command("lab"))
     from ..lab import nodes
 
     return nodes

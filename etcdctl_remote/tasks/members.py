@@ -48,7 +48,7 @@ def move_leader(context: Context, asked: ChangeFlags, to: str = "") -> None:
     from ..operations.members import arguments as mistakes
     from ..operations.members.move_leader import move_leader as operation
 
-    mistakes.known(inventory_path(asked.inventory), to)
+    mistakes.refuse_unknown_names(inventory_path(asked.inventory), to)
     run = functools.partial(operation, to=to)
     done = f"{to or 'another member'} is the leader"
     change(upkeep("move-leader"), run, asked, done, noted={"to": to})
@@ -72,7 +72,7 @@ def add_node(
     from ..operations.members import arguments as mistakes
     from ..operations.members.add import add_node as operation
 
-    mistakes.known(inventory_path(asked.inventory), *name)
+    mistakes.refuse_unknown_names(inventory_path(asked.inventory), *name)
     run = functools.partial(operation, named=tuple(dict.fromkeys(name)))
     done = "every new member is a healthy voter, confirmed by a majority. Next: `members`"
     change(Duties("add-node", needs_all_hosts=False), run, asked, done, noted={"name": name})
@@ -92,7 +92,7 @@ def promote(context: Context, asked: ChangeFlags, name: str = "") -> None:
     from ..operations.members import arguments as mistakes
     from ..operations.members.promote import promote as operation
 
-    mistakes.known(inventory_path(asked.inventory), name)
+    mistakes.refuse_unknown_names(inventory_path(asked.inventory), name)
     run = functools.partial(operation, name=name)
     duties = Duties("promote", needs_all_hosts=False, writes_units=False)
     change(duties, run, asked, "the member is a voter", noted={"name": name})

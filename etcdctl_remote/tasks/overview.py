@@ -72,7 +72,7 @@ def monitoring(context: Context, out: str = "", inventory: str = "", output: str
     """
     from ..desired.inventory.reader import load
     from ..operations.status.monitoring import write
-    from .runner.open_session import addressed
+    from .runner.open_session import fill_in_addresses
 
     if not out:
         raise UsageError("--out is required", "name a folder, for example `monitoring --out monitoring`")
@@ -80,7 +80,7 @@ def monitoring(context: Context, out: str = "", inventory: str = "", output: str
     path = inventory_path(inventory)
     cluster = load(path)
     refuse_attached(cluster, "monitoring")
-    written = write(addressed(cluster, path, user_interface(terminal)), Path(out).expanduser())
+    written = write(fill_in_addresses(cluster, path, user_interface(terminal)), Path(out).expanduser())
     folder = shlex.quote(str(written.folder))
     lines = [f"wrote {', '.join(written.names)} to {written.folder}"]
     if written.lacks_certificate:

@@ -114,7 +114,7 @@ def _restore_keys(
 
     selection = Selection(tuple(map(typed_key, prefixes)), tuple(map(typed_key, keys)))
     with work_folder() as folder:
-        fetch = functools.partial(fetched, asked.inventory, screen(asked.output), foreign=foreign)
+        fetch = functools.partial(fetch_backup, asked.inventory, screen(asked.output), foreign=foreign)
         request = KeyRequest(
             selection, source if isinstance(source, int) else fetch(source, folder), overwrite
         )
@@ -123,16 +123,16 @@ def _restore_keys(
         change(upkeep("restore keys"), run, asked, "the keys in the plan are back", noted=noted)
 
 
-def fetched(
+def fetch_backup(
     inventory: str, out: Output, source: str, folder: Path, *, foreign: bool, with_pki: bool = False
 ) -> FetchedBackup:
     """Fetch a backup into `folder` and check it. Contacts no node."""
     from ..console.run.transfer_progress import transfer_progress
     from ..desired.inventory.reader import load
-    from ..operations.backups.fetch import Fetcher, located
+    from ..operations.backups.fetch import Fetcher, locate_backup
 
     cluster = load(inventory_path(inventory))
-    stores, name = located(cluster, source, user_interface(out).password)
+    stores, name = locate_backup(cluster, source, user_interface(out).password)
     with transfer_progress(out, "fetch the backup") as sent:
         return Fetcher(cluster, stores, folder, sent, foreign=foreign).take(name, with_pki=with_pki)
 
@@ -148,10 +148,10 @@ def _fetch_and_accept(asked: ChangeFlags, source: str, folder: Path, *, foreign:
     cluster = load(inventory_path(asked.inventory))
     out = screen(asked.output)
     if not has_store(cluster):
-        return fetched(asked.inventory, out, source, folder, foreign=foreign)
+        return fetch_backup(asked.inventory, out, source, folder, foreign=foreign)
     catch_up(cluster.source, user_interface(out))
     with_pki = Store.beside(cluster).load() is None
-    backup = fetched(asked.inventory, out, source, folder, foreign=foreign, with_pki=with_pki)
+    backup = fetch_backup(asked.inventory, out, source, folder, foreign=foreign, with_pki=with_pki)
 
     def show(plan: Plan) -> None:
         out.warn(plan.title)
@@ -205,7 +205,7 @@ def recover(
     from ..operations.recovery.recover import recover as operation
 
     path = inventory_path(asked.inventory)
-    arguments.known(path, node)
+    arguments.refuse_unknown_names(path, node)
     with work_folder() as folder, hint_on_lost_host("recover", path):
         run = functools.partial(operation, folder=folder, node=node, salvage=salvage, partial=partial)
         duties = replace(rebuilding("recover", outdated=outdated), needs_all_hosts=not asked.dry_run)

@@ -30,11 +30,11 @@ def versions(context: Context, inventory: str = "", output: str = "text") -> Non
     Example: `etcdctl-remote versions`
     """
     from ..console.views.versions import versions_document, versions_table
-    from ..operations.status.versions import looked_up
+    from ..operations.status.versions import look_up_versions
     from ..releases import newer_patches
 
     report, release = look(
-        "versions", lambda opened: (looked_up(opened), opened.cluster.release), inventory, output
+        "versions", lambda opened: (look_up_versions(opened), opened.cluster.release), inventory, output
     )
     site = (
         newer_patches.Published("") if release.distribution else newer_patches.ask(release, report.unlisted)
@@ -58,7 +58,7 @@ def upgrade(context: Context, asked: ChangeFlags, to: str = "", pause: bool = Fa
 
     Example: `etcdctl-remote upgrade --to 3.6.18`
     """
-    from ..desired.etcd.upgrade_path import asked_for
+    from ..desired.etcd.upgrade_path import parse_upgrade_target
     from ..desired.inventory.reader import load
     from ..operations.releases.upgrade import UpgradeRequest
     from ..operations.releases.upgrade import upgrade as operation
@@ -68,7 +68,7 @@ def upgrade(context: Context, asked: ChangeFlags, to: str = "", pause: bool = Fa
             "upgrade needs a version",
             "give --to X.Y.Z; `versions` lists the newest patch of each minor version",
         )
-    target = asked_for(to)
+    target = parse_upgrade_target(to)
     load(inventory_path(asked.inventory))
     run = functools.partial(operation, request=UpgradeRequest(target, pause))
     change(Duties("upgrade", clients=None), run, asked, "done", noted={"to": to, "pause": pause})
@@ -86,12 +86,12 @@ def downgrade(context: Context, asked: ChangeFlags, to: str = "") -> None:
 
     Example: `etcdctl-remote downgrade --to 3.5`
     """
-    from ..desired.etcd.upgrade_path import asked_for, line_of
+    from ..desired.etcd.upgrade_path import parse_downgrade_target, parse_upgrade_target
 
     if not to:
         raise UsageError("downgrade needs a version", "give --to X.Y, or --to X.Y.Z for an older patch")
     patch = to.count(".") == 2
-    target = asked_for(to) if patch else line_of(to)
+    target = parse_upgrade_target(to) if patch else parse_downgrade_target(to)
 
     def run(opened: Session, consent: Consent) -> Plan:
         from ..operations.releases.downgrade import downgrade as operation

@@ -53,7 +53,7 @@ def backup_schedule(
     from ..desired.inventory.reader import load
     from ..operations.backups import schedule as operation
 
-    wanted = operation.asked(every, keep, days, max_size)
+    wanted = operation.parse_schedule_flags(every, keep, days, max_size)
     operation.refuse_mixed(wanted, show=show, remove=remove)
     if show:
         _show(inventory, output)

@@ -116,10 +116,10 @@ def may(
     Example: `etcdctl-remote may --act restart --node n2`
     """
     from ..console.views.may import verdict_document, verdict_table
-    from ..operations.status.gate import may as operation
-    from ..operations.status.gate import refuse_bad
+    from ..operations.status.may import may as operation
+    from ..operations.status.may import refuse_bad_arguments
 
-    refuse_bad(inventory_path(inventory), act, node)
+    refuse_bad_arguments(inventory_path(inventory), act, node)
     answer = look("may", lambda opened: operation(opened, act, node), inventory, output)
     screen(output).result(verdict_table(answer), verdict_document(answer))
     if not answer.free:
@@ -191,7 +191,7 @@ def logs(
     Example: `etcdctl-remote logs --level warn --since 1h`
     """
     from ..observed.member.log_entry import LEVELS
-    from ..operations.status.logs import SEARCHED, LogFilter, elsewhere, streams
+    from ..operations.status.logs import SEARCHED, LogFilter, log_file_notes, streams
     from .runner.open_session import session
 
     if follow and output == "json":
@@ -217,7 +217,10 @@ def logs(
             for name, entries in streams(opened, log_filter, node).items()
         }
         unreachable = {} if node else opened.unreachable
-        for line in (*(problem.message for problem in unreachable.values()), *elsewhere(opened, journals)):
+        for line in (
+            *(problem.message for problem in unreachable.values()),
+            *log_file_notes(opened, journals),
+        ):
             out.warn(line)
         if output == "json":
             out.result("", view.document(view.merge(journals.values())))
@@ -259,7 +262,7 @@ def audit(context: Context, inventory: str = "", output: str = "text", run: str 
     out = screen(output)
     lines = backwards(beside(inventory_path(inventory)))
     if run:
-        chosen = history.one(lines, run)
+        chosen = history.find_run(lines, run)
         out.result(history.run_table(chosen), history.run_document(chosen))
         return
     runs, older = history.newest(lines, last or (None if output == "json" else history.SHOWN), out.warn)

@@ -47,7 +47,7 @@ def defrag(
         raise UsageError(
             f"--free {free}: must be at most 100 per cent", "give a lower value; the default is 45"
         )
-    arguments.known(inventory_path(asked.inventory), *node)
+    arguments.refuse_unknown_names(inventory_path(asked.inventory), *node)
     run = functools.partial(operation, worth=Thresholds(free, size), budget=budget, nodes=node)
     noted = {"node": node, "free": free, "size": size, "budget": budget}
     change(upkeep("defrag"), run, asked, "every member has caught up", noted=noted)

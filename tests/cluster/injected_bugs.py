@@ -32,7 +32,7 @@ def nothing() -> None:
 
 def one_batch() -> None:
     """Restart all members side by side."""
-    _change(restart, lambda todo: _at_once(todo, permit.over(_restarts(todo))))
+    _change(restart, lambda todo: _at_once(todo, permit.permit_for_steps(_restarts(todo))))
 
 
 def by_the_way() -> None:

@@ -17,7 +17,7 @@ from etcdctl_remote.etcd_api import protobuf
 from etcdctl_remote.etcd_files.bbolt import Database, DatabaseState, read_states
 from etcdctl_remote.etcd_files.revisions import Revisions
 from etcdctl_remote.etcd_files.wal_records import read_records
-from etcdctl_remote.salvage.files import in_folder
+from etcdctl_remote.salvage.files import find_member_files
 from etcdctl_remote.salvage.findings import add_backup, examine
 from etcdctl_remote.salvage.method import Outcome
 from etcdctl_remote.salvage.salvage import TemporaryEtcd, salvage
@@ -190,7 +190,7 @@ def live(programs, folder, kind):
 
 def salvaged(past, data, folder, *, partial=False, backups=()):
     """Return the result, or None for a refusal."""
-    findings = examine(in_folder(data), int)
+    findings = examine(find_member_files(data), int)
     for backup in backups:
         add_backup(findings, backup, int)
     method = findings.method(partial=partial)

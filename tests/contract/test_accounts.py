@@ -13,7 +13,7 @@ from etcdctl_remote.observed.certificates.tls import HTTP2
 from etcdctl_remote.observed.clients import accounts
 from etcdctl_remote.observed.clients.accounts import MARK, READ, READWRITE, Permission
 from etcdctl_remote.operations.auth import admin
-from etcdctl_remote.operations.auth.changes import DISABLE, ENABLE, Account, granting, removing
+from etcdctl_remote.operations.auth.changes import DISABLE, ENABLE, Account, plan_deletions, plan_grants
 from etcdctl_remote.pki.profiles import Kind
 from etcdctl_remote.values.secret import Login, Secret
 from tests.contract.tls_member import LoopbackHost, running_member
@@ -58,15 +58,15 @@ def test_accounts_are_created_narrowed_and_removed(programs, tmp_path, version):
 
         assert etcd.etcdctl("user", "add", "theirs:x")
         wanted = [*ADMINS, app(READWRITE, "/a/", "/ü/")]
-        apply([*granting(wanted, read()), ENABLE])
-        assert (read().enabled, read().logins, list(granting(wanted, read()))) == (True, {LOGIN}, [])
+        apply([*plan_grants(wanted, read()), ENABLE])
+        assert (read().enabled, read().logins, list(plan_grants(wanted, read()))) == (True, {LOGIN}, [])
         assert [may_put(key) for key in ("/a/x", "/ü/x", "/a0", "/a")] == [True, True, False, False]
 
         wanted = [*ADMINS, app(READ, "/a/")]
-        apply(granting(wanted, read()))
-        assert (may_put("/a/x"), may_put("/ü/x"), list(granting(wanted, read()))) == (False, False, [])
+        apply(plan_grants(wanted, read()))
+        assert (may_put("/a/x"), may_put("/ü/x"), list(plan_grants(wanted, read()))) == (False, False, [])
 
-        apply([DISABLE, *removing(read().users, read(), ())])
+        apply([DISABLE, *plan_deletions(read().users, read(), ())])
         left = read()
         assert (left.enabled, list(left.users), set(left.roles) - {"root"}) == (False, ["theirs"], set())
 

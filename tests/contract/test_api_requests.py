@@ -35,7 +35,7 @@ def test_requests_through_the_api(programs, tmp_path, version):
     with running_member(programs(version), tmp_path, version) as etcd:
         session = etcd.session([])
         host = GuardedHost()
-        member = ByApi(host, lambda host, wait: admin.as_node(session, "n1", SMALL), "ask")
+        member = ByApi(host, lambda host, wait: admin.connect_as_node(session, "n1", SMALL), "ask")
 
         def ask(path, body):
             with closing(member.connect(host, 0)) as connection:

@@ -231,7 +231,8 @@ def test_transfer_of_200_mib_uses_less_than_150_mib_of_memory(
 
 def test_ctrl_c_interrupts_a_request_to_a_silent_store(source: Path) -> None:
     """While a store says nothing at all, and the library would wait for an hour."""
-    patient = "from datetime import timedelta\nfrom etcdctl_remote.backups import cloud\ncloud.WORD = timedelta(hours=1)\n"
+    patient = "from datetime import timedelta\nfrom etcdctl_remote.backups import cloud\n"
+    patient += "cloud.QUICK_TIMEOUT = timedelta(hours=1)\n"
     with socket.create_server(("127.0.0.1", 0)) as silent:
         url = f"s3://backups/x?endpoint=http://127.0.0.1:{silent.getsockname()[1]}"
         words = [sys.executable, "-c", patient + MEASURED, url, str(source)]

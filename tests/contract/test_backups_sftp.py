@@ -11,7 +11,7 @@ from stat import S_IMODE
 import pytest
 
 from etcdctl_remote.backups.folder import Folder
-from etcdctl_remote.backups.listing import look
+from etcdctl_remote.backups.listing import read_listing
 from etcdctl_remote.backups.sftp import SftpFolder
 from etcdctl_remote.desired.inventory.places import parse
 from etcdctl_remote.errors import Failed, HostKeyRefused, Refused, Unreachable
@@ -210,5 +210,5 @@ def test_all_manifests_are_read_despite_a_low_max_sessions(start: Start, ssh_con
     there = Folder(server.folder / "backups")
     for hours in range(40):
         store(there, manifest(NOW - timedelta(hours=hours)))
-    found = look(folder_on(server), "demo")
+    found = read_listing(folder_on(server), "demo")
     assert (len(found.manifests), found.unknown) == (40, {})

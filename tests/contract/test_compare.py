@@ -18,7 +18,7 @@ from etcdctl_remote.etcd_files.wal import Tail
 from etcdctl_remote.lab.releases import FOR_TESTS
 from etcdctl_remote.observed.member import etcdctl
 from etcdctl_remote.observed.state import ClusterState, Data, HostState
-from etcdctl_remote.operations.backups.surviving_logs import Survivor, without_odd
+from etcdctl_remote.operations.backups.surviving_logs import Survivor, keep_agreeing_logs
 from etcdctl_remote.operations.compare import stall
 from etcdctl_remote.operations.compare.compare import compare, compare_for_backup
 from etcdctl_remote.operations.compare.refusals import refuse_different
@@ -199,9 +199,9 @@ def test_database_with_a_damaged_structure_differs(members):
     members[0].overwrite((3).to_bytes(8) + b"_", (1).to_bytes(8) + b"_")
     found = compared(members)
     assert (found.odd, found.seen["n1"]) == (("n1",), "its database is damaged: a revision is out of order")
-    assert list(without_odd(*observed(members), logs(n1=1, n2=2, n3=3))) == ["n2", "n3"]
+    assert list(keep_agreeing_logs(*observed(members), logs(n1=1, n2=2, n3=3))) == ["n2", "n3"]
     with pytest.raises(Refused):  # n2 has a copy of n3's directory
-        without_odd(*observed(members), logs(n1=1, n2=3, n3=3))
+        keep_agreeing_logs(*observed(members), logs(n1=1, n2=3, n3=3))
 
 
 def test_member_that_cannot_be_compared_may_only_leave(members):

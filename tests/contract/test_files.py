@@ -151,7 +151,9 @@ def test_key_is_never_readable_by_others(host: SshHost, tmp_path: Path) -> None:
 
 def test_secret_is_in_no_argument(host: SshHost, tmp_path: Path) -> None:
     """Contents go over standard input: no process and no error shows them."""
-    command, payload = files.written([FileSpec(f"{tmp_path}/key", Secret(b"hunter2"))], [], [], "0")
+    command, payload = files.build_write_command(
+        [FileSpec(f"{tmp_path}/key", Secret(b"hunter2"))], [], [], "0"
+    )
     assert b"hunter2" in payload
     assert "hunter2" not in repr(command)
 
@@ -159,7 +161,7 @@ def test_secret_is_in_no_argument(host: SshHost, tmp_path: Path) -> None:
 def test_interrupted_write_leaves_the_old_file(server: Sshd, host: SshHost, tmp_path: Path) -> None:
     old = tmp_path / "old"
     old.write_text("old")
-    command, payload = files.written([FileSpec(str(old), b"n" * 5_000_000)], [], [], "77")
+    command, payload = files.build_write_command([FileSpec(str(old), b"n" * 5_000_000)], [], [], "77")
     held = host.hold(
         type(command)("echo started; " + command.script, command.args, about=command.about, timeout=PATIENCE),
         payload[: len(payload) // 2],
@@ -174,7 +176,7 @@ def test_interrupted_write_leaves_the_old_file(server: Sshd, host: SshHost, tmp_
 def test_truncated_write_is_noticed(host: SshHost, tmp_path: Path) -> None:
     old = tmp_path / "old"
     old.write_text("old")
-    command, payload = files.written([FileSpec(str(old), b"n" * 5000)], [], [], "78")
+    command, payload = files.build_write_command([FileSpec(str(old), b"n" * 5000)], [], [], "78")
     for wrong in (payload[:4000], payload.replace(b"nnnn", b"mmmm", 1)):
         result = host.run(command, wrong, check=False)
         assert result.exit == files.BAD_SUM

@@ -13,7 +13,7 @@ import pytest
 from etcdctl_remote.errors import Failed
 from etcdctl_remote.etcd_api.grpc import Grpc
 from etcdctl_remote.lab.releases import FOR_TESTS
-from etcdctl_remote.local.background import result_within, started
+from etcdctl_remote.local.background import result_within, start_in_background
 from etcdctl_remote.observed.member import etcdctl
 from etcdctl_remote.observed.member.answers import SECONDS, Answers, MemberConnections
 from etcdctl_remote.remote.tunnels import SshTunnel
@@ -73,7 +73,7 @@ def test_gateway_status_matches_etcdctl_and_reuses_the_connection(
         os.waitpid(etcd.process.pid, os.WUNTRACED)  # until each of its threads has stopped: one might answer
         for _ in range(2):  # on the connection that was kept, and on a new one
             began = time.monotonic()
-            assert result_within(SECONDS, started(asked.ask, here, ADDRESS, port)) is None
+            assert result_within(SECONDS, start_in_background(asked.ask, here, ADDRESS, port)) is None
             assert SECONDS <= time.monotonic() - began < PATIENCE / 2, (
                 "it waits a moment, and not for the member"
             )

@@ -9,7 +9,7 @@ from contextlib import ExitStack
 import pytest
 
 from etcdctl_remote.preflight import bash_dial
-from etcdctl_remote.preflight.bash_dial import connected, dial
+from etcdctl_remote.preflight.bash_dial import dial, trial_from_bash
 from etcdctl_remote.preflight.connections import Connection, Trial
 from tests.ports import free_port
 
@@ -41,7 +41,7 @@ def test_open_refused_and_dropped_connections_are_each_reported(server: Sshd, co
     name_of_nobody = said.pop(unknown)
     assert "not known" in name_of_nobody or "resolution" in name_of_nobody
     assert said == {opened: "open", lost: "", refused: "Connection refused"}
-    assert [connected(each, said.get(each)) for each in (opened, lost, refused)] == [
+    assert [trial_from_bash(each, said.get(each)) for each in (opened, lost, refused)] == [
         Trial(opened, "connected"),
         Trial(lost, "lost", "no response in 2 s"),
         Trial(refused, "refused", "Connection refused"),

@@ -19,8 +19,8 @@ from etcdctl_remote.observed.data.keys import KeyValue, Selection, text
 from etcdctl_remote.observed.data.quota import LARGEST
 from etcdctl_remote.operations.auth import admin
 from etcdctl_remote.operations.backups.fetch import FetchedBackup
-from etcdctl_remote.operations.diagnose.usage import usage
 from etcdctl_remote.operations.recovery.restore_keys import keys_in_backup
+from etcdctl_remote.operations.status.usage import usage
 from etcdctl_remote.plan.steps.keys import WriteKeys
 from tests.contract.tls_member import LoopbackHost, running_member
 
@@ -57,7 +57,7 @@ def test_keys_are_written_exactly_and_read_from_a_snapshot_as_etcd_has_them(prog
         KeyValue(b"/large", chance.randbytes(LARGEST - 100)),
     ]
     with running_member(programs(version), tmp_path, version) as etcd:
-        connect = partial(admin.as_node, etcd.session([]), "n1", keys.LARGEST_ANSWER)
+        connect = partial(admin.connect_as_node, etcd.session([]), "n1", keys.LARGEST_ANSWER)
         write(connect, [*wanted, KeyValue(b"/too-large", bytes(LARGEST))])
         before = read(connect)
         assert values(before.values()) == values(wanted)
@@ -99,7 +99,7 @@ def test_keys_are_written_exactly_and_read_from_a_snapshot_as_etcd_has_them(prog
 @pytest.mark.long
 def test_a_damaged_file_is_refused_or_read_but_raises_nothing_else(programs, tmp_path):
     with running_member(programs(FOR_TESTS[0]), tmp_path, FOR_TESTS[0]) as etcd:
-        connect = partial(admin.as_node, etcd.session([]), "n1", keys.LARGEST_ANSWER)
+        connect = partial(admin.connect_as_node, etcd.session([]), "n1", keys.LARGEST_ANSWER)
         write(connect, [KeyValue(b"/%d" % n, bytes(n * n % 5000)) for n in range(60)])
         sound = saved(etcd, tmp_path / "sound.db").read_bytes()
     chance = random.Random(1)  # noqa: S311

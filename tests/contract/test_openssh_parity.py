@@ -189,7 +189,7 @@ def test_ssh_config_paths_may_have_tokens_variables_and_spaces(
     text = ssh_config.read_text().replace(str(server.known_hosts), f'"{tmp_path}/my keys/known %h"')
     ssh_config.write_text(text)
     as_ssh_does(server, connect)
-    monkeypatch.setattr("etcdctl_remote.remote.opening.logged_in", lambda *_: "ssh is not asked")
+    monkeypatch.setattr("etcdctl_remote.remote.opening.log_in_with_ssh", lambda *_: "ssh is not asked")
     as_ssh_does(server, connect)
 
 

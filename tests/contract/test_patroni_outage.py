@@ -21,7 +21,7 @@ from etcdctl_remote.operations.session.session import Session
 from etcdctl_remote.operations.session.user_interface import UserInterface
 from etcdctl_remote.operations.unfinished.in_etcd import has_our_pause
 from etcdctl_remote.plan.events import Waiting
-from etcdctl_remote.plan.permit import over
+from etcdctl_remote.plan.permit import permit_for_steps
 from etcdctl_remote.plan.quorum_gate import Risk
 from etcdctl_remote.plan.step import Plan, Stage
 from etcdctl_remote.plan.steps.node import RestartEtcd
@@ -39,7 +39,7 @@ pytestmark = [pytest.mark.contract, pytest.mark.slow]
 CONFIG = {"loop_wait": 1, "retry_timeout": 1}
 LEASE = 7
 STEPS = (RestartEtcd("n1"),)
-RESTART = Plan("restart", (Stage("Restart n1", STEPS, over(STEPS, accepted=[Risk.OUTAGE])),))
+RESTART = Plan("restart", (Stage("Restart n1", STEPS, permit_for_steps(STEPS, accepted=[Risk.OUTAGE])),))
 
 
 @dataclass

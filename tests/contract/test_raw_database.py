@@ -12,7 +12,7 @@ import pytest
 from etcdctl_remote.backups.drill import Unrestorable, drill_locally
 from etcdctl_remote.backups.folder import Folder
 from etcdctl_remote.errors import Damaged, UsageError
-from etcdctl_remote.operations.backups.fetch import FetchedBackup, Fetcher, located
+from etcdctl_remote.operations.backups.fetch import FetchedBackup, Fetcher, locate_backup
 from tests.contract.plain_member import running_etcd, wait_for_leader
 from tests.lab.fixture_types import NEWEST, Release
 from tests.simulation.fake_hosts import cluster_spec
@@ -54,7 +54,7 @@ def test_raw_database_file_is_restored_when_intact_and_refused_when_torn(
     late = (data / "member/snap/db").read_bytes()
 
     def fetched(text: Path) -> FetchedBackup:
-        stores, name = located(cluster_spec(), str(text))
+        stores, name = locate_backup(cluster_spec(), str(text))
         return Fetcher(cluster_spec(), stores, spool).take(name)
 
     with pytest.raises(UsageError, match="is a folder") as caught:

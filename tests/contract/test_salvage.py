@@ -16,7 +16,7 @@ from etcdctl_remote.observed.diagnosis.log_patterns import Topic
 from etcdctl_remote.observed.diagnosis.log_reader import find_failure
 from etcdctl_remote.remote.host import Command
 from etcdctl_remote.salvage import replay
-from etcdctl_remote.salvage.files import in_archive
+from etcdctl_remote.salvage.files import unpack_member_files
 from etcdctl_remote.salvage.findings import examine
 from etcdctl_remote.salvage.method import Outcome
 from tests.contract import pasts
@@ -238,7 +238,7 @@ def test_a_host_sends_its_files_and_replays_the_log(past_of, tmp_path):
     host = LocalHost("n1", rename=lambda word: word.replace(Layout.OWN, str(tmp_path / "own")))
     sent = host.run(Command(scripts.load("salvage/send_files"), (str(past.data), ""), "send"))
     (tmp_path / "n1.tar").write_bytes(sent.stdout)
-    findings = examine(in_archive(tmp_path / "n1.tar", tmp_path, int, folders=[""]), int)
+    findings = examine(unpack_member_files(tmp_path / "n1.tar", tmp_path, int, folders=[""]), int)
     replay.write_base(findings.method().base, tmp_path)
     replay.write_log(findings.log.requests(after=findings.method().base.applied.index), tmp_path)
     replay.replay_on_host(host, str(past.programs), tmp_path)

@@ -17,7 +17,7 @@ from etcdctl_remote.plan.key_uploads import refuse_recorded
 from etcdctl_remote.plan.step import Plan, Stage
 from etcdctl_remote.plan.steps.node import WriteFiles
 from etcdctl_remote.remote import privilege
-from etcdctl_remote.remote.files import written
+from etcdctl_remote.remote.files import build_write_command
 from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.remote.host import Command, Host
 from etcdctl_remote.remote.ssh_host import SshHost
@@ -146,7 +146,7 @@ def test_wrong_password_is_detected_with_sudo_rs(prepare: Prepare) -> None:
 def test_secret_is_refused_when_sudo_logs_input(prepare: Prepare, tmp_path: Path) -> None:
     (host,) = prepare("records")
     assert host.run(Command("cat"), b"plain").text == "plain"
-    command, payload = written([FileSpec("/etc/x.key", Secret(b"PRIVATE"))], (), (), "0" * 12)
+    command, payload = build_write_command([FileSpec("/etc/x.key", Secret(b"PRIVATE"))], (), (), "0" * 12)
     with pytest.raises(Refused, match="n1: sudo records the input of commands") as caught:
         host.run(command, payload)
     assert f"{USER} ALL=(root) NOPASSWD: NOLOG_INPUT: NOLOG_OUTPUT: /usr/bin/env" in caught.value.hint

@@ -22,8 +22,8 @@ from etcdctl_remote.lab.releases import FOR_TESTS
 from etcdctl_remote.observed.state import ClusterState, HostState
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.operations.rollout.trials.new_settings import trial_starts
-from etcdctl_remote.pki.renewal import begin, renewed
-from etcdctl_remote.plan.steps.snapshot import said
+from etcdctl_remote.pki.renewal import first_generation, renew_leaves
+from etcdctl_remote.plan.steps.snapshot import main_error_line
 from etcdctl_remote.plan.steps.trial_start import CLIENTS, MEMBERS, OTHERS
 from tests.lab.fixture_types import Release
 from tests.ports import free_port
@@ -47,7 +47,7 @@ def trial(
     paths = Layout(config=str(folder), data=str(folder / "data"))
     cluster = ClusterSpec("demo", release, (node,), folder / "inventory.yaml", paths=paths)
     now = datetime.now(UTC)
-    generation = renewed(begin(cluster, now), cluster, now)
+    generation = renew_leaves(first_generation(cluster, now), cluster, now)
     hosts = {"n1": HostState("n1", arch="amd64")}
     (step,) = trial_starts(DesiredState(cluster, generation, {}), ClusterState(hosts), ["n1"])
     for file in step.certificates:
@@ -109,7 +109,7 @@ def test_trial_start_with_bad_settings_reports_the_cause(
     tmp_path: Path, programs: Release, version: str, wanted: Mapping[str, str], code: int, why: str
 ) -> None:
     found, text = trial(tmp_path, programs(version), version, wanted)
-    assert (found, why in said(text)) == (code, True), text
+    assert (found, why in main_error_line(text)) == (code, True), text
 
 
 @runs("install/trial_etcd")
@@ -122,7 +122,7 @@ def test_trial_start_detects_a_tls_version_mismatch_with_other_members(
         urls = [f"https://127.0.0.1:{free_port()}", f"https://127.0.0.1:{door.getsockname()[1]}"]
         code, text = trial(tmp_path, programs("3.6.18"), "3.6.18", {"tls-min-version": "TLS1.3"}, urls)
         asked.join(PATIENCE)
-    assert (code, "protocol version" in said(text)) == (OTHERS, True), text
+    assert (code, "protocol version" in main_error_line(text)) == (OTHERS, True), text
 
 
 def _old(door: socket.socket, folder: Path) -> None:

@@ -121,7 +121,7 @@ class SimulatedObserver(Observer):
     def certificates(self):
         return {}
 
-    def examined(self, now):
+    def examine(self, now):
         return now
 
 

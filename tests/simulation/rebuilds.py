@@ -111,7 +111,7 @@ def new_operator(installation, folder, monkeypatch, size=3):
         monkeypatch.setattr(old_keys, reader, lambda *given: old_keys.OldKeys(revision=2))
     monkeypatch.setattr(rebuild, "verify_members", lambda *given: None)
     monkeypatch.setattr(drill.DrillSite, "possible", False)
-    monkeypatch.setattr(apply, "for_hosts", lambda *given: Archive(Path("etcd.tar.gz"), "0" * 64, 1))
+    monkeypatch.setattr(apply, "acquire_for_hosts", lambda *given: Archive(Path("etcd.tar.gz"), "0" * 64, 1))
     monkeypatch.setattr(stability, "SETTLE", 0.0)
     monkeypatch.setattr(stability, "INTERVAL", 0.0)
     _advance_clocks(monkeypatch)

@@ -23,10 +23,10 @@ from etcdctl_remote.errors import (
     TimedOut,
     Unreachable,
     UsageError,
-    at,
+    attribute_to_host,
     gather,
     none_reached,
-    on,
+    set_host,
     unchanged,
 )
 from etcdctl_remote.values.secret import Secret
@@ -87,14 +87,14 @@ def test_single_failure_names_its_host_once(kind: type[Problem]) -> None:
     found = gather({"n1": kind("n1: no", "mend it")}, "write")
     assert found.by_host == {"n1": "no"}
     assert str(found) == "n1: no\n  → mend it"
-    with pytest.raises(kind) as caught, at("n2"):
+    with pytest.raises(kind) as caught, attribute_to_host("n2"):
         raise kind("n2: no")
     assert caught.value.by_host == {"n2": "no"}
 
 
 def test_by_host_uses_the_command_host_or_existing_host_lines() -> None:
     assert CommandFailed("n1", "x", 1, "no").by_host == {"n1": "x: exit 1: no"}
-    assert on("n1", Failed("the peers refuse", "", {"p1": "no route"})).by_host == {"p1": "no route"}
+    assert set_host("n1", Failed("the peers refuse", "", {"p1": "no route"})).by_host == {"p1": "no route"}
     assert Failed("no").by_host == {}
 
 

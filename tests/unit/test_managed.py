@@ -11,7 +11,7 @@ CHOOSERS = {
     "operations/connect/perform.py",
     "operations/installation/choice.py",
     "operations/members/remove.py",
-    "operations/status/gate.py",
+    "operations/status/may.py",
     "tasks/adoption.py",
     "tasks/runner/checked_session.py",
 }

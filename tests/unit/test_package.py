@@ -16,7 +16,7 @@ from zipfile import ZipFile
 
 import pytest
 
-from etcdctl_remote.local.extras import adding
+from etcdctl_remote.local.extras import extra_install_command
 from tests.unit.syntax import nodes_of, tree_of
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -105,6 +105,6 @@ def test_manual_pages_are_referenced_only_through_the_page_function() -> None:
 
 def test_install_hint_of_an_extra_lists_its_packages() -> None:
     for extra, lines in PROJECT["optional-dependencies"].items():
-        words = shlex.split(adding(extra))
+        words = shlex.split(extra_install_command(extra))
         assert words[:4] == [sys.executable, "-m", "pip", "install"]
         assert stated(words[4:]) == stated(lines)

@@ -16,8 +16,8 @@ import pytest
 from invoke.exceptions import Exit
 
 from etcdctl_remote.operations.session.user_interface import UserInterface
-from etcdctl_remote.tasks.runner.flags import reported
-from etcdctl_remote.tasks.runner.open_session import recorded
+from etcdctl_remote.tasks.runner.flags import report_problems
+from etcdctl_remote.tasks.runner.open_session import open_journal
 from etcdctl_remote.tasks.runner.signals import AGAIN, SAME_SIGNAL, terminable
 from tests.unit.program import PROGRAM, finish, start
 from tests.waiting import PATIENCE
@@ -123,8 +123,8 @@ def test_interrupt_while_a_class_is_made_is_not_called_a_bug(folder, capsys):
 
     with (
         pytest.raises(Exit) as ended,
-        reported("text"),
-        recorded(folder / "inventory.yaml", "check", {}, UserInterface()),
+        report_problems("text"),
+        open_journal(folder / "inventory.yaml", "check", {}, UserInterface()),
     ):
         type("Loading", (), {"field": Field()})
     assert (ended.value.code, notes(folder)[-1]["exit"]) == (130, 130)

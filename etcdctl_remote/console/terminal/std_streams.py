@@ -62,7 +62,7 @@ def _flush_notes() -> None:
         abandon(sys.stderr)
 
 
-def flushed() -> None:
+def flush_at_exit() -> None:
     """Write what is still buffered at the end of a run, or say that it is lost: for `atexit`."""
     _flush_notes()
     try:

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from ...operations.adoption.look import FoundCluster
 from ...operations.adoption.running_etcd import RunningEtcd
+from ...operations.adoption.write_inventory import FoundCluster
 from ..terminal.tables import Cell, Table
 
 

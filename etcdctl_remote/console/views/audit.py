@@ -95,7 +95,7 @@ def _outcome(end: Entry | None) -> str:
     return _OUTCOMES.get(code, f"exit {code}") if isinstance(code, int) else f"exit {code}"
 
 
-def one(lines: Iterable[str], id: str) -> Run:
+def find_run(lines: Iterable[str], id: str) -> Run:
     """Find a run by its id or a unique prefix of it, in lines given last line first; else raise UsageError."""
     runs = newest_first(line for line in lines if id in line)
     hits = list(islice((run for run in runs if run.id.startswith(id)), 2))

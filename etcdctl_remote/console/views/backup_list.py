@@ -32,7 +32,7 @@ class BackupsView:
     going: bool = False
 
     def text(self, paint: Paint, width: int | None = None) -> str:
-        places = [place for place in self.report.places if place.going or not self.going]
+        places = [place for place in self.report.places if place.to_delete or not self.going]
         return "\n\n".join(self._place(place).text(paint, width) for place in places)
 
     def _place(self, place: StoreListing) -> Table:
@@ -214,7 +214,7 @@ def pruned(report: Listings, done: Pruned, *, dry_run: bool) -> tuple[str, dict[
 
 
 def _going(report: Listings) -> list[tuple[str, Manifest]]:
-    return [(place.url, each) for place in report.places for each in place.going]
+    return [(place.url, each) for place in report.places for each in place.to_delete]
 
 
 def _many(backups: list[tuple[str, Manifest]]) -> str:

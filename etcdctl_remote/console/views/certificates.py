@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from datetime import timedelta
 
 from ...desired.inventory.durations import duration
-from ...observed.certificates.verdicts import (
+from ...observed.certificates.report_model import (
     APPLICATION,
     CLIENT_CA,
     CLIENT_INTERMEDIATE,

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from ...observed.health import MemberView
-from ...operations.status.gate import GateAnswer
+from ...operations.status.may import GateAnswer
 from ...values.codes import code_of
 from ..terminal.tables import Cell, Table
 

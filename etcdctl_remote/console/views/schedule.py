@@ -48,7 +48,7 @@ def _row(node: OnNode) -> tuple[Cell | str, ...]:
     if node.schedule is None:
         return node.node, "", "", "", Cell("none", "yellow"), "no schedule; run `backup.schedule`"
     odd = f" and {node.invalid} with an invalid manifest" if node.invalid else ""
-    last = f"{_stamp(node.said_at)} {node.said}" if node.said else ""
+    last = f"{_stamp(node.last_line_at)} {node.last_line}" if node.last_line else ""
     return (
         node.node,
         f"{len(node.backups)}{odd}",
@@ -104,7 +104,11 @@ def _document(node: OnNode) -> dict[str, object]:
         "scheduled": node.schedule is not None and node.waits,
         "current": node.current,
         "next": node.next and node.next.isoformat(),
-        "last": {"result": node.result, "said": node.said, "at": node.said_at and node.said_at.isoformat()},
+        "last": {
+            "result": node.result,
+            "said": node.last_line,
+            "at": node.last_line_at and node.last_line_at.isoformat(),
+        },
         "backups": [
             {
                 "name": backup.name,

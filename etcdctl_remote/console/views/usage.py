@@ -7,8 +7,8 @@ from dataclasses import dataclass
 
 from ...observed.data.wal_size import advise_shrinking
 from ...observed.diagnosis.remedies import OURS, Wording
-from ...operations.diagnose.usage import Share, Usage
 from ...operations.rollout.canary import PREFIX
+from ...operations.status.usage import Share, Usage
 from ...values import untrusted
 from ...values.quantities import size
 from ..terminal.style import Paint

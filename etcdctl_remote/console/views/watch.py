@@ -59,7 +59,7 @@ def _print_changes(out: Output, watch: Watch) -> None:
 
 def frame(watch: Watch, paint: Paint, width: int) -> list[str]:
     """Return the lines of the screen; the oldest events come last, where a short screen ends."""
-    current = watch.timeline.now
+    current = watch.timeline.view
     state = "cannot be checked" if current.state == "unknown" else f"is {current.state}"
     alarms = f": the alarm {' and '.join(current.alarms)} stops all writes" if current.alarms else ""
     advice = "" if current.state == "healthy" else "; `status` says what helps"
@@ -88,7 +88,7 @@ def frame(watch: Watch, paint: Paint, width: int) -> list[str]:
 
 
 def _facts(watch: Watch, paint: Paint) -> str:
-    versions = sorted({each.status.version for each in watch.timeline.now.members if each.status})
+    versions = sorted({each.status.version for each in watch.timeline.view.members if each.status})
     days = watch.certificate_days
     backups = watch.backups
     parts = [f"etcd {one_line(' and '.join(versions))}"] if versions else []

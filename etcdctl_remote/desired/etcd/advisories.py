@@ -9,7 +9,7 @@ from ..inventory.model import Version
 from .advisory_table import ADVISORIES, HIDDEN, KILLED, Advisory
 
 
-def cost(version: Version) -> str:
+def why_avoid(version: Version) -> str:
     """Say why a version should be avoided, as a warning before a change to it; empty if it is fine."""
     reasons = [
         f"{advisory.what} ({advisory.name})"

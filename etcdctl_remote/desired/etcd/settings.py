@@ -17,7 +17,7 @@ from functools import cache
 
 from ...values.quantities import read_duration, read_size
 from ..inventory.model import ClusterSpec, Version
-from ..inventory.suggest import meant
+from ..inventory.suggest import did_you_mean
 from . import versions
 from .owned import OWNED
 
@@ -240,7 +240,7 @@ def _check(name: str, value: Value, version: Version) -> Iterator[Complaint]:
     if name in OWNED:
         yield Complaint(name, f"`{name}` is managed by etcdctl-remote; {OWNED[name]}")
     elif flag is None:
-        hint = meant(
+        hint = did_you_mean(
             name, (other for other in known(version) if other not in OWNED), "a flag from etcd --help"
         )
         yield Complaint(name, f"unknown etcd setting `{name}`; {hint}")
@@ -304,7 +304,7 @@ def _check_gates(value: Value, version: Version) -> Iterator[Complaint]:
     ]
     for gate, state in split_gates(value).items():
         if gate not in known_gates:
-            hint = meant(gate, known_gates, f"one of {', '.join(known_gates)}")
+            hint = did_you_mean(gate, known_gates, f"one of {', '.join(known_gates)}")
             yield Complaint(GATES, f"etcd {version.line} has no feature gate `{gate}`; {hint}")
         elif state not in ("true", "false"):
             yield Complaint(GATES, f"feature gate `{gate}` is {state!r}; expected true or false")

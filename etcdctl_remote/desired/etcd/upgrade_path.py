@@ -23,20 +23,20 @@ BY_HAND = "https://etcd.io/docs/v3.5/downgrades/downgrade_3_5/"
 """etcd's guide from 3.5 to 3.4."""
 
 
-def asked_for(text: str) -> Version:
+def parse_upgrade_target(text: str) -> Version:
     """Read `--to` of an upgrade; UsageError unless it is a full version of a known minor version.
 
     The patch may be newer than our table. If it does not exist, the download fails before any member stops.
     """
     try:
-        return versions.wanted(text)
+        return versions.parse_known(text)
     except ValueError as error:
         raise UsageError(
             f"--to: {error}", "`versions` lists the newest patch of each minor version"
         ) from error
 
 
-def line_of(text: str) -> Version:
+def parse_downgrade_target(text: str) -> Version:
     """Read `--to` of a downgrade, a minor version, and return its newest patch. UsageError on anything else."""
     line = text.removeprefix("v")
     if line not in versions.lines():
@@ -45,7 +45,9 @@ def line_of(text: str) -> Version:
     return versions.newest(line)
 
 
-def upward(running: Mapping[str, Version], target: Version, *, back: bool = False) -> tuple[Version, ...]:
+def find_upgrade_path(
+    running: Mapping[str, Version], target: Version, *, back: bool = False
+) -> tuple[Version, ...]:
     """List the versions that all members must run in turn, the target last; empty if they all run the target.
 
     `running` is by node. A half-done upgrade, with members on two versions, is continued. Refused if there
@@ -137,7 +139,7 @@ def _refuse_too_far_apart(running: Mapping[str, Version], low: Version, high: Ve
         )
 
 
-def downward(running: Mapping[str, Version], target: Version) -> bool:
+def check_downgrade(running: Mapping[str, Version], target: Version) -> bool:
     """Whether a downgrade to a minor version has anything to do; Refused if it is not possible."""
     _refuse_unknown_lines(running)
     lines = versions.lines()

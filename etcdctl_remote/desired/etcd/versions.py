@@ -48,7 +48,7 @@ def listed(version: Version) -> bool:
     return version.line in lines() and version <= newest(version.line)
 
 
-def wanted(text: str) -> Version:
+def parse_known(text: str) -> Version:
     """Read the inventory's `version`; ValueError says what is wrong and what was expected."""
     known = ", ".join(str(newest(line)) for line in lines())
     try:

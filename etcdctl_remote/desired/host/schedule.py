@@ -142,7 +142,7 @@ def calendar(every: timedelta) -> str:
     return f"*-*-* {times}:00 UTC"
 
 
-def size_of(text: str, flag: str) -> int:
+def parse_size_flag(text: str, flag: str) -> int:
     """Read a size such as `10G` and return bytes; UsageError on anything else."""
     count = read_size(text.strip())
     if not count or count >= 1 << 60:

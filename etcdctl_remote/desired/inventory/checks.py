@@ -13,9 +13,9 @@ from ..etcd import logs, versions
 from ..etcd.settings import Complaint, check, resolve
 from ..host import service
 from ..layout import Layout
-from . import attached, clients, places, signers, words
+from . import attached, client_checks, pki_checks, places, words
 from .model import Version
-from .relations import relations, unfit_key
+from .setting_checks import relations, unfit_key
 from .yamltree import Finding, Mistake, Path, Tree, mapping
 
 
@@ -60,8 +60,8 @@ def _errors(data: object) -> Iterator[Finding]:
         yield Finding(
             ("pki", "leaf_days"), "certificates would expire after their CA; expected at most `ca_days`"
         )
-    yield from signers.errors(pki)
-    yield from clients.errors(data)
+    yield from pki_checks.errors(pki)
+    yield from client_checks.errors(data)
     yield from attached.errors(data)
     yield from places.errors(mapping(data, "backup"))
 
@@ -211,7 +211,7 @@ def _warnings(data: object) -> Iterator[Finding]:
         for advice in versions.advice(version):
             yield Finding(("version",), advice)
     yield from _exposed_logins(data)
-    yield from clients.warnings(data)
+    yield from client_checks.warnings(data)
     yield from _sandboxed(data, refused=False)
     for flag in ("heartbeat-interval", "election-timeout"):
         written = (
@@ -256,7 +256,7 @@ def _exposed_logins(data: object) -> Iterator[Finding]:
 def _version(data: object) -> Version | None:
     text = data.get("version") if isinstance(data, Mapping) else None
     try:
-        return versions.wanted(text) if isinstance(text, str) else None
+        return versions.parse_known(text) if isinstance(text, str) else None
     except ValueError:
         return None
 

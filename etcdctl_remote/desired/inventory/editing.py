@@ -20,11 +20,11 @@ from yaml.nodes import MappingNode, ScalarNode
 
 from ... import errors
 from ...local import durable
-from . import reader, words, yamltext
+from . import reader, words, yaml_edits
 from .encoding import Encoding, decoded
 from .init import quoted
 from .model import Version
-from .yamltext import MapEntry, TextEdit
+from .yaml_edits import MapEntry, TextEdit
 
 Data = dict[str, Any]
 
@@ -59,7 +59,7 @@ class Document:
         nodes = self.top("nodes")
         if nodes is None or _map_of(nodes):
             return _find_entry(_map_of(nodes), name)
-        for item in yamltext.items(self.text, nodes.value):
+        for item in yaml_edits.items(self.text, nodes.value):
             named = _find_entry(_map_of(item), "name")  # as in `- {name: n1, ip: …}`
             short = _find_entry(_map_of(item), name)  # as in `- n1: …`
             if named and named.value.value == name:
@@ -111,7 +111,7 @@ def _also_without(document: Document, edit: Edit, setting: str) -> Edit:
 
     parent = document.root if last else _map_of(document.top("settings"))
     entry = _find_entry(parent, "settings" if last else setting)
-    text_edits = [yamltext.dropped(document.text, parent, entry)] if parent and entry else []
+    text_edits = [yaml_edits.dropped(document.text, parent, entry)] if parent and entry else []
     return Edit(
         change_data,
         (*edit.text_edits, *text_edits),
@@ -149,7 +149,7 @@ def drop_node(path: Path, name: str, *, trial: bool = False) -> bool:
     place = document.node(name)
     nodes = document.top("nodes")
     entry = document.listed(name)
-    text_edits = [yamltext.dropped(document.text, nodes.value, entry)] if nodes and entry else []
+    text_edits = [yaml_edits.dropped(document.text, nodes.value, entry)] if nodes and entry else []
     return _write(document, Edit(change_data, text_edits, place, f"`nodes` without `{name}`"), trial=trial)
 
 
@@ -179,7 +179,7 @@ def set_address(
         data["nodes"][name] = new_node
 
     place = document.node(name)
-    names_hint = f" and `names: {yamltext.listed(new_names)}`" if new_names else ""
+    names_hint = f" and `names: {yaml_edits.listed(new_names)}`" if new_names else ""
     changed_names = new_names if new_names != _names(node) else None
     text_edits = (
         _address_edits(document.text, place, address, changed_names)
@@ -195,7 +195,7 @@ def _address_edits(
 ) -> Sequence[TextEdit]:
     """Edit a node that is a bare address or a map. If `names` is None, the names stay as they are."""
     node_map = _map_of(place)
-    names_text = yamltext.listed(names or ())
+    names_text = yaml_edits.listed(names or ())
     if node_map is None:
         new = f"{{address: {quoted(address)}, names: {names_text}}}"
         return (
@@ -209,14 +209,14 @@ def _address_edits(
     if address_entry is None and _find_entry(node_map, "interface") is None:
         address_entry = _find_entry(node_map, "host")
         if address_entry:
-            text_edits = [yamltext.inserted(text, node_map, address_entry, f"address: {quoted(address)}")]
+            text_edits = [yaml_edits.inserted(text, node_map, address_entry, f"address: {quoted(address)}")]
     if names is None or address_entry is None:
         return text_edits
     if names_entry is None:
-        return [*text_edits, yamltext.inserted(text, node_map, address_entry, f"names: {names_text}")]
+        return [*text_edits, yaml_edits.inserted(text, node_map, address_entry, f"names: {names_text}")]
     if not names:
-        return [*text_edits, yamltext.dropped(text, node_map, names_entry)]
-    return [*text_edits, *yamltext.relisted(text, names_entry, names_text)]
+        return [*text_edits, yaml_edits.dropped(text, node_map, names_entry)]
+    return [*text_edits, *yaml_edits.relisted(text, names_entry, names_text)]
 
 
 def rewrite(path: Path, text: str, copy: Path) -> None:
@@ -241,7 +241,7 @@ def line_of(path: Path, name: str) -> str:
 
 def _find_entry(node: MappingNode | None, key: str) -> MapEntry | None:
     """Find a key of a map; None if it is missing."""
-    entries = yamltext.entries(node) if node else []
+    entries = yaml_edits.entries(node) if node else []
     return next((entry for entry in entries if entry.key.value == key), None)
 
 
@@ -253,7 +253,7 @@ def _map_of(entry: MapEntry | None) -> MappingNode | None:
 def _value_edits(entry: MapEntry | None, text: str) -> list[TextEdit]:
     """Give a key another value, if it has one plain value."""
     value = entry.value if entry else None
-    return [yamltext.reworded(value, text)] if isinstance(value, ScalarNode) else []
+    return [yaml_edits.reworded(value, text)] if isinstance(value, ScalarNode) else []
 
 
 def _names(node: object) -> list[str]:
@@ -293,7 +293,7 @@ def _edit_and_verify(document: Document, edit: Edit) -> str:
     """Return the edited text if it has exactly the intended change; nothing is written."""
     wanted = copy.deepcopy(document.data)
     edit.change_data(wanted)
-    text = yamltext.applied(document.text, edit.text_edits)
+    text = yaml_edits.applied(document.text, edit.text_edits)
     try:
         reader.parse(text, document.path)
     except errors.UsageError as error:

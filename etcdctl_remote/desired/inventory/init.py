@@ -61,7 +61,7 @@ def new_inventory(
     """Write an inventory for nodes given as `name=address`; UsageError lists every mistake."""
     mistakes: list[str] = []
     release = version or str(versions.newest())
-    _check_flag(versions.wanted, release, "--version", mistakes)
+    _check_flag(versions.parse_known, release, "--version", mistakes)
     pairs = [_parse_node(node, mistakes) for node in nodes]
     if cluster:
         _check_flag(words.name, cluster, "--cluster", mistakes)

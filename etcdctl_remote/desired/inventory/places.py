@@ -48,7 +48,7 @@ def is_address(text: str) -> bool:
     return _SCHEME.match(text) is not None
 
 
-def place(text: str) -> str:
+def check_location(text: str) -> str:
     """Check one backup location; ValueError names the supported kinds."""
     if is_address(text):
         parse(text)
@@ -111,7 +111,7 @@ def _refuse_other_options(kind: str, options: Mapping[str, str]) -> None:
         )
 
 
-def copying(address: str, name: str) -> str:
+def copy_command(address: str, name: str) -> str:
     """Return the command that copies a file from a URL into the current folder, with that storage's own tool."""
     store = parse(address)
     if store.kind == "sftp":

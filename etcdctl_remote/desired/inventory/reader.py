@@ -20,10 +20,10 @@ from ...values.secret import redacted_quotes
 from ..etcd import settings
 from ..etcd.owned import OWNED
 from . import checks, node_forms, paste_errors, schema, yamltree
-from .encoding import decoded, whole
+from .build_spec import cluster_spec
+from .encoding import decoded, read_bounded
 from .model import ClusterSpec, Version
-from .specs import cluster_spec
-from .suggest import meant
+from .suggest import did_you_mean
 from .yamltree import Mistake, Tree
 
 LARGEST = 1 << 20
@@ -64,7 +64,7 @@ def mistakes_at(path: Path, releases: Iterable[Version], without: str = "") -> l
 
 def _read_text(path: Path) -> str:
     try:
-        text, _ = decoded(whole(path, LARGEST))
+        text, _ = decoded(read_bounded(path, LARGEST))
     except FileNotFoundError as error:
         hint = "give its path with -i, or create one with `init --cluster NAME --node NAME=ADDRESS`"
         raise errors.UsageError(f"{path}: inventory file not found", hint) from error
@@ -144,7 +144,7 @@ def _mistake(tree: Tree, error: Any, model: type[schema.Inventory]) -> Mistake:
     if kind == "extra_forbidden":
         known = _keys(model, loc[:-1])
         elsewhere = _advise_move(model, key, loc)
-        hint = elsewhere or meant(key, known, f"one of {', '.join(known)}")
+        hint = elsewhere or did_you_mean(key, known, f"one of {', '.join(known)}")
         return tree.mistake(loc, f"unknown key `{key}`; {hint}", key=True)
     if kind == "missing":
         return tree.mistake(loc[:-1], f"`{key}` is missing; expected {_key_description(model, loc)}")

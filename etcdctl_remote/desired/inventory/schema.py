@@ -57,11 +57,11 @@ from .schema_types import (
     Texts,
     Url,
     User,
-    mapped,
-    ported,
+    address_as_map,
+    port_as_map,
+    require_port,
     section,
     switch,
-    with_port,
 )
 
 
@@ -128,7 +128,7 @@ class Node(Section):
     )
 
 
-Member = Annotated[Node, BeforeValidator(mapped, json_schema_input_type=Advertised | Node)]
+Member = Annotated[Node, BeforeValidator(address_as_map, json_schema_input_type=Advertised | Node)]
 
 
 class Paths(Section):
@@ -155,7 +155,7 @@ class Ports(Section):
     client: Port = Field(PortsSpec().client, description="port for clients")
     peer: Port = Field(PortsSpec().peer, description="port for traffic between members")
     metrics: Annotated[
-        MetricsPort | None, BeforeValidator(ported, json_schema_input_type=Port | MetricsPort | None)
+        MetricsPort | None, BeforeValidator(port_as_map, json_schema_input_type=Port | MetricsPort | None)
     ] = Field(
         None, description="extra port for /metrics and /health; a bare number requires a client certificate"
     )
@@ -166,7 +166,7 @@ class Listen(Section):
 
     client: Listeners = Field([], description="for clients; the default is the address and the loopback")
     peer: Listeners = Field([], description="for members; the default is the address")
-    metrics: list[Annotated[Listener, AfterValidator(with_port)]] = Field(
+    metrics: list[Annotated[Listener, AfterValidator(require_port)]] = Field(
         [], description="for /metrics and /health, each with its port; replaces `ports.metrics`"
     )
 
@@ -298,7 +298,9 @@ class ClientHost(Section):
     )
 
 
-_Host = Annotated[ClientHost, BeforeValidator(mapped, json_schema_input_type=SshHost | ClientHost | None)]
+_Host = Annotated[
+    ClientHost, BeforeValidator(address_as_map, json_schema_input_type=SshHost | ClientHost | None)
+]
 ClientHosts = Annotated[
     dict[SshHost, _Host],
     BeforeValidator(section, json_schema_input_type=dict[SshHost, _Host] | list[SshHost]),

@@ -22,18 +22,18 @@ def _split_hops(value: object) -> object:
 
 
 def _check_version(text: str) -> str:
-    versions.wanted(text)
+    versions.parse_known(text)
     return text.removeprefix("v")
 
 
-def mapped(value: object) -> object:
+def address_as_map(value: object) -> object:
     """Convert a bare address to a map with only `address`, and null to an empty map."""
     if value is None or isinstance(value, Mapping):
         return value or {}
     return {"address": value}
 
 
-def ported(value: object) -> object:
+def port_as_map(value: object) -> object:
     """Convert a bare number to a map with only `port`."""
     return value if value is None or isinstance(value, Mapping) else {"port": value}
 
@@ -90,7 +90,7 @@ def _require_own_address_first(entries: list[str]) -> list[str]:
     return entries
 
 
-def with_port(entry: str) -> str:
+def require_port(entry: str) -> str:
     if not entry.rpartition(":")[2].isdecimal():
         raise ValueError(f"{entry!r} has no port; expected, for example, http://127.0.0.1:2381")
     return entry
@@ -121,7 +121,7 @@ Recipient = Annotated[str, AfterValidator(words.recipient), _pattern(words.RECIP
 Span = Annotated[
     str, AfterValidator(_check_duration), BeforeValidator(_require_unit), _pattern("([0-9.]+ ?[a-z]+ ?)+")
 ]
-Place = Annotated[str, AfterValidator(places.place)]
+Place = Annotated[str, AfterValidator(places.check_location)]
 Places = Annotated[
     list[Place], BeforeValidator(_as_list, json_schema_input_type=Place | list[Place]), Field(min_length=1)
 ]

@@ -15,7 +15,7 @@ def nearest(word: str, known: Iterable[str]) -> str | None:
     return choices[matches[0]] if matches else None
 
 
-def meant(word: str, known: Iterable[str], otherwise: str) -> str:
+def did_you_mean(word: str, known: Iterable[str], otherwise: str) -> str:
     """Say `did you mean …?`, or what was expected when nothing is near."""
     suggestion = nearest(word, known)
     return f"did you mean `{suggestion}`?" if suggestion else f"expected {otherwise}"

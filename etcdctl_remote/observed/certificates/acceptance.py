@@ -12,13 +12,13 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import Literal
 
-from ...errors import worded
+from ...errors import describe_error
 from ...etcd_api.responses import DIAL_SECONDS
 from ...etcd_api.stream import Stream
 from ...pki.authority import Credential
 from ...remote.host import Host
-from .tls import offering
-from .wire import reached
+from .tls import unverified_context
+from .wire import open_tunnel
 
 Protocol = Literal["h2", "http/1.1"]
 """gRPC uses HTTP/2, everything else HTTP/1.1; etcd separates them after the handshake."""
@@ -40,11 +40,11 @@ class Acceptance:
 def probe(host: Host, address: str, port: int, own: Credential, protocol: Protocol) -> Acceptance:
     """Connect to a port from `host` and present `own`."""
     try:
-        tunnel = reached(host, address, port)
+        tunnel = open_tunnel(host, address, port)
     except OSError as failure:
-        return Acceptance(None, f"cannot connect: {worded(failure)}")
+        return Acceptance(None, f"cannot connect: {describe_error(failure)}")
     try:
-        stream = Stream(tunnel, offering(own, protocol), address, DIAL_SECONDS)
+        stream = Stream(tunnel, unverified_context(own, protocol), address, DIAL_SECONDS)
         return _try_request(stream, protocol)
     finally:
         with suppress(OSError, EOFError):
@@ -62,9 +62,9 @@ def _try_request(stream: Stream, protocol: Protocol) -> Acceptance:
         return Acceptance(None, "it did not respond in time")
     except ssl.SSLError as failure:
         alert = "ALERT" in (failure.reason or "")
-        return Acceptance(False if alert or handshake_done else None, worded(failure))
+        return Acceptance(False if alert or handshake_done else None, describe_error(failure))
     except (OSError, EOFError) as failure:
-        return Acceptance(False if handshake_done else None, worded(failure))
+        return Acceptance(False if handshake_done else None, describe_error(failure))
     if not response:
         return Acceptance(False, "the connection was closed without a response")
     if response.startswith(b"HTTP/1.") or (protocol == "h2" and response[3:4] == b"\x04"):

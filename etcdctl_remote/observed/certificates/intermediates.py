@@ -11,9 +11,19 @@ from dataclasses import replace
 from ...pki import chain
 from ...pki.inspect import Leaf
 from ...pki.profiles import Kind
-from .fitness import DEPLOY, bundle, port
+from .leaf_checks import DEPLOY, parse_bundle, port
 from .on_node import NodeCertificates
-from .verdicts import CLIENT_INTERMEDIATE, DISK, LAPTOP, PEER_INTERMEDIATE, WIRE, Flaw, Row, Survey, Validity
+from .report_model import (
+    CLIENT_INTERMEDIATE,
+    DISK,
+    LAPTOP,
+    PEER_INTERMEDIATE,
+    WIRE,
+    Flaw,
+    Row,
+    Survey,
+    Validity,
+)
 
 _RENEW = "rotate-certs --force"
 
@@ -38,7 +48,7 @@ def _on_laptop(survey: Survey, kinds: Sequence[Kind]) -> Iterable[Leaf]:
     """Return the store's intermediates: those of the signing CA, and those of its leaves."""
     if survey.held is None:
         return ()
-    cas = [*bundle(survey.held.authorities.signer(kinds[0]).intermediates)]
+    cas = [*parse_bundle(survey.held.authorities.signer(kinds[0]).intermediates)]
     for (_, kind), credential in survey.held.credentials.items():
         if kind in kinds:
             cas += _carried(credential.certificate_pem)
@@ -70,7 +80,7 @@ def _chains(survey: Survey, on_node: NodeCertificates) -> Iterator[tuple[Kind, s
 
 def _carried(pem: bytes | None) -> tuple[Leaf, ...]:
     """Which intermediates lead upwards from the first certificate of a file."""
-    certificates = bundle(pem)
+    certificates = parse_bundle(pem)
     if not certificates:
         return ()
     first, *rest = certificates
@@ -81,7 +91,7 @@ def _carried(pem: bytes | None) -> tuple[Leaf, ...]:
 def _wanted(survey: Survey, node: str, kind: Kind, pem: bytes | None) -> tuple[Leaf, ...]:
     """Return the intermediates of the store's copy of this leaf; none if the store has another leaf."""
     credential = survey.held.credentials.get((node, kind)) if survey.held else None
-    stored = bundle(credential.certificate_pem if credential else None)
-    certificates = bundle(pem)
+    stored = parse_bundle(credential.certificate_pem if credential else None)
+    certificates = parse_bundle(pem)
     same = stored and certificates and stored[0].fingerprint == certificates[0].fingerprint
     return _carried(credential.certificate_pem) if credential and same else ()

@@ -57,10 +57,10 @@ HTTP2 = "h2"
 
 def client(generation: Generation, node: str, speaks: str = HTTP1) -> ssl.SSLContext:
     """Act as etcdctl on a node: present its certificate, and verify the server's."""
-    return presenting(generation.client(node), generation, speaks)
+    return verifying_context(generation.client(node), generation, speaks)
 
 
-def presenting(own: Credential, generation: Generation, speaks: str) -> ssl.SSLContext:
+def verifying_context(own: Credential, generation: Generation, speaks: str) -> ssl.SSLContext:
     """Act as a client with this certificate, and verify the server's."""
     return _context(ssl.PROTOCOL_TLS_CLIENT, _trusted(generation, generation.ca_bundle), own, speaks)
 
@@ -120,7 +120,7 @@ def _context(protocol: int, bundle: bytes, own: Credential, speaks: str = HTTP1)
 
 
 @functools.lru_cache(maxsize=256)
-def offering(own: Credential | None, protocol: str = HTTP1) -> ssl.SSLContext:
+def unverified_context(own: Credential | None, protocol: str = HTTP1) -> ssl.SSLContext:
     """Act as a client that presents `own`, if any, and accepts any certificate: to inspect what is served.
 
     Cached, because loading a key takes as long as a handshake, and a waiting run polls many times.
@@ -136,7 +136,7 @@ def offering(own: Credential | None, protocol: str = HTTP1) -> ssl.SSLContext:
 
 
 @functools.lru_cache(maxsize=256)
-def expecting(server: bytes, own: Credential | None, speaks: str) -> ssl.SSLContext:
+def pinned_context(server: bytes, own: Credential | None, speaks: str) -> ssl.SSLContext:
     """Act as a client that accepts the certificates in `server`, and what they signed, whatever their names and dates."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname = False

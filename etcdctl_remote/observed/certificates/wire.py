@@ -15,16 +15,16 @@ from contextlib import suppress
 from urllib.parse import urlsplit
 
 from ...desired.inventory.model import ClusterSpec
-from ...errors import worded
+from ...errors import describe_error
 from ...etcd_api.responses import DIAL_SECONDS, body_of
 from ...etcd_api.stream import AnyStream, stream_over
-from ...local.background import started
+from ...local.background import start_in_background
 from ...pki.authority import Credential
 from ...pki.generation import Generation, Slot
 from ...pki.profiles import Kind
 from ...remote.host import Host, Tunnel
 from ..member.member_state import Served, Wire
-from .tls import offering
+from .tls import unverified_context
 
 LINK_SECONDS = 1.2
 """The timeout when only a member's links are needed: a gate uses no observation older than two seconds."""
@@ -40,23 +40,29 @@ def look(cluster: ClusterSpec, generation: Generation | None, host: Host) -> Wir
     Never raises: the result contains any error.
     """
     node = cluster.node(host.name)
-    as_client = own(generation, (node.name, Kind.CLIENT))
-    as_peer = own(generation, (node.name, Kind.PEER))
-    peer_request = started(
-        shown, host, node.bind, cluster.ports.peer, as_peer, path="/version", plain=cluster.tls.plain_peers
+    as_client = credential_to_present(generation, (node.name, Kind.CLIENT))
+    as_peer = credential_to_present(generation, (node.name, Kind.PEER))
+    peer_request = start_in_background(
+        request_port,
+        host,
+        node.bind,
+        cluster.ports.peer,
+        as_peer,
+        path="/version",
+        plain=cluster.tls.plain_peers,
     )
-    client, metrics = shown(
+    client, metrics = request_port(
         host, node.bind, cluster.ports.client, as_client, path="/metrics", plain=cluster.tls.plain_clients
     )
     peer, version = peer_request.result()
-    return Wire(client, peer, active_peers(metrics), agreed(version))
+    return Wire(client, peer, active_peers(metrics), parse_cluster_version(version))
 
 
 def links(cluster: ClusterSpec, generation: Generation | None, host: Host) -> Wire:
     """Ask a member for its links only: one connection, to its client port."""
     node = cluster.node(host.name)
-    credential = own(generation, (node.name, Kind.CLIENT))
-    client, metrics = shown(
+    credential = credential_to_present(generation, (node.name, Kind.CLIENT))
+    client, metrics = request_port(
         host,
         node.bind,
         cluster.ports.client,
@@ -68,14 +74,14 @@ def links(cluster: ClusterSpec, generation: Generation | None, host: Host) -> Wi
     return Wire(client, Served(error="no connection was tried"), active_peers(metrics))
 
 
-def own(generation: Generation | None, slot: Slot) -> Credential | None:
+def credential_to_present(generation: Generation | None, slot: Slot) -> Credential | None:
     """Choose the certificate to present; None if its key does not match, since the handshake would fail."""
     if generation is None or slot not in generation.leaves:
         return None
     return None if generation.leaves[slot].key_matches is False else generation.credentials.get(slot)
 
 
-def shown(
+def request_port(
     host: Host,
     address: str,
     port: int,
@@ -97,15 +103,15 @@ def shown(
     closed = False
     seconds = seconds or DIAL_SECONDS
     try:
-        tunnel = reached(host, address, port, seconds)
+        tunnel = open_tunnel(host, address, port, seconds)
     except TimeoutError:
         return Served(
             error=f"{host.name} cannot connect to {address} port {port}: timed out; check its firewall"
         ), ""
     except OSError as failure:
-        return Served(error=worded(failure)), ""
+        return Served(error=describe_error(failure)), ""
     try:
-        stream = stream_over(tunnel, None if plain else offering(own), address, seconds)
+        stream = stream_over(tunnel, None if plain else unverified_context(own), address, seconds)
         stream.handshake()
         carried = _intermediates_pem(stream.chain)
         pem = b"" if plain else _pem(stream.certificate or b"")
@@ -115,7 +121,7 @@ def shown(
     except TimeoutError:
         error = f"no response in {seconds:g} s"
     except (OSError, EOFError, http.client.HTTPException, zlib.error) as failure:
-        error = worded(failure)
+        error = describe_error(failure)
         closed = isinstance(failure, http.client.RemoteDisconnected) or not str(failure)
     finally:
         with suppress(OSError, EOFError):
@@ -123,12 +129,12 @@ def shown(
     return Served(pem, accepted=not error, error=error, carried=carried, closed=closed, plain=plain), text
 
 
-def shown_at(
+def request_peer_url(
     host: Host, url: str, own: Credential | None, path: str, seconds: float | None = None
 ) -> tuple[Served, str]:
     """Connect to a peer URL from `host` with `own`; return the certificate and the response to a GET."""
     parts = urlsplit(url)
-    return shown(
+    return request_port(
         host,
         parts.hostname or "",
         parts.port or 2380,
@@ -152,11 +158,11 @@ def responds(host: Host, peer_url: str, own: Credential | None, seconds: float) 
 
     An open port proves little: etcd binds its ports early, and does handshakes while it still loads its data.
     """
-    served, _ = shown_at(host, peer_url, own, "/version", seconds)
+    served, _ = request_peer_url(host, peer_url, own, "/version", seconds)
     return served.accepted or (own is None and served.refused)
 
 
-def reached(host: Host, address: str, port: int, seconds: float | None = None) -> Tunnel:
+def open_tunnel(host: Host, address: str, port: int, seconds: float | None = None) -> Tunnel:
     """Connect from the host: through its sshd, or through a relay program if sshd forbids forwarding."""
     try:
         return host.dial(address, port, seconds or DIAL_SECONDS)
@@ -174,7 +180,7 @@ def _ask(stream: AnyStream, path: str) -> None:
         return
 
 
-def agreed(answer: str) -> str:
+def parse_cluster_version(answer: str) -> str:
     """Read the cluster version from a member's response to `/version`; empty if it has none."""
     found = re.search(r'"etcdcluster":\s*"([0-9]{1,4}(?:\.[0-9]{1,4}){2})"', answer)
     return found[1] if found else ""

@@ -46,7 +46,7 @@ def _place(lines: Sequence[str]) -> DataLocation:
     )
 
 
-def found(
+def find_real_data(
     locations: Sequence[DataLocation], marked: tuple[int, int] | None, by: str
 ) -> tuple[DataLocation | None, WrongDataDir | None]:
     """Return where the data is and where the unit points instead. Nothing if they agree or there is no data."""
@@ -60,7 +60,7 @@ def found(
     return place, WrongDataDir(sent or "no directory", untrusted.clean(by))
 
 
-def former(locations: Sequence[DataLocation], marked: tuple[int, int] | None) -> tuple[str, ...]:
+def former_directories(locations: Sequence[DataLocation], marked: tuple[int, int] | None) -> tuple[str, ...]:
     """Name the directories with an older state of a member that now uses the directory in its unit."""
     if not locations or not locations[0].member(marked):
         return ()

@@ -1,1 +1,4 @@
-"""Why a member is unhealthy or would not start, and what helps. Start with `member.py`, or `advice.py` for `status`."""
+"""Why a member is unhealthy or would not start, and what helps.
+
+Start with `member_cause.py`, or `status_advice.py` for `status`.
+"""

@@ -9,7 +9,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from ...desired.inventory.model import ClusterSpec
-from ..member.matching import at, peer_url
+from ..member.matching import member_at_url, peer_url
 from ..member.member_state import Member
 from ..state import ClusterState, HostState
 
@@ -20,7 +20,8 @@ def without_copies(cluster: ClusterSpec, state: ClusterState) -> ClusterState:
     owners = {
         member.id: node.name
         for node in cluster.nodes
-        if node.name in state.unreachable and (member := at(state.members, peer_url(cluster, node)))
+        if node.name in state.unreachable
+        and (member := member_at_url(state.members, peer_url(cluster, node)))
     }
     marked = {
         host.marker.member_id: name

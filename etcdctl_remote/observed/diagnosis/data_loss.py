@@ -12,9 +12,9 @@ from ..health import StatusRow
 from ..host.disk import hidden_data
 from ..state import ClusterState, Data, HostState, quorum
 from .log_patterns import Topic
-from .obstacles import current_obstacle, damaged_database, just_failed, obstacles
 from .remedies import RESTORE, Remedy, by_hand, wording_of
 from .split import describe_split
+from .start_obstacles import current_obstacle, damaged_database, just_failed, obstacles
 
 _PAGE = page("docs/troubleshooting.md")
 NEVER_START = "Never start it without its data. If its disk is just not mounted, mount it. Otherwise"

@@ -70,8 +70,8 @@ def failure_in(observed: HostState, journal: Iterable[str]) -> Failure | None:
 
 def _own_members(cluster: ClusterSpec, generation: Generation | None, host: Host) -> tuple[Member, ...]:
     """Ask on the peer port, which answers from memory, even before the member is ready."""
-    own = wire.own(generation, (host.name, Kind.PEER))
-    _, text = wire.shown(
+    own = wire.credential_to_present(generation, (host.name, Kind.PEER))
+    _, text = wire.request_port(
         host, cluster.node(host.name).bind, cluster.ports.peer, own, "/members", plain=cluster.tls.plain_peers
     )
     with suppress(ValueError, LookupError, TypeError, AttributeError, RecursionError):

@@ -19,12 +19,12 @@ from ..state import ClusterState, Data, HostState
 from . import data_loss
 from .copied_data import describe_copy
 from .log_patterns import Topic
-from .member import describe_cause, describe_unhealthy
+from .member_cause import describe_cause, describe_unhealthy
 from .new_address import describe_lost_address
-from .obstacles import obstacles
 from .other_clusters import describe_clone, describe_other_data
 from .remedies import Remedy, runner_on, wording_of
 from .split import serves_alone
+from .start_obstacles import obstacles
 from .vacancies import vacancies
 
 

@@ -10,7 +10,7 @@ import shlex
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
-from ...desired.host.hostspec import Membership, flags
+from ...desired.host.build_host_spec import Membership, flags
 from ...desired.inventory.model import ClusterSpec
 from ...desired.layout import Layout
 from ...values import untrusted

@@ -19,7 +19,7 @@ from ...desired.layout import Layout
 from ...scripts import sections
 from ...values import untrusted
 from ..data.directory import log_ids, read_contents
-from ..data.location import DataLocation, former, found, places
+from ..data.location import DataLocation, find_real_data, former_directories, places
 from ..diagnosis.next_start import read_next_start
 from ..member import etcdctl
 from ..state import HostState
@@ -51,7 +51,7 @@ def _with_installation(state: HostState, answer: Mapping[str, list[str]]) -> Hos
     locations = places(answer)
     drop_in = next((line.removeprefix("by=") for line in unit if line.startswith("by=")), "")
     marked = (marker.cluster_id, marker.member_id) if marker and marker.cluster else None
-    real, wrong_dir = found(locations, marked, drop_in)
+    real, wrong_dir = find_real_data(locations, marked, drop_in)
     if real:
         data, wal = real.holds
         state = replace(state, data=data, wal=wal, written_by=real.ids)
@@ -70,7 +70,7 @@ def _with_installation(state: HostState, answer: Mapping[str, list[str]]) -> Hos
         missing=tuple(missing),
         wrong_dir=wrong_dir,
         scheduled="scheduled" in answer,
-        former=former(locations, marked),
+        former=former_directories(locations, marked),
     )
 
 
@@ -325,7 +325,7 @@ def _json(lines: list[str]) -> str:
     return ""
 
 
-def said_values(lines: Sequence[str]) -> dict[str, str]:
+def read_encoded_values(lines: Sequence[str]) -> dict[str, str]:
     """Read the lines that `lib/say.sh` prints."""
     pairs = (line.partition("=") for line in lines)
     return {key: (untrusted.decoded(value) or b"").decode("utf-8", "replace") for key, _, value in pairs}

@@ -40,7 +40,7 @@ class Alarm:
         return f"{self.who} raised {self.kind}: {self.fix}"
 
 
-def standing(state: ClusterState, rows: Sequence[StatusRow]) -> Iterator[Alarm]:
+def active_alarms(state: ClusterState, rows: Sequence[StatusRow]) -> Iterator[Alarm]:
     """List the alarms: first those of the rows, then those that name no member, then those of removed members."""
     for row in rows:
         for kind in row.alarms:

@@ -26,12 +26,12 @@ from ...etcd_api.gateway import (
     Gateway,
     MemberApi,
     Token,
+    close_on_failure,
     encoded,
-    opening,
 )
 from ...etcd_api.pool import Pool
 from ...etcd_api.responses import DIAL_SECONDS
-from ...local.background import started
+from ...local.background import start_in_background
 from ...remote.host import Host
 from ...values import untrusted
 from ...values.secret import Login
@@ -116,14 +116,14 @@ class MemberConnections:
         from ...etcd_api.grpc import Grpc  # noqa: PLC0415 (slow to load, and most clusters answer at the gateway)
 
         token = self._tokens.setdefault(login, Token(login)) if login else None
-        with opening(host.dial(address, port, DIAL_SECONDS)) as tunnel:
+        with close_on_failure(host.dial(address, port, DIAL_SECONDS)) as tunnel:
             return Grpc(tunnel, self._context(host.name, HTTP2), address, wait, token)
 
     def open_ahead(self, cluster: ClusterSpec, hosts: Mapping[str, Host]) -> None:
         """Start connecting to the members whose address is known, for the first observation."""
         for node in cluster.nodes:
             if node.address and node.name in hosts and not self.auth_seen:
-                self._opening[node.name] = started(
+                self._opening[node.name] = start_in_background(
                     self._open, hosts[node.name], node.bind, cluster.ports.client
                 )
 
@@ -141,7 +141,9 @@ class MemberConnections:
     def ask(self, host: Host, address: str, port: int) -> Answers | None:
         """Ask the member now, from any thread. None: use `etcdctl` on the host instead."""
         return self._for_requests.use(
-            (host.name, address, port), partial(self.connect, host, address, port, TIMEOUT), asked
+            (host.name, address, port),
+            partial(self.connect, host, address, port, TIMEOUT),
+            ask_status_and_members,
         )
 
     def passes_through_log(self, host: Host, address: str, port: int) -> bool:
@@ -154,13 +156,13 @@ class MemberConnections:
         """Fetch a member's metrics, which need no login; None if that fails."""
 
         def connect() -> Gateway:
-            with opening(host.dial(address, port, DIAL_SECONDS)) as tunnel:
+            with close_on_failure(host.dial(address, port, DIAL_SECONDS)) as tunnel:
                 return Gateway(tunnel, self._context(host.name, HTTP1), address, TIMEOUT)
 
         return self._for_metrics.use((host.name, address, port), connect, lambda kept: kept.get("/metrics"))
 
 
-def asked(gateway: MemberApi, *, quorum: bool = True) -> Answers:
+def ask_status_and_members(gateway: MemberApi, *, quorum: bool = True) -> Answers:
     """Ask for the status and the member list; raises `ERRORS`.
 
     With `quorum`, the list proves one. etcd 3.4 returns it from memory, so there we also make a linearizable read.

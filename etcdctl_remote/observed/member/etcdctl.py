@@ -119,7 +119,7 @@ def health(text: str) -> tuple[bool, float | None, str]:
         return entry["health"] is True, took, untrusted.clean(entry.get("error", ""))
 
 
-def asked(text: str) -> str:
+def asked_endpoint(text: str) -> str:
     """Read from `endpoint health -w json` which endpoint was asked; empty if that is no address."""
     with _strict("endpoint health"):
         return untrusted.url(json.loads(text)[0].get("endpoint"))

@@ -24,7 +24,7 @@ from ...pki.profiles import Kind
 from ...remote.fleet import Fleet
 from ...remote.host import Host
 from ..certificates.tls import call, peer
-from ..certificates.wire import LINK_SECONDS, own
+from ..certificates.wire import LINK_SECONDS, credential_to_present
 from ..state import ClusterState, HostState, clock
 
 CONNECTED = 5.0
@@ -95,7 +95,7 @@ class LinkProbe:
 
     def _can_try(self, link: PeerLink, generation: Generation | None) -> bool:
         return link.node in self.fleet.hosts and (
-            link.reported or bool(own(generation, (link.node, Kind.PEER)))
+            link.reported or bool(credential_to_present(generation, (link.node, Kind.PEER)))
         )
 
     def _due(self, link: PeerLink) -> bool:

@@ -52,7 +52,7 @@ def case_matched(cluster: ClusterSpec, state: ClusterState) -> ClusterState:
     return replace(state, hosts={name: matched(host) for name, host in state.hosts.items()})
 
 
-def at(members: Sequence[Member], url: str) -> Member | None:
+def member_at_url(members: Sequence[Member], url: str) -> Member | None:
     """Find the member with exactly this peer URL."""
     return next((member for member in members if url and url in member.peer_urls), None)
 
@@ -69,7 +69,7 @@ def member_of(cluster: ClusterSpec, state: ClusterState, node: NodeSpec) -> Memb
     marker = host.marker if host and host.marker and host.marker.name == node.name else None
     if marker and marker.member_id in listed:
         return listed[marker.member_id]
-    if found := at(state.members, own_peer_url(cluster, state, node)):
+    if found := member_at_url(state.members, own_peer_url(cluster, state, node)):
         return found
     return None if marker else _by_name(cluster, state, node)
 

@@ -18,21 +18,23 @@ from ...pki.crl import Port
 from ...pki.generation import Authorities, Generation, from_cas
 from ...pki.inspect import read_leaf
 from ...pki.profiles import Kind
-from ...pki.renewal import renewed
+from ...pki.renewal import renew_leaves
 from ...remote.host import Host
 from ...values.secret import Secret
 from ..certificates import from_hosts
-from ..certificates.init import Imports, imported
+from ..certificates.init import Imports, read_imports
 from ..certificates.restore import signing_key_file, staged, swap_in
 from ..installation.discovery.certificate_files import PORTS
 from ..session.session import Session
+from .read_hosts import RunningMembers, refusing
 from .running_etcd import RunningEtcd, read_files
-from .survey import Found, refusing
 
 TAKEN = ("the certificates of the adopted members",)
 
 
-def certificates(session: Session, state: ClusterState, running: Found, imports: Imports) -> Generation:
+def build_generation(
+    session: Session, state: ClusterState, running: RunningMembers, imports: Imports
+) -> Generation:
     """Build the store in memory. Once all hosts have our files, it is read from those, so any computer can continue."""
     cluster = session.cluster
     current = session.certs.held()
@@ -49,7 +51,7 @@ def certificates(session: Session, state: ClusterState, running: Found, imports:
             f"restored or recovered during an adoption, run `adopt --undo`, move certs/{cluster.name} aside, and run "
             "`adopt` again",
         )
-    keys = imported(cluster, imports, clock)[0]
+    keys = read_imports(cluster, imports, clock)[0]
     if not all(host.token for host in state.hosts.values()):
         stored = current.authorities.by_port if current else {}
         return _from_installations(session, running, known={**stored, **keys}, given=keys)
@@ -64,7 +66,10 @@ def certificates(session: Session, state: ClusterState, running: Found, imports:
 
 
 def _from_installations(
-    session: Session, running: Found, known: Mapping[Port, Authority], given: Mapping[Port, Authority]
+    session: Session,
+    running: RunningMembers,
+    known: Mapping[Port, Authority],
+    given: Mapping[Port, Authority],
 ) -> Generation:
     """Build the store from the certificates of the old installations.
 
@@ -106,7 +111,7 @@ def _from_installations(
         credentials=credentials,
         leaves=leaves,
     )
-    return renewed(replace(taken, issued=TAKEN, seen=("-",)), cluster, clock)
+    return renew_leaves(replace(taken, issued=TAKEN, seen=("-",)), cluster, clock)
 
 
 def _credentials(host: Host, etcd: RunningEtcd) -> dict[Kind, Credential]:

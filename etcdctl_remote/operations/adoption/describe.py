@@ -16,7 +16,7 @@ from ...desired.etcd.owned import OWNED
 from ...desired.host import service
 from ...desired.inventory import words
 from ...desired.inventory.model import KeyType, PkiSpec
-from ...desired.inventory.relations import fitting_key
+from ...desired.inventory.setting_checks import fitting_key
 from ...desired.inventory.ssh_target import SshTarget
 from ...desired.layout import Layout
 from ...observed.member.member_state import Member

@@ -16,7 +16,7 @@ from ..carry_out import carry_out
 from ..rollout.checks.safety import refuse_unreachable
 from ..session.consent import Consent
 from ..session.session import Session
-from .state import observe, old_files, old_unit, taken_over
+from .host_progress import observe_adoption, old_files, old_unit, taken_over
 
 NOTE = Loss("afterwards `adopt --undo` is no longer possible. The old certificate folders and etcdctl stay")
 
@@ -24,7 +24,7 @@ NOTE = Loss("afterwards `adopt --undo` is no longer possible. The old certificat
 def finish(session: Session, consent: Consent) -> Plan:
     """Remove the old program and configuration, and what was kept for an undo; return the plan."""
     cluster = session.cluster
-    state = observe(session)
+    state = observe_adoption(session)
     refuse_unreachable(state)
     if old := [name for name, host in state.hosts.items() if not taken_over(host) or not host.unit.digest]:
         message = (

@@ -13,8 +13,8 @@ from ...remote.fleet import Fleet
 from ...remote.host import Command, Host
 from ...values import untrusted
 from ...values.codes import Coded
-from .state import old_unit, text
-from .survey import Found
+from .host_progress import file_text, old_unit
+from .read_hosts import RunningMembers
 
 
 def forced_start(host: Host, unit: str, files: Iterable[str]) -> str:
@@ -29,14 +29,14 @@ def forced_start(host: Host, unit: str, files: Iterable[str]) -> str:
     return f"{named} sets force-new-cluster, which {NEVER['force-new-cluster']}"
 
 
-def refuse_forced_start(fleet: Fleet, state: ClusterState, running: Found) -> None:
+def refuse_forced_start(fleet: Fleet, state: ClusterState, running: RunningMembers) -> None:
     """Search the files of each old installation: those in use, or else those in its record."""
 
     def search(host: Host) -> str:
         if old := running.get(host.name):
             return forced_start(host, old.unit, old.files())
         host_state = state.hosts[host.name]
-        files = (f"{Layout.ADOPTION}/units", *text(host_state, Layout.OBSOLETE).split())
+        files = (f"{Layout.ADOPTION}/units", *file_text(host_state, Layout.OBSOLETE).split())
         unit = old_unit(host_state)
         return forced_start(host, unit, files) if unit else ""
 

@@ -32,7 +32,7 @@ def ssh_section(login: SshFlags) -> dict[str, str]:
     return {key: value for key, value in given.items() if value}
 
 
-def parsed(text: str, path: Path) -> ClusterSpec:
+def parse_described(text: str, path: Path) -> ClusterSpec:
     """Read an inventory that was made from a host's facts; Refused if it is not a valid one."""
     try:
         return reader.parse(text, path)

@@ -12,8 +12,8 @@ from ...plan.step import Plan, Stage
 from ...plan.steps.auth import ChangeAuth
 from ...values.secret import Login
 from ..auth import admin
-from ..auth.changes import Account, Change, granting
-from ..carry_out import announced
+from ..auth.changes import Account, Change, plan_grants
+from ..carry_out import allow_announced
 from ..session.session import Session
 
 
@@ -24,8 +24,10 @@ def create(session: Session, state: ClusterState, ours: Login, root: Login) -> N
         raise Failed(
             f"the etcd user {ours.user} was not created, because no member serves", "run the task again"
         )
-    changes = granting([Account(ours.user, password=ours.password)], access.accounts)
-    announced(session, ChangeAuth).execute(Plan("adopt", access.stages("Create our user in etcd", changes)))
+    changes = plan_grants([Account(ours.user, password=ours.password)], access.accounts)
+    allow_announced(session, ChangeAuth).execute(
+        Plan("adopt", access.stages("Create our user in etcd", changes))
+    )
 
 
 def deletion(session: Session, state: ClusterState) -> tuple[Stage, ...]:

@@ -12,8 +12,8 @@ from ...pki.shared_secrets import USER
 from ...values.codes import Coded
 from ..patroni.patroni import PAUSE_FOR_3_4
 from ..rollout.desired_state import DesiredState
+from .read_hosts import RunningMembers
 from .running_etcd import RunningEtcd
-from .survey import Found
 
 HOOKS = ("ExecStartPre", "ExecStartPost", "ExecStop", "ExecStopPost")
 OPTIONS = {
@@ -29,14 +29,14 @@ OPTIONS = {
 IO_CLASSES = {"0": "best-effort", "1": "realtime", "2": "best-effort", "3": "idle"}
 
 
-def findings(cluster: ClusterSpec, running: Found) -> Iterator[str]:
+def findings(cluster: ClusterSpec, running: RunningMembers) -> Iterator[str]:
     """Say what the old installation has that our unit will not, or that stays."""
     return _by_hosts(
         {name: (*_findings(etcd), *_unit_changes(cluster, etcd)) for name, etcd in running.items()}
     )
 
 
-def dangers(running: Found) -> tuple[Coded, ...]:
+def dangers(running: RunningMembers) -> tuple[Coded, ...]:
     """Warn of Puppet and the like."""
     lines_by_host = {
         name: [

@@ -9,7 +9,7 @@ from functools import partial
 from ...desired.host.spec import HostSpec
 from ...observed.state import ClusterState
 from ...plan import conditions
-from ...plan.permit import planned
+from ...plan.permit import planned_permit
 from ...plan.quorum_gate import Act, Intent
 from ...plan.step import Gate, Stage, Step
 from ...plan.steps.adoption import GiveBack, TakeOver
@@ -32,13 +32,13 @@ def give_back_stage(name: str, unit: str, state: ClusterState, repaired: Collect
 def _stage(title: str, step: Step, back: Gate, state: ClusterState, repaired: Collection[str]) -> Stage:
     name = step.host
     move = move_leader_steps(name, state) if name in state.serving else ()
-    gate = planned(Intent(Act.RESTART, name), state=state, repaired=repaired)
+    gate = planned_permit(Intent(Act.RESTART, name), state=state, repaired=repaired)
     moves = [Intent(Act.MOVE_LEADER, name) for _ in move]
     return Stage(
         title,
         (*move, step),
         gate=replace(gate, intents=(*gate.intents, *moves)),
-        until=conditions.every(back, conditions.linked(name)),
+        until=conditions.all_gates(back, conditions.linked(name)),
         deadline=RESTART_DEADLINE,
         dials=(name,),
     )

@@ -12,13 +12,13 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
 from ... import scripts
-from ...desired.host.hostspec import programs
+from ...desired.host.build_host_spec import programs
 from ...desired.inventory import words
 from ...desired.inventory.model import Version
 from ...desired.layout import Layout
 from ...errors import Refused
 from ...etcd_api.denial import DENIAL
-from ...observed.host.answer import BUILD, said_values, with_answers
+from ...observed.host.answer import BUILD, read_encoded_values, with_answers
 from ...observed.host.unit_state import UnitState
 from ...observed.state import HostState
 from ...remote.host import Command, Host
@@ -29,7 +29,12 @@ from ...values.codes import Coded
 from ...values.secret import Login
 from ..installation.discovery import config
 from ..installation.discovery.candidates import HostScan
-from ..installation.discovery.certificate_files import IMPORT, CertificateFiles, certificate_files, key_names
+from ..installation.discovery.certificate_files import (
+    IMPORT,
+    CertificateFiles,
+    key_names,
+    read_certificate_files,
+)
 from ..installation.discovery.found import FoundEtcd
 from ..installation.discovery.locate import search
 
@@ -122,7 +127,7 @@ class RunningEtcd:
         return list(filter(None, (*units, *self.environment_files(), self.config_file)))
 
 
-def look(host: Host, root: Login | None = None) -> RunningEtcd:
+def read_running_etcd(host: Host, root: Login | None = None) -> RunningEtcd:
     """Find the one etcd of a host, and ask its member; as `root`, if that is given."""
     try:
         etcd = only_running(search(host))
@@ -160,7 +165,7 @@ def _with_access(host: Host, running: RunningEtcd) -> RunningEtcd:
             f"there is no etcdctl {running.version.line} beside etcd or in /usr/local/bin: copy one there"
         )
     try:
-        files = certificate_files(running.flags, lambda paths: read_files(host, running.pid, paths))
+        files = read_certificate_files(running.flags, lambda paths: read_files(host, running.pid, paths))
     except ValueError as error:
         return replace(running, unasked=(*reasons, str(error)))
     return replace(running, certificates=files, unasked=tuple(reasons))
@@ -202,7 +207,7 @@ def only_running(scan: HostScan) -> FoundEtcd:
 
 def read_process(etcd: FoundEtcd, output: str) -> RunningEtcd:
     """Add the output of `adoption/describe.sh`; ValueError says why this host cannot be adopted."""
-    facts = said_values(output.splitlines())
+    facts = read_encoded_values(output.splitlines())
     version = _version(facts.get("version", ""))
     environment = facts.get("runtime", "").split("\0")
     return RunningEtcd(

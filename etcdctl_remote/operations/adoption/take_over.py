@@ -30,7 +30,7 @@ from ...plan.steps.install import InstallRelease
 from ...plan.steps.node import CreateUser, Remove
 from ...preflight.packages import with_package_warnings
 from ...values.quantities import counted
-from ..carry_out import carry_out, confirmed, take_back
+from ..carry_out import carry_out, confirmed_session, take_back
 from ..certificates.init import Imports
 from ..installation.discovery.root_password import root_login
 from ..rollout import apply
@@ -40,13 +40,21 @@ from ..rollout.install import release_steps
 from ..rollout.restart_member import order
 from ..rollout.trials.new_settings import refuse_unstartable
 from ..session.consent import Consent
-from ..session.session import Session, resolved
-from . import certificates, login, notes, obstacles, refusals
+from ..session.session import Session, require_addresses
+from . import certificates, installation_checks, inventory_checks, login, notes
 from .forced_start import refuse_forced_start
+from .host_progress import (
+    in_turn,
+    log_linked,
+    observe_adoption,
+    old_unit,
+    program_paths,
+    taken_over,
+    unit_digest,
+)
+from .read_hosts import RunningMembers, survey
 from .restarts import give_back_stage, take_over_stage
 from .running_etcd import RunningEtcd
-from .state import digest, in_turn, log_linked, observe, old_unit, programs, taken_over
-from .survey import Found, survey
 
 BACKUP = "a backup with a test restore is taken before the first member restarts; it includes the canary's test keys"
 WARNING = "never run the old playbook or installer on these hosts again: it would overwrite our unit and restart members"
@@ -60,15 +68,15 @@ def take_over(
     backup: Callable[[Session], None],
 ) -> Plan:
     """Adopt the cluster, or continue where an earlier run stopped; return the plan."""
-    cluster = resolved(session.cluster)
+    cluster = require_addresses(session.cluster)
     first_state, running = _adoptable(session, root_password)
     auth = any(etcd.auth for etcd in running.values())
-    generation = certificates.certificates(session, first_state, running, imports)
+    generation = certificates.build_generation(session, first_state, running, imports)
     if auth:
         generation = generation.with_shared(Layout.LOGIN)
     desired = DesiredState(cluster, generation)
-    state = _with_old_members(session, observe(session, desired), running)
-    refusals.refuse_shared_config(desired, state)
+    state = _with_old_members(session, observe_adoption(session, desired), running)
+    inventory_checks.refuse_shared_config(desired, state)
     if lacking := {name: state.hosts[name] for name, each in running.items() if each.lacks_etcdutl}:
         archives = apply.archives(session, cluster.version, ClusterState(lacking), consent.dry_run)
         desired = replace(desired, archives=archives)
@@ -81,10 +89,12 @@ def take_over(
         certificates.save(session, generation)
         session.certs.remember(generation, state)
         if auth and generation.login:  # before the canary starts, which logs in as that user
-            login.create(confirmed(session, adoption), state, generation.login, root_login(root_password))
+            login.create(
+                confirmed_session(session, adoption), state, generation.login, root_login(root_password)
+            )
         session.execute(Plan(adoption.title, tuple(_preparation(desired, state, running))))
         backup(session)
-        refuse_unstartable(session, desired, observe(session, desired), _pending(desired, state))
+        refuse_unstartable(session, desired, observe_adoption(session, desired), _pending(desired, state))
         for name, current in in_turn(session, _pending(desired, state), desired):
             _take_member(session, desired, current, name)
         apply.verify(session, desired)
@@ -95,9 +105,9 @@ def take_over(
     return adoption
 
 
-def _adoptable(session: Session, root_password: Passphrase) -> tuple[ClusterState, Found]:
+def _adoptable(session: Session, root_password: Passphrase) -> tuple[ClusterState, RunningMembers]:
     """Observe the hosts and their old installations. Refused if they cannot be adopted as they are."""
-    state = observe(session)
+    state = observe_adoption(session)
     refuse_unreachable(state)
     old = [name for name, host in state.hosts.items() if not host.installed or _runs_old(host)]
     surveyed = survey(session.fleet, old, root_password)
@@ -105,9 +115,9 @@ def _adoptable(session: Session, root_password: Passphrase) -> tuple[ClusterStat
     state = _with_old_members(session, state, surveyed.running)
     refuse_forced_start(session.fleet, state, surveyed.running)
     # Once all hosts have our files, the gate judges the members' health instead.
-    unhealthy = obstacles.unhealthy(state) if len(begun) < len(state.hosts) else ()
-    obstacles.refuse(session.cluster, session.fleet, surveyed, unhealthy, begun)
-    refusals.refuse(session.cluster, state, surveyed.running)
+    unhealthy = installation_checks.unhealthy(state) if len(begun) < len(state.hosts) else ()
+    installation_checks.refuse(session.cluster, session.fleet, surveyed, unhealthy, begun)
+    inventory_checks.refuse(session.cluster, state, surveyed.running)
     return state, surveyed.running
 
 
@@ -120,7 +130,7 @@ def _save_certificates(session: Session, consent: Consent, generation: Generatio
     return Plan(f"adopt {session.cluster.name}, on its hosts")
 
 
-def plan(desired: DesiredState, state: ClusterState, running: Found) -> Plan:
+def plan(desired: DesiredState, state: ClusterState, running: RunningMembers) -> Plan:
     """Plan the whole adoption. It is a forecast: each member's turn is planned again."""
     cluster = desired.cluster
     names = order(_pending(desired, state), state)
@@ -146,7 +156,7 @@ def _runs_old(host: HostState) -> bool:
         bool(host.old_unit)
         and host.unit.running
         and host.unit.digest is None
-        and not digest(host, Layout.UNIT)
+        and not unit_digest(host, Layout.UNIT)
     )
 
 
@@ -158,7 +168,7 @@ def _pending(desired: DesiredState, state: ClusterState) -> list[str]:
 
     def done(host: HostState) -> bool:
         spec = _spec(desired, host)
-        as_staged = digest(host, Layout.ADOPTED_UNIT) == spec.digest
+        as_staged = unit_digest(host, Layout.ADOPTED_UNIT) == spec.digest
         ready = host.health.ok or host.unit.active == "active"
         return taken_over(host) and not (as_staged and (stale(spec, host.unit) or not ready))
 
@@ -169,7 +179,7 @@ def _spec(desired: DesiredState, host: HostState) -> HostSpec:
     return desired.spec(desired.cluster.node(host.node), host, formed=True)
 
 
-def _with_old_members(session: Session, state: ClusterState, running: Found) -> ClusterState:
+def _with_old_members(session: Session, state: ClusterState, running: RunningMembers) -> ClusterState:
     """Describe the hosts that have none of our files yet as if they had: with their member, and the unit to come."""
     paths = session.cluster.paths
     hosts = dict(state.hosts)
@@ -192,7 +202,7 @@ def _with_old_members(session: Session, state: ClusterState, running: Found) -> 
 _ANSWERS = ("unit", "endpoint", "endpoint_error", "members", "members_error", "listed_by")
 
 
-def _preparation(desired: DesiredState, state: ClusterState, running: Found) -> Iterator[Stage]:
+def _preparation(desired: DesiredState, state: ClusterState, running: RunningMembers) -> Iterator[Stage]:
     """Give the hosts our files, all at once. No member notices."""
     hosts = [host for _, host in sorted(state.hosts.items()) if host.old_unit]
     if steps := tuple(step for host in hosts for step in _preparing(desired, host, running.get(host.node))):
@@ -208,7 +218,7 @@ def _preparing(desired: DesiredState, host: HostState, etcd: RunningEtcd | None)
     name = host.node
     spec = _spec(desired, host)
     if etcd and not host.token:
-        yield BeginRecord(name, etcd.unit, _obsolete(etcd, programs(cluster)), programs(cluster))
+        yield BeginRecord(name, etcd.unit, _obsolete(etcd, program_paths(cluster)), program_paths(cluster))
         yield from _copying(desired, host, etcd)
     if cluster.paths.wal and not log_linked(host, cluster.paths):
         yield LinkLog(name, cluster.paths.wal)
@@ -271,7 +281,7 @@ def _take_member(session: Session, desired: DesiredState, state: ClusterState, n
     try:
         session.execute(Plan(f"take over {name}", stages), state)
     except Problem as problem:
-        state = observe(session, desired)
+        state = observe_adoption(session, desired)
         if name not in state.hosts or not taken_over(state.hosts[name]) or state.hosts[name].health.ok:
             raise
         take_back(session, Plan(f"give {name} back", (give_back_stage(name, old_unit(host), state),)))

@@ -26,25 +26,25 @@ from ..session.consent import Consent
 from ..session.session import Session
 from . import login
 from .forced_start import refuse_forced_start
-from .restarts import give_back_stage
-from .state import (
+from .host_progress import (
     OldFiles,
-    digest,
+    file_text,
     in_turn,
     log_linked,
-    observe,
+    observe_adoption,
     old_files,
     old_unit,
-    programs,
+    program_paths,
     taken_over,
-    text,
+    unit_digest,
 )
+from .restarts import give_back_stage
 
 
 def undo(session: Session, consent: Consent) -> Plan:
     """Undo an adoption, whether it was finished or interrupted; return the plan."""
     cluster = session.cluster
-    state = observe(session)
+    state = observe_adoption(session)
     refuse_unreachable(state)
     _refuse_changed(session, state)
     refuse_forced_start(session.fleet, state, {})
@@ -76,7 +76,7 @@ def _pending(host: HostState, state: ClusterState) -> bool:
 
     No run stops a member before all hosts have our files. An old unit without its data would start an empty member.
     """
-    if Layout.ADOPTED_UNIT in host.paths or digest(host, Layout.UNIT) or host.unit.digest:
+    if Layout.ADOPTED_UNIT in host.paths or unit_digest(host, Layout.UNIT) or host.unit.digest:
         return True
     all_prepared = all(other.installed for other in state.hosts.values())
     return bool(all_prepared and host.old_unit and host.data is Data.MEMBER and not host.unit.running)
@@ -102,14 +102,14 @@ def _refuse_changed(session: Session, state: ClusterState) -> None:
 def _describe_change(cluster: ClusterSpec, host: HostState, files: OldFiles) -> str:
     if not old_unit(host):
         return "has no old installation: it was never adopted, or `adopt --finish` has run"
-    if any(path in host.paths for path in schedule.UNITS if "etcdctl-remote" in text(host, path)):
+    if any(path in host.paths for path in schedule.UNITS if "etcdctl-remote" in file_text(host, path)):
         return "takes scheduled backups with our files: run `backup.schedule --remove` first"
     if host.unlinked_log:
         return hidden_data(host)
     if host.installed and host.installed.wal and not log_linked(host, host.installed.paths):
         return f"the old unit would not find the log, which is in {host.installed.paths.log} since a restore or replacement"
-    adopted = digest(host, Layout.ADOPTED_UNIT)
-    if {digest(host, Layout.UNIT), host.unit.digest or ""} - {"", adopted}:
+    adopted = unit_digest(host, Layout.ADOPTED_UNIT)
+    if {unit_digest(host, Layout.UNIT), host.unit.digest or ""} - {"", adopted}:
         return "its version, settings, user or CAs have changed since the adoption"
     if files.missing:
         return f"the old unit would not start, because {files.missing[0]} is gone"
@@ -134,7 +134,7 @@ def _removal(cluster: ClusterSpec, host: HostState) -> tuple[Step, ...]:
     parents = (dirname(Layout.BACKUP_DROPIN), paths.pki, paths.config)
     title = f"remove {paths.config} and {Layout.release(cluster.version)}"
     return (
-        RestorePrograms(name, programs(cluster)),
+        RestorePrograms(name, program_paths(cluster)),
         Remove(name, title, files, parents, certificates=paths.pki),
         EndRecord(name, paths.wal or ""),
     )

@@ -28,13 +28,13 @@ from ...plan.journal import Journal
 from ...remote.fleet import Fleet
 from ...remote.host import Command
 from ...values import untrusted
-from ..adoption.inventory import parsed, ssh_section
-from ..adoption.look import LookRequest, named_hosts
+from ..adoption.inventory import parse_described, ssh_section
+from ..adoption.write_inventory import LookRequest, named_hosts
 from ..deploy.init import anchored, refuse_existing, write_new
 from ..installation.attached.connections import AttachedConnections, AttachedMember
 from ..installation.attached.first_identity import KeepsFirstIdentity, examine_identity
 from ..installation.attached.observer import AttachedObserver
-from ..installation.attached.session import denied, find_members, with_members
+from ..installation.attached.session import connect_members, find_members, is_denied
 from ..session.session import Session
 from ..session.user_interface import UserInterface
 
@@ -74,8 +74,10 @@ def attach(path: Path, asked: LookRequest, choice: MemberChoice, ui: UserInterfa
         session, members = find_members(Session(named, fleet, None, ui, unreachable))
         session.require_a_host()
         _refuse_other_data(members, choice.place)
-        password = asked.root_password if denied(AttachedConnections(members, None), session.fleet) else None
-        session = with_members(
+        password = (
+            asked.root_password if is_denied(AttachedConnections(members, None), session.fleet) else None
+        )
+        session = connect_members(
             replace(session, access=replace(session.access, root_password=password)), members
         )
         state = session.observe()
@@ -105,7 +107,7 @@ def attach(path: Path, asked: LookRequest, choice: MemberChoice, ui: UserInterfa
     text = HEAD + yaml.safe_dump(
         {"cluster": asked.name, "managed": False, **_given(**sections)}, sort_keys=False
     )
-    cluster = parsed(text, path)
+    cluster = parse_described(text, path)
     write_new(path, text)
     _record_revision(cluster, state, ui)
     return Attached(cluster, members, state, tuple(_notes(cluster, state, peers)))

@@ -10,17 +10,17 @@ from functools import partial
 from typing import cast
 
 from ...errors import Failed, Refused, in_full
-from ...etcd_api.gateway import ERRORS, Denied, Gateway, MemberApi, Token, opening
+from ...etcd_api.gateway import ERRORS, Denied, Gateway, MemberApi, Token, close_on_failure
 from ...etcd_api.grpc import Grpc
 from ...etcd_api.responses import LIMIT
 from ...observed.certificates import tls
-from ...observed.certificates.wire import reached
+from ...observed.certificates.wire import open_tunnel
 from ...observed.clients import accounts
 from ...observed.clients.accounts import Accounts
 from ...observed.member import auth
 from ...observed.state import ClusterState
 from ...pki.authority import Credential
-from ...pki.clients.issued import issued, named
+from ...pki.clients.issued import named, read_register
 from ...pki.generation import Generation
 from ...pki.profiles import Kind, Profile
 from ...pki.reading import former_logins
@@ -62,7 +62,7 @@ class Admin:
         return (Stage(title, steps),) if steps else ()
 
 
-def as_node(session: Session, node: str, limit: int) -> MemberApi:
+def connect_as_node(session: Session, node: str, limit: int) -> MemberApi:
     """Connect by gRPC as that node's etcdctl would, for answers of up to `limit` bytes."""
     host = session.contact.listening.get(node)
     if host and host.installed and host.installed.connect:
@@ -70,7 +70,7 @@ def as_node(session: Session, node: str, limit: int) -> MemberApi:
     return connect(session, node, _node_caller(require_certificates(session), node), limit=limit)
 
 
-def http_as_node(session: Session, node: str) -> Gateway:
+def connect_http_as_node(session: Session, node: str) -> Gateway:
     """Connect by HTTP, with the certificate of that node's etcdctl."""
     return cast(
         Gateway, connect(session, node, _node_caller(require_certificates(session), node), gateway=True)
@@ -90,13 +90,13 @@ def connect(
     certificate = caller.certificate
     speaks = tls.HTTP1 if gateway else tls.HTTP2
     context = (
-        tls.presenting(certificate, generation, speaks)
+        tls.verifying_context(certificate, generation, speaks)
         if certificate and not cluster.tls.plain_clients
         else None
     )
     address = cluster.node(node).bind
     token = Token(caller.login) if caller.login else None
-    with opening(reached(session.fleet.hosts[node], address, cluster.ports.client)) as tunnel:
+    with close_on_failure(open_tunnel(session.fleet.hosts[node], address, cluster.ports.client)) as tunnel:
         if gateway:
             return Gateway(tunnel, context, address, SECONDS)
         return Grpc(tunnel, context, address, wait=SECONDS, token=token, limit=limit)
@@ -175,7 +175,7 @@ def _root_certificates(session: Session, generation: Generation) -> Iterator[Cre
     """Yield the certificates from `certs.issue --name root`; then sign one that never leaves this process."""
     now = datetime.now(UTC)
     signer = generation.authorities.client
-    for entry in named(issued(session.certs.store().root), "root"):
+    for entry in named(read_register(session.certs.store().root), "root"):
         if entry.credential and entry.accepted(generation, now):
             yield entry.credential
     if signer.key is not None:

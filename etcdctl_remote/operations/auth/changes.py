@@ -43,7 +43,7 @@ ENABLE = Change("enable etcd's auth", (("enable", {}),))
 DISABLE = Change("disable etcd's auth", (("disable", {}),))
 
 
-def granting(wanted: Iterable[Account], in_etcd: Accounts) -> Iterator[Change]:
+def plan_grants(wanted: Iterable[Account], in_etcd: Accounts) -> Iterator[Change]:
     """Create or correct these accounts."""
     create_mark: list[Request] = [] if MARK in in_etcd.roles else [("role/add", {"name": MARK})]
     for account in wanted:
@@ -58,7 +58,7 @@ def granting(wanted: Iterable[Account], in_etcd: Accounts) -> Iterator[Change]:
             yield from _corrections(account, in_etcd)
 
 
-def removing(
+def plan_deletions(
     users: Collection[str], in_etcd: Accounts, kept_roles: Collection[str] | None = None
 ) -> Iterator[Change]:
     """Delete each of `users` that we created. If `kept_roles` is given, also delete all our other roles."""
@@ -72,7 +72,7 @@ def removing(
             yield Change(f"delete the role {untrusted.clean(name)}", (("role/delete", {"role": name}),))
 
 
-def ending(login: Login) -> Change:
+def plan_password_end(login: Login) -> Change:
     """End a user's password by replacing it with one that is stored nowhere.
 
     etcd cannot remove a password, and creating the user again would interrupt its access.

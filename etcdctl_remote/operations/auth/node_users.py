@@ -17,12 +17,12 @@ from ...pki.generation import Generation
 from ...pki.profiles import Kind
 from ...plan.step import Plan
 from ...plan.steps.auth import ChangeAuth
-from ..carry_out import announced, carry_out
-from ..rollout.stability import SHORT_SETTLE, settled
+from ..carry_out import allow_announced, carry_out
+from ..rollout.stability import SHORT_SETTLE, observe_stable
 from ..session.consent import Consent
 from ..session.session import Session
 from . import admin, tokens
-from .changes import Account, granting
+from .changes import Account, plan_grants
 
 
 def accounts(generation: Generation | None, nodes: Collection[str]) -> list[Account]:
@@ -35,7 +35,9 @@ def accounts(generation: Generation | None, nodes: Collection[str]) -> list[Acco
     return [Account(user) for user, leaf in leaves.items() if leaf is None or leaf.subject == user]
 
 
-def missing(session: Session, state: ClusterState, generation: Generation, nodes: Collection[str]) -> Plan:
+def plan_missing(
+    session: Session, state: ClusterState, generation: Generation, nodes: Collection[str]
+) -> Plan:
     """Plan to create the users that these nodes lack, if auth is on. NoRootAccess if nothing here may do that."""
     title = f"give etcdctl-remote access to {session.cluster.name}"
     if not (state.denied or tokens.seen_on(session)):
@@ -44,15 +46,15 @@ def missing(session: Session, state: ClusterState, generation: Generation, nodes
     root_access = admin.find(session, state, logins)
     if root_access is None or not root_access.accounts.enabled:
         return Plan(title)
-    changes = granting(accounts(generation, nodes), root_access.accounts)
+    changes = plan_grants(accounts(generation, nodes), root_access.accounts)
     return Plan(title, root_access.stages("Create the etcd users of the nodes", changes))
 
 
-def first(
+def with_missing_users(
     session: Session, state: ClusterState, generation: Generation, nodes: Collection[str], plan: Plan
 ) -> Plan:
     """Let a plan begin with the users of the nodes that it adds."""
-    return replace(plan, stages=(*missing(session, state, generation, nodes).stages, *plan.stages))
+    return replace(plan, stages=(*plan_missing(session, state, generation, nodes).stages, *plan.stages))
 
 
 def before_task(session: Session, consent: Consent) -> None:
@@ -63,9 +65,9 @@ def before_task(session: Session, consent: Consent) -> None:
     generation = session.certs.readable()
     if generation is None or not _detect_auth(session):
         return
-    state = settled(session, within=SHORT_SETTLE)
+    state = observe_stable(session, within=SHORT_SETTLE)
     try:
-        plan = missing(session, state, generation, members(generation, session.cluster))
+        plan = plan_missing(session, state, generation, members(generation, session.cluster))
     except admin.NoRootAccess as problem:
         session.ui.tell(f"warning: {problem.message}: {problem.hint}")
         return
@@ -77,13 +79,13 @@ def after_rebuild(session: Session, state: ClusterState) -> ClusterState:
     """Create the users that restored data lacks, if possible; return an observation with them."""
     generation = session.certs.held()
     try:
-        plan = generation and missing(session, state, generation, members(generation, session.cluster))
+        plan = generation and plan_missing(session, state, generation, members(generation, session.cluster))
     except admin.NoRootAccess:
         return state
     if not plan:
         return state
-    announced(session, ChangeAuth).execute(plan)
-    return settled(session)
+    allow_announced(session, ChangeAuth).execute(plan)
+    return observe_stable(session)
 
 
 def members(generation: Generation, cluster: ClusterSpec) -> list[str]:

@@ -24,7 +24,7 @@ from ...desired.inventory.abilities import has_programs
 from ...desired.inventory.model import ClusterSpec
 from ...desired.inventory.places import is_address
 from ...errors import Problem, UsageError
-from ...local.background import result_within, started
+from ...local.background import result_within, start_in_background
 from ...observed.member.member_state import Endpoint
 from ...plan.entries import Baseline, beside, entries, lines
 from ...values.codes import Coded
@@ -142,7 +142,7 @@ def read_baselines(cluster: ClusterSpec, backups: Sequence[Manifest]) -> list[Ba
 def local_baselines(cluster: ClusterSpec) -> list[Baseline]:
     """Read what this computer knows, without asking a remote location."""
     folders = (folder_of(place, cluster.source) for place in cluster.backup.to if not is_address(place))
-    backups = result_within(FOLDER_SECONDS, started(newest_backups, cluster, folders))
+    backups = result_within(FOLDER_SECONDS, start_in_background(newest_backups, cluster, folders))
     return read_baselines(cluster, backups or ())
 
 

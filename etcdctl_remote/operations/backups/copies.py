@@ -13,18 +13,18 @@ from datetime import datetime
 from functools import cached_property
 
 from ...backups.cloud import Bucket
-from ...backups.listing import known, look, manifest_files
+from ...backups.listing import manifest_files, read_best_manifest, read_listing
 from ...backups.losses import describe_fewer_keys, recent_losses
 from ...backups.manifest import Manifest, NoManifest
-from ...backups.old_versions import hidden_backup, hidden_backups
 from ...backups.order import newest_first
 from ...backups.provenance import Provenance
 from ...backups.store import BackupStore
-from ...desired.inventory.places import copying, is_address
+from ...backups.versioned_buckets import hidden_backup, hidden_backups
+from ...desired.inventory.places import copy_command, is_address
 from ...errors import Failed, Problem, Refused, UsageError, bare, unchanged
 from ...local.installed import page
 
-CHANGED = "nothing was changed"
+NOTHING_WAS_CHANGED = "nothing was changed"
 MARKED = "was deleted, but is still stored behind a delete marker"
 SHOWN = 5
 """How many skipped backups are listed. A store can hold any number of them."""
@@ -54,7 +54,7 @@ class Copy:
 class Copies:
     """All copies of one backup. There is at least one."""
 
-    found: Sequence[Copy]
+    best_first: Sequence[Copy]
     """The best proven first."""
     silent: Mapping[str, Problem]
     """The stores that did not respond, and why."""
@@ -62,7 +62,7 @@ class Copies:
     """What may be newer than the `latest`, and why it was not taken."""
 
 
-def named(stores: Sequence[BackupStore], name: str, provenance: Provenance) -> Copies:
+def find_named(stores: Sequence[BackupStore], name: str, provenance: Provenance) -> Copies:
     """Find a backup by its name, drilled or not. If any copy is proven, return only proven copies."""
     copies: list[Copy] = []
     silent: dict[str, Problem] = {}
@@ -86,7 +86,7 @@ def named(stores: Sequence[BackupStore], name: str, provenance: Provenance) -> C
             continue
         if hidden := hidden_backup(store, name):
             raise UsageError(
-                f"{store.url}: {name} {MARKED}; {CHANGED}",
+                f"{store.url}: {name} {MARKED}; {NOTHING_WAS_CHANGED}",
                 f"{hidden.advice}, then run the task again",
                 rerun=True,
             )
@@ -94,7 +94,7 @@ def named(stores: Sequence[BackupStore], name: str, provenance: Provenance) -> C
         raise next(iter(silent.values()))
     where = ", ".join(store.url for store in stores)
     raise UsageError(
-        f"{where}: {name} was not found; {CHANGED}",
+        f"{where}: {name} was not found; {NOTHING_WAS_CHANGED}",
         "`backup.list` shows the available backups. A backup from `backup.schedule` is on its node: copy it to this "
         f'computer first, as {page("docs/backups.md")}, "Schedule backups", shows{_deleted_backups_hint(stores)}',
     )
@@ -169,7 +169,7 @@ def _read_catalog(
     catalog = Catalog(provenance.made)
     for store in stores:
         try:
-            listing = look(store, cluster, provenance)
+            listing = read_listing(store, cluster, provenance)
         except Problem as problem:
             catalog.silent[store.url] = problem
             continue
@@ -194,7 +194,7 @@ def _read_catalog(
     return catalog
 
 
-def latest(stores: Sequence[BackupStore], cluster: str, now: datetime, provenance: Provenance) -> Copies:
+def find_latest(stores: Sequence[BackupStore], cluster: str, now: datetime, provenance: Provenance) -> Copies:
     """Find the newest backup that passed its drill; Refused where the operator has to choose.
 
     Earlier releases did not sign, so an unproven backup is taken with a warning. It is not taken if it is newer than a
@@ -213,10 +213,12 @@ def latest(stores: Sequence[BackupStore], cluster: str, now: datetime, provenanc
     all_in_journal = catalog.drilled.keys() <= set(provenance.made)
     if newest in catalog.ahead and not all_in_journal:
         raise _dated_in_future(catalog)
-    copies = named([store for store in stores if store.url not in catalog.silent], newest, provenance)
-    if newest in catalog.ours and copies.found[0].doubt:  # a store may answer differently the second time
+    copies = find_named([store for store in stores if store.url not in catalog.silent], newest, provenance)
+    if (
+        newest in catalog.ours and copies.best_first[0].doubt
+    ):  # a store may answer differently the second time
         raise Refused(
-            f"{newest} changed while it was being read; {CHANGED}",
+            f"{newest} changed while it was being read; {NOTHING_WAS_CHANGED}",
             "run `backup.list`, and check what else writes to that backup location",
         )
     passed = (*_note_backup_before_loss(catalog, newest, now), *_passed_over(catalog, newest), *copies.passed)
@@ -237,7 +239,9 @@ def _passed_over(catalog: Catalog, newest: str) -> Iterator[str]:
     """Name what may be newer than the backup that is taken, and why it was not."""
     for url, why in catalog.silent.items():
         yield f"{url} did not respond, and may have a newer backup: {why.message}"
-    yield from some(f"{name} is newer, but was skipped: {why}" for name, why in catalog.newer(newest).items())
+    yield from newest_lines(
+        f"{name} is newer, but was skipped: {why}" for name, why in catalog.newer(newest).items()
+    )
     if newest in catalog.ahead:
         yield f"{newest}: {catalog.ahead[newest]}"
 
@@ -253,7 +257,7 @@ def _none_drilled(catalog: Catalog, cluster: str, stores: Sequence[BackupStore])
         hint += _deleted_backups_hint(stores)
     store_errors = {url: bare(url, problem) for url, problem in catalog.silent.items()}
     return Refused(
-        f"found no {kind} of {cluster} that has passed a test restore; {CHANGED}",
+        f"found no {kind} of {cluster} that has passed a test restore; {NOTHING_WAS_CHANGED}",
         hint,
         {**store_errors, **untried},
     )
@@ -269,7 +273,9 @@ def _unproven_newest(catalog: Catalog) -> Refused:
         fix = f"find out why the signed backups are missing; if you trust this backup, run `restore --from {catalog.newest}`"
     untried = sorted(catalog.newer(catalog.last or catalog.newest).items())[-SHOWN:]
     return Refused(
-        f"the origin of {catalog.newest} is not verified, and {why}; {CHANGED}", fix, dict(untried)
+        f"the origin of {catalog.newest} is not verified, and {why}; {NOTHING_WAS_CHANGED}",
+        fix,
+        dict(untried),
     )
 
 
@@ -279,7 +285,7 @@ def _ambiguous_order(catalog: Catalog) -> Refused:
     higher = catalog.known[catalog.highest]
     return Refused(
         f"{dated.name} has the later date, but {higher.name} has the higher revision: either the cluster was restored by "
-        f"hand between the two backups, or a clock was wrong; {CHANGED}",
+        f"hand between the two backups, or a clock was wrong; {NOTHING_WAS_CHANGED}",
         f"if the cluster was restored by hand, run `restore --from {dated.name}`; if not, run "
         f"`restore --from {higher.name}`",
         {backup.name: f"revision {backup.content.revision}" for backup in (dated, higher) if backup.content},
@@ -293,11 +299,12 @@ def _dated_in_future(catalog: Catalog) -> Refused:
     if past:
         hint += f"; to use the newest backup dated in the past, run `restore --from {past}`"
     return Refused(
-        f"{catalog.newest} may not be the newest backup: {catalog.ahead[catalog.newest]}; {CHANGED}", hint
+        f"{catalog.newest} may not be the newest backup: {catalog.ahead[catalog.newest]}; {NOTHING_WAS_CHANGED}",
+        hint,
     )
 
 
-def some(lines: Iterable[str]) -> list[str]:
+def newest_lines(lines: Iterable[str]) -> list[str]:
     """Keep only the lines about the newest backups, and count the rest."""
     ordered = sorted(lines)
     more = len(ordered) - SHOWN
@@ -322,10 +329,10 @@ def _read_manifest(
     """Read a backup's manifest; None if it has none."""
     names = manifest_files(files, name)
     try:
-        manifest = known(store, name, names, provenance)
+        manifest = read_best_manifest(store, name, names, provenance)
     except NoManifest as problem:
         url = store.url
-        fix = copying(url, name) if is_address(url) else shlex.join(("cp", f"{url}/{name}", "."))
+        fix = copy_command(url, name) if is_address(url) else shlex.join(("cp", f"{url}/{name}", "."))
         raise unchanged(
             Refused(
                 f"{problem.message}",

@@ -12,8 +12,8 @@ from ... import scripts
 from ...backups import packed
 from ...backups.local_files import explain_errors
 from ...backups.manifest import Manifest
-from ...backups.open import opened
-from ...backups.programs import local
+from ...backups.open import open_backup_stores
+from ...backups.programs import unpack_local_programs
 from ...backups.spool import refuse_full
 from ...desired.etcd import versions
 from ...desired.inventory.abilities import has_programs
@@ -24,7 +24,7 @@ from ...observed.diagnosis.data_loss import with_remains
 from ...observed.state import ClusterState, quorum
 from ...remote.exchange import ErrorTail
 from ...remote.host import Command
-from ...salvage.files import MemberFiles, in_archive
+from ...salvage.files import MemberFiles, unpack_member_files
 from ...salvage.findings import Examination, Sent, add_backup, examine
 from ...salvage.method import Outcome
 from ...salvage.replay import replay_on_host
@@ -62,7 +62,7 @@ def salvage_best_member(
     session: Session, state: ClusterState, folder: Path, request: SalvageRequest
 ) -> SalvagedMember:
     """Examine a copy of each member's files, and make a snapshot of the one that gets furthest."""
-    backups = newest_backups(session.cluster, opened(session.cluster, session.ui.password))
+    backups = newest_backups(session.cluster, open_backup_stores(session.cluster, session.ui.password))
     backup = next((manifest for manifest in reversed(backups) if not manifest.objection), None)
     with explain_errors(f"{folder}: the copy cannot be made"):
         names = [name for name in with_remains(state) if request.node in ("", name)]
@@ -101,7 +101,7 @@ def _examine(session: Session, state: ClusterState, folder: Path, backup: Manife
     if backup and backup.cluster_id == findings.log.cluster_id and findings.has_unused_entries:
         try:
             with _stage(session, f"fetch and check {backup.name}", 2 * backup.size) as sent:
-                stores = opened(session.cluster, session.ui.password)
+                stores = open_backup_stores(session.cluster, session.ui.password)
                 fetched = Fetcher(session.cluster, stores, folder, sent).take(backup.name)
                 add_backup(findings, fetched.path, sent)
         except Problem as problem:
@@ -131,7 +131,7 @@ def _download(session: Session, state: ClusterState, node: str, folder: Path) ->
                 rerun=True,
             )
     files = (
-        in_archive(archive, folder, lambda size: None, folders=[""])
+        unpack_member_files(archive, folder, lambda size: None, folders=[""])
         if archive.stat().st_size
         else MemberFiles({})
     )
@@ -168,9 +168,9 @@ def _replay_version(session: Session, state: ClusterState, node: str, minor: int
 def _choose_temporary_etcd(site: DrillSite, node: str, *, dry_run: bool) -> TemporaryEtcd:
     """Run etcd on this computer if possible, and otherwise on the member's host."""
     session = site.session
-    host_can_replay = str(site.version) in site.now.hosts[node].releases and not dry_run
+    host_can_replay = str(site.version) in site.state.hosts[node].releases and not dry_run
     download = None if host_can_replay else session.ui.tell
-    if programs := local(session.cluster.release, site.version, cache_dir(), download):
+    if programs := unpack_local_programs(session.cluster.release, site.version, cache_dir(), download):
         return TemporaryEtcd.here(programs)
     if not host_can_replay:
         advice = "run the task on a computer with Linux"

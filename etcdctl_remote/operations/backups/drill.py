@@ -11,7 +11,7 @@ from pathlib import Path
 from ...backups import drill
 from ...backups.drill import NoRoom, Restored
 from ...backups.manifest import Content, Drill
-from ...backups.programs import local
+from ...backups.programs import unpack_local_programs
 from ...backups.store import Sent
 from ...desired.inventory.abilities import allows, has_programs
 from ...desired.inventory.model import Version
@@ -30,7 +30,7 @@ class DrillSite:
     """Where a test restore can run: on this computer, or at low priority on a node."""
 
     session: Session
-    now: ClusterState
+    state: ClusterState
     version: Version
     """The etcd version to restore with."""
 
@@ -70,7 +70,9 @@ class DrillSite:
         cluster = self.session.cluster
         tell = self.session.ui.tell
         # No deploy has fetched the release of an attached cluster, and its hosts have none of ours.
-        programs = local(cluster.release, self.version, cache_dir(), None if has_programs(cluster) else tell)
+        programs = unpack_local_programs(
+            cluster.release, self.version, cache_dir(), None if has_programs(cluster) else tell
+        )
         here = {LAPTOP: partial(self._restore_here, programs)} if programs else {}
         return {**here, **{name: partial(self._restore_on_node, name) for name in self._nodes()}}
 
@@ -86,13 +88,15 @@ class DrillSite:
         """List the nodes that have this version, the leader last."""
         with_version = [
             name
-            for name, host in self.now.hosts.items()
+            for name, host in self.state.hosts.items()
             if host.installed and str(self.version) in host.releases
         ]
-        return sorted(with_version, key=lambda name: (name == self.now.leader, name))
+        return sorted(with_version, key=lambda name: (name == self.state.leader, name))
 
 
-def compared(site: DrillSite, source: HostState, snapshot: Path, sent: Sent) -> tuple[Restored, Drill]:
+def drill_and_compare(
+    site: DrillSite, source: HostState, snapshot: Path, sent: Sent
+) -> tuple[Restored, Drill]:
     """Restore a new snapshot and compare it with its member: the revision, the key count, HashKV at that revision.
 
     If the cluster compacts its history meanwhile, its hash changes. Then the snapshot is restored again and compacted
@@ -100,10 +104,10 @@ def compared(site: DrillSite, source: HostState, snapshot: Path, sent: Sent) -> 
     """
     restored = site.restore(snapshot, sent)
     in_snapshot = restored.content
-    in_member, why = asked(site, source, in_snapshot)
+    in_member, why = ask_for_content(site, source, in_snapshot)
     if in_member and in_member.compacted > in_snapshot.compacted:
         in_snapshot = site.restore(snapshot, sent, in_member.compacted).content
-        in_member, why = asked(site, source, in_snapshot)
+        in_member, why = ask_for_content(site, source, in_snapshot)
     if in_member and in_member.compacted > in_snapshot.compacted:
         in_member = replace(in_member, hash=in_snapshot.hash, compacted=in_snapshot.compacted)
         why = f"HashKV was not compared: {source.node} compacts its history faster than the test restore runs"
@@ -123,7 +127,7 @@ def compared(site: DrillSite, source: HostState, snapshot: Path, sent: Sent) -> 
     return restored, Drill(finished, restored.where, ok=matches, seconds=restored.seconds, said=why)
 
 
-def asked(site: DrillSite, source: HostState, in_snapshot: Content) -> tuple[Content | None, str]:
+def ask_for_content(site: DrillSite, source: HostState, in_snapshot: Content) -> tuple[Content | None, str]:
     """Ask the member what it holds at the snapshot's revision. If it does not answer, return None and the reason.
 
     The member may be failing, and this may be its last snapshot. So a missing answer does not fail the drill.
@@ -133,7 +137,7 @@ def asked(site: DrillSite, source: HostState, in_snapshot: Content) -> tuple[Con
     host = site.session.fleet.hosts[source.node]
     # For the revision of a compaction, etcd repeats an older hash. `source.from_majority` has compared the values anyway.
     is_after_compaction = in_snapshot.revision > in_snapshot.compacted
-    obstacle = prepare_hash(host, site.now) if is_after_compaction else ""
+    obstacle = prepare_hash(host, site.state) if is_after_compaction else ""
     hashed = is_after_compaction and not obstacle
     try:
         in_member = drill.content_at(host, source.installed.client, in_snapshot.revision, hashed=hashed)

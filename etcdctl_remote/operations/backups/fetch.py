@@ -12,13 +12,13 @@ from functools import cached_property
 from itertools import islice
 from pathlib import Path
 
-from ...backups.certificates import Certificates, certificates
+from ...backups.certificates import Certificates, find_certificates
 from ...backups.folder import Folder
 from ...backups.manifest import Content, Manifest, pki_of
-from ...backups.open import Ask, file_of, opened, store_of
+from ...backups.open import Ask, open_backup_file, open_backup_store, open_backup_stores
 from ...backups.packed import unpack
 from ...backups.provenance import read_provenance
-from ...backups.raw import complete, is_database
+from ...backups.raw_database import append_checksum, is_database
 from ...backups.seal import SUFFIX as SEALED
 from ...backups.seal import unseal
 from ...backups.spool import refuse_full
@@ -32,7 +32,7 @@ from ...pki.keyring import decrypt
 from ...plan.steps import snapshot
 from ...values.untrusted import URL, line
 from ..session.duties import BackupRecord
-from .copies import CHANGED, Copy, latest, named
+from .copies import NOTHING_WAS_CHANGED, Copy, find_latest, find_named
 
 LATEST = "latest"
 MEMBERS = 50
@@ -89,10 +89,12 @@ class FetchedBackup:
         return f"the origin of {self.name} is not verified ({self.doubt})" if self.doubt else ""
 
 
-def located(cluster: ClusterSpec, text: str, ask: Ask | None = None) -> tuple[Sequence[BackupStore], str]:
+def locate_backup(
+    cluster: ClusterSpec, text: str, ask: Ask | None = None
+) -> tuple[Sequence[BackupStore], str]:
     """Return the stores to search and the name to find. `text` is a file, an address, or a name in `backup.to`."""
     if is_address(text):
-        store, name = file_of(text, cluster.source, ask)
+        store, name = open_backup_file(text, cluster.source, ask)
         return (store,), name
     path = Path(text).expanduser()
     if "/" in text and path.is_dir():
@@ -105,11 +107,12 @@ def located(cluster: ClusterSpec, text: str, ask: Ask | None = None) -> tuple[Se
             else "name a file in it"
         )
         raise UsageError(
-            f"{text} is a folder; {CHANGED}", f"{fix}; `latest` searches the locations in `backup.to`"
+            f"{text} is a folder; {NOTHING_WAS_CHANGED}",
+            f"{fix}; `latest` searches the locations in `backup.to`",
         )
     if "/" in text or path.is_file():
         return (Folder(path.absolute().parent),), path.name
-    return opened(cluster, ask), text
+    return open_backup_stores(cluster, ask), text
 
 
 @dataclass(frozen=True)
@@ -130,11 +133,11 @@ class Fetcher:
         """
         provenance = read_provenance(self.cluster)
         if name == LATEST:
-            copies = latest(self.stores, self.cluster.name, datetime.now(UTC), provenance)
+            copies = find_latest(self.stores, self.cluster.name, datetime.now(UTC), provenance)
         else:
-            copies = named(self.stores, name, provenance)
+            copies = find_named(self.stores, name, provenance)
         failures: dict[str, Problem] = {}
-        for copy in copies.found:
+        for copy in copies.best_first:
             self._refuse_other_cluster(copy.manifest)
             if not copy.problem:
                 refuse_full(self.folder, copy.size * (2 if copy.name.endswith(SEALED) else 1))
@@ -146,10 +149,10 @@ class Fetcher:
             else:
                 elsewhere = None
                 if with_pki and not backup.pki:
-                    elsewhere = certificates(self._all_stores(), self.cluster.name)
+                    elsewhere = find_certificates(self._all_stores(), self.cluster.name)
                 passed = (*copies.passed, *_not_taken(copy.name, failures), *_objection(copy.manifest))
                 return replace(backup, elsewhere=elsewhere, passed=passed, foreign=self.foreign)
-        raise _none_sound(copies.found[0].name, {**failures, **copies.silent})
+        raise _none_sound(copies.best_first[0].name, {**failures, **copies.silent})
 
     def _fetch_copy(self, copy: Copy, *, with_pki: bool) -> FetchedBackup:
         """Fetch and check one copy; a Problem if it is bad. The certificates come first, because they are small."""
@@ -170,7 +173,7 @@ class Fetcher:
             unpack(path, self.sent)
             raw = is_database(path)
             if raw:
-                complete(path)
+                append_checksum(path)
             snapshot.read(path)
         backup = FetchedBackup(
             path, copy.name, manifest, pki, doubt=copy.doubt, raw=raw, minor=stored_cluster(path).minor
@@ -210,7 +213,7 @@ class Fetcher:
             if text in searched:
                 continue
             with suppress(UsageError):
-                yield store_of(text, self.cluster.source)
+                yield open_backup_store(text, self.cluster.source)
 
     def _remove_fetched(self, copy: Copy) -> None:
         """Remove the fetched files of a copy: the next copy has the same names."""
@@ -221,7 +224,7 @@ class Fetcher:
         if manifest and manifest.cluster != self.cluster.name and not self.foreign:
             raise Refused(
                 f"{manifest.name} is a backup of {manifest.cluster}, but this is the inventory of "
-                f"{self.cluster.name}; {CHANGED}",
+                f"{self.cluster.name}; {NOTHING_WAS_CHANGED}",
                 f"use the inventory of {manifest.cluster}. Add `--foreign` if you mean to restore it into "
                 f"{self.cluster.name}",
             )
@@ -252,7 +255,9 @@ def _none_sound(name: str, failures: Mapping[str, Problem]) -> Problem:
         return problems[0]
     hints = dict.fromkeys(problem.hint for problem in problems if problem.hint)
     reasons = {url: _reason_without_store(url, problem) for url, problem in failures.items()}
-    return Refused(f"no backup location has a usable copy of {name}; {CHANGED}", "; ".join(hints), reasons)
+    return Refused(
+        f"no backup location has a usable copy of {name}; {NOTHING_WAS_CHANGED}", "; ".join(hints), reasons
+    )
 
 
 def _reason_without_store(url: str, problem: Problem) -> str:

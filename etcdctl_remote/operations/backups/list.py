@@ -7,13 +7,13 @@ from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta
 from pathlib import Path
 
-from ...backups.listing import Listing, look
+from ...backups.listing import Listing, read_listing
 from ...backups.losses import describe_fewer_keys, recent_losses
 from ...backups.manifest import Manifest
-from ...backups.old_versions import Hidden, hidden_backups, keeps_deleted
 from ...backups.provenance import read_provenance
 from ...backups.retention import Decision, judge
 from ...backups.store import BackupStore
+from ...backups.versioned_buckets import Hidden, hidden_backups, keeps_deleted
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Problem
 from ...remote.fleet import Fleet
@@ -75,7 +75,7 @@ class StoreListing:
         }
 
     @property
-    def going(self) -> tuple[Manifest, ...]:
+    def to_delete(self) -> tuple[Manifest, ...]:
         """What the policy does not keep, the oldest first."""
         return tuple(each.manifest for each in reversed(self.verdicts) if not each.why)
 
@@ -111,13 +111,13 @@ class Listings:
         return not any(self.late(place) for place in self.places)
 
 
-def listed(cluster: ClusterSpec, stores: Iterable[BackupStore], now: datetime) -> Listings:
+def read_listings(cluster: ClusterSpec, stores: Iterable[BackupStore], now: datetime) -> Listings:
     """Read all stores in parallel. One that does not respond does not hide the others."""
     stores_by_url = {store.url: store for store in stores}
     provenance = read_provenance(cluster)
 
     def read(store: BackupStore) -> StoreListing:
-        listing = look(store, cluster.name, provenance)
+        listing = read_listing(store, cluster.name, provenance)
         unproven = provenance.unproven(listing.doubts)
         verdicts = judge(
             listing.manifests,
@@ -132,7 +132,7 @@ def listed(cluster: ClusterSpec, stores: Iterable[BackupStore], now: datetime) -
         )
         if place.drilled and place.drilled.too_new_for(cluster.version):
             place = replace(place, too_new=place.drilled)
-        versioned = bool(place.going) and keeps_deleted(store, place.going[-1].name)
+        versioned = bool(place.to_delete) and keeps_deleted(store, place.to_delete[-1].name)
         return replace(place, versioned=versioned)
 
     places = []

@@ -11,7 +11,7 @@ from ...backups.store import BackupStore
 from ...errors import Problem
 from ...plan.events import Listener, StepDone, StepFailed, StepStarted
 from ..session.consent import Declined
-from .copies import some
+from .copies import newest_lines
 from .list import Listings, StoreListing
 
 
@@ -28,7 +28,7 @@ def prune(
     report: Listings, stores: Iterable[BackupStore], agreed: Callable[[], bool], tell: Listener
 ) -> Pruned:
     """Delete the backups after confirmation. A store that fails does not stop the others."""
-    if any(place.going for place in report.places) and not agreed():
+    if any(place.to_delete for place in report.places) and not agreed():
         raise Declined("not confirmed; nothing was deleted")
     places = {place.url: place for place in report.places}
     deleted: list[tuple[str, Manifest]] = []
@@ -42,10 +42,12 @@ def prune(
     return Pruned(tuple(deleted), tuple(problems))
 
 
-def staying(report: Listings) -> Iterator[str]:
+def describe_unknown_files(report: Listings) -> Iterator[str]:
     """Name the files that are kept because their manifest is damaged or not written yet."""
     for place in report.places:
-        yield from some(f"{place.url}: keeping {name}: {why}" for name, why in place.listing.unknown.items())
+        yield from newest_lines(
+            f"{place.url}: keeping {name}: {why}" for name, why in place.listing.unknown.items()
+        )
 
 
 def _delete_expired(store: BackupStore, place: StoreListing, tell: Listener) -> Iterator[Manifest]:
@@ -53,7 +55,7 @@ def _delete_expired(store: BackupStore, place: StoreListing, tell: Listener) -> 
 
     The manifests go last, so that the next run still recognises a backup that a killed run has left.
     """
-    for backup in place.going:
+    for backup in place.to_delete:
         step = f"delete {backup.name}"
         began = time.monotonic()
         tell(StepStarted(store.url, step))

@@ -20,7 +20,7 @@ from ...backups.seal import seal
 from ...backups.spool import write
 from ...desired.inventory.summary import recipient_key
 from ...errors import Problem
-from ...local.background import started
+from ...local.background import start_in_background
 from ...pki.history import CAS
 from ...values.codes import Coded, coded
 from ..session.progress import StageReporter
@@ -64,7 +64,7 @@ class SnapshotFile:
             if cancelled.is_set():
                 raise CancelledError
 
-        self._encryption = started(self._encrypt, stop_if_cancelled)
+        self._encryption = start_in_background(self._encrypt, stop_if_cancelled)
         try:
             yield
             wait([self._encryption])

@@ -29,14 +29,14 @@ from ...backups.agreement import Agreement, Confirmation
 from ...backups.drill import Unrestorable
 from ...backups.local_files import explain_errors
 from ...backups.losses import describe_fewer_keys
-from ...backups.manifest import APART, Drill, KeyCount, Manifest, name_of
-from ...backups.open import opened
+from ...backups.manifest import CLOCK_TOLERANCE, Drill, KeyCount, Manifest, name_of
+from ...backups.open import open_backup_stores
 from ...desired.host.schedule import LOSS_DAYS
 from ...desired.inventory.abilities import has_programs, has_store
 from ...desired.inventory.model import ClusterSpec, Version
 from ...errors import Damaged, Failed, Problem, Refused, UsageError
 from ...etcd_files.revisions import Revisions
-from ...local.background import started
+from ...local.background import start_in_background
 from ...local.disk import exclusive
 from ...observed.state import ClusterState
 from ...pki.archive import StoreArchive, pack, tree
@@ -46,16 +46,16 @@ from ...plan.requests.choice import member_on
 from ...values.codes import Coded
 from ...values.quantities import age
 from ...values.secret import Secret
-from ..rollout.stability import settled
+from ..rollout.stability import observe_stable
 from ..session.cache import work_folder
 from ..session.progress import StageReporter
 from ..session.session import Session
 from .baselines import baseline_of, newest_backups, observed_fall, read_baselines
 from .damaged_members import SalvageRequest
-from .drill import DrillSite, compared
+from .drill import DrillSite, drill_and_compare
 from .publish import Saved, SnapshotFile, publish
-from .source import Taken, choose_member, from_majority, from_member
-from .without_quorum import from_remains
+from .source import Taken, choose_member, save_from_majority, save_from_member
+from .without_quorum import save_from_remains
 
 
 @dataclass(frozen=True)
@@ -79,7 +79,7 @@ def backup(
     # Before the observation, so that a backup which another run takes meanwhile does not look like a fall.
     earlier = newest_backups(cluster, stores)
     baselines = read_baselines(cluster, earlier)
-    state = settled(session)
+    state = observe_stable(session)
     optional_stages = (state.has_quorum, request.drill)  # the comparison, and the test restore
     reporter = StageReporter(session, 2 + sum(optional_stages))
     manifest = _take_snapshot(reporter, state, request, folder)
@@ -113,9 +113,11 @@ def back_up_stopped_member(session: Session, state: ClusterState, node: str, tak
     with work_folder() as folder:
         path = folder / name_of(cluster.name, taken_at)
         with reporter.stage("save the data of another side", node):
-            taken = from_remains(session, state, path, SalvageRequest("backup", node), with_log=True)
+            taken = save_from_remains(session, state, path, SalvageRequest("backup", node), with_log=True)
         manifest = replace(_manifest(session, taken, taken_at), counted=_count_keys(session, path))
-        saved = publish(reporter, opened(cluster, session.ui.password), manifest, SnapshotFile(session, path))
+        saved = publish(
+            reporter, open_backup_stores(cluster, session.ui.password), manifest, SnapshotFile(session, path)
+        )
     if not saved.stored:
         raise Failed("; ".join(saved.problems))
     for problem in saved.problems:
@@ -154,23 +156,23 @@ def _mention_kubernetes(session: Session, state: ClusterState) -> None:
         )
 
 
-def fresh_snapshot(session: Session, folder: Path, node: str = "") -> tuple[str, Path]:
+def save_fresh_snapshot(session: Session, folder: Path, node: str = "") -> tuple[str, Path]:
     """Save a snapshot into a private folder, only to be read. Return its node too."""
-    state = settled(session)
+    state = observe_stable(session)
     source = choose_member(state, node)
     path = folder / "snapshot.db"
-    from_member(StageReporter(session, 1), state, source, path)
+    save_from_member(StageReporter(session, 1), state, source, path)
     return source, path
 
 
-def clock_offset_note(state: ClusterState, here: datetime) -> timedelta:
+def local_clock_offset(state: ClusterState, here: datetime) -> timedelta:
     """Return how far the local clock is ahead of the hosts' (negative: behind).
 
     Zero if the difference is so small that the observation itself may have caused it.
     """
     clocks = [host.clock for host in state.hosts.values() if host.clock]
     offset = timedelta(seconds=here.timestamp() - median(clocks)) if clocks else timedelta(0)
-    return offset if abs(offset) > APART else timedelta(0)
+    return offset if abs(offset) > CLOCK_TOLERANCE else timedelta(0)
 
 
 def _clock_warning(offset: timedelta) -> str:
@@ -192,8 +194,8 @@ def _drill(
     site = DrillSite(reporter.session, state, Version.leading(manifest.version))
     try:
         with reporter.stage("test restore and compare", site.place, manifest.size) as sent:
-            file_check = started(_require_unchanged, path, manifest.sha256)
-            restored, result = compared(site, state.hosts[manifest.node], path, sent)
+            file_check = start_in_background(_require_unchanged, path, manifest.sha256)
+            restored, result = drill_and_compare(site, state.hosts[manifest.node], path, sent)
             file_check.result()
     except Unrestorable as problem:
         failed = Drill(
@@ -239,7 +241,7 @@ def refuse_locked_out(cluster: ClusterSpec) -> None:
         ) from problem
 
 
-def sealed_pki(cluster: ClusterSpec) -> bytes:
+def seal_pki(cluster: ClusterSpec) -> bytes:
     """Encrypt the cluster's certificates and keys for the recipients of its backups."""
     if not has_store(cluster):
         raise UsageError(
@@ -266,20 +268,20 @@ def _take_snapshot(
     reporter: StageReporter, state: ClusterState, request: BackupRequest, folder: Path
 ) -> Manifest:
     session = reporter.session
-    offset = clock_offset_note(state, datetime.now(UTC))
+    offset = local_clock_offset(state, datetime.now(UTC))
     if offset:
         session.ui.tell(_clock_warning(offset))
     taken_at = datetime.now(UTC) - max(offset, timedelta(0))
     path = folder / name_of(session.cluster.name, taken_at)
     began = time.monotonic()
     if state.has_quorum or state.denied:
-        taken = from_majority(reporter, state, path, request.node)
+        taken = save_from_majority(reporter, state, path, request.node)
     else:
         with reporter.stage("save a member's data without a quorum"):
             remains = SalvageRequest("backup", request.node, request.partial)
-            taken = from_remains(
+            taken = save_from_remains(
                 session,
-                session.observer.examined(state),
+                session.observer.examine(state),
                 path,
                 remains,
                 with_log=has_programs(session.cluster),

@@ -14,12 +14,12 @@ from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from zlib import crc32
 
-from ...backups.on_nodes import OnNode, look
+from ...backups.on_nodes import OnNode, read_node_schedule
 from ...desired.host import schedule
 from ...desired.host.schedule import Schedule
 from ...desired.inventory.durations import duration, parse_duration
 from ...desired.inventory.model import ClusterSpec
-from ...errors import Failed, Refused, UsageError, answered, bare
+from ...errors import Failed, Refused, UsageError, bare, split_answers
 from ...observed.state import ClusterState, HostState
 from ...pki.store import Store
 from ...plan.reconcile import differing, timer_step, writing
@@ -27,7 +27,7 @@ from ...plan.step import Plan, Stage, Step
 from ...plan.steps.timer import TakeBackup
 from ...values.quantities import size
 from ..carry_out import carry_out
-from ..rollout.stability import settled
+from ..rollout.stability import observe_stable
 from ..rollout.uninstall import unschedule_steps
 from ..session.consent import Consent
 from ..session.ownership import may_change, refuse_other_store
@@ -55,7 +55,7 @@ class ScheduleRequest:
         return replace(installed, **{name: value for name, value in asked.items() if value is not None})
 
 
-def asked(every: str, keep: int, days: int, max_size: str) -> ScheduleRequest:
+def parse_schedule_flags(every: str, keep: int, days: int, max_size: str) -> ScheduleRequest:
     """Read the flags; UsageError before any host is asked."""
     span = parse_duration(every, "--every", schedule.SHORTEST) if every else None
     if span is not None:
@@ -64,7 +64,7 @@ def asked(every: str, keep: int, days: int, max_size: str) -> ScheduleRequest:
         every=span,
         keep=keep or None,
         days=days or None,
-        max_size=schedule.size_of(max_size, "--max-size") if max_size else None,
+        max_size=schedule.parse_size_flag(max_size, "--max-size") if max_size else None,
     )
 
 
@@ -126,16 +126,16 @@ def observe(session: Session) -> ScheduleState:
     """Observe the members, the schedule's files and the backups."""
     cluster = session.cluster
     certificates = session.certs.held()
-    state = settled(session, {node.name: paths(cluster) for node in cluster.nodes})
+    state = observe_stable(session, {node.name: paths(cluster) for node in cluster.nodes})
     refuse_other_store(cluster, certificates, state)
     return ScheduleState(
-        state, nodes(session), datetime.now(UTC), certificates.token if certificates else None
+        state, read_node_reports(session), datetime.now(UTC), certificates.token if certificates else None
     )
 
 
-def nodes(session: Session) -> dict[str, OnNode]:
+def read_node_reports(session: Session) -> dict[str, OnNode]:
     """Ask every node that can be reached what its schedule has done."""
-    return session.fleet.each(lambda host: look(session.cluster, host), doing="list backups")
+    return session.fleet.each(lambda host: read_node_schedule(session.cluster, host), doing="list backups")
 
 
 def plan(cluster: ClusterSpec, observed: ScheduleState, request: ScheduleRequest) -> Plan:
@@ -197,7 +197,7 @@ def _installed_schedule(observed: ScheduleState, member_hosts: Mapping[str, Host
     A node that was unreachable for a while may have an old schedule. A node that is unreachable now keeps its turns if it
     had a schedule and is still a member; without a schedule it would miss them.
     """
-    installed = usual(observed.kept)
+    installed = most_common_schedule(observed.kept)
     unreachable = observed.state.unreachable.keys() & set(installed.nodes if installed else ())
     if observed.state.voters:
         unreachable &= {member.name for member in observed.state.voters}
@@ -205,7 +205,7 @@ def _installed_schedule(observed: ScheduleState, member_hosts: Mapping[str, Host
     return replace(installed, nodes=names) if installed else Schedule(names)
 
 
-def usual(reports: Mapping[str, OnNode]) -> Schedule | None:
+def most_common_schedule(reports: Mapping[str, OnNode]) -> Schedule | None:
     """Return the schedule that most nodes have; None where none has any."""
     counts = Counter(node.schedule for node in reports.values() if node.schedule)
     return max(counts, key=lambda candidate: counts[candidate], default=None)
@@ -278,7 +278,7 @@ class ScheduleReport:
     @property
     def schedule(self) -> Schedule | None:
         """The installed schedule; None where there is none."""
-        return usual(self.kept)
+        return most_common_schedule(self.kept)
 
     @property
     def newest(self) -> datetime | None:
@@ -294,8 +294,8 @@ class ScheduleReport:
 def show(session: Session, program: Path) -> ScheduleReport:
     """Read each node's backups, its last result, and when its timer fires next."""
     cluster = session.cluster
-    answers = session.fleet.spread(session.fleet.hosts, lambda host: look(cluster, host))
-    reports, failed = answered(answers, "list backups")
+    answers = session.fleet.spread(session.fleet.hosts, lambda host: read_node_schedule(cluster, host))
+    reports, failed = split_answers(answers, "list backups")
     unreachable = {name: bare(name, problem) for name, problem in {**session.unreachable, **failed}.items()}
     return ScheduleReport(cluster.name, reports, unreachable, datetime.now(UTC), cron(cluster, program))
 

@@ -34,12 +34,12 @@ class Taken:
     agreement: Agreement | None = None
 
 
-def from_majority(reporter: StageReporter, state: ClusterState, path: Path, node: str = "") -> Taken:
+def save_from_majority(reporter: StageReporter, state: ClusterState, path: Path, node: str = "") -> Taken:
     """Save a snapshot, then compare the members. If its member is not in their majority, save from one that is.
 
     The snapshot comes first, because the cluster may be failing.
     """
-    taken = from_member(reporter, state, choose_member(state, node), path)
+    taken = save_from_member(reporter, state, choose_member(state, node), path)
     with reporter.stage("compare the members"):
         comparison = compare_for_backup(reporter.session, state, taken.node, path)
     if comparison.majority and taken.node not in comparison.majority:
@@ -47,7 +47,7 @@ def from_majority(reporter: StageReporter, state: ClusterState, path: Path, node
         reporter.total += 1
         followers = (name for name in comparison.majority if name != state.leader)
         source = next(followers, comparison.majority[0])
-        taken = from_member(reporter, state, source, path)
+        taken = save_from_member(reporter, state, source, path)
     return replace(taken, agreement=agreement(comparison, taken.node))
 
 
@@ -101,7 +101,7 @@ def _auth_refusal(nodes: Sequence[str], denials: Mapping[str, str], etcdctl: str
     )
 
 
-def from_member(reporter: StageReporter, state: ClusterState, node: str, path: Path) -> Taken:
+def save_from_member(reporter: StageReporter, state: ClusterState, node: str, path: Path) -> Taken:
     """Save the snapshot of a member that serves."""
     session = reporter.session
     config = state.installed[node]

@@ -74,7 +74,7 @@ def read_logs(session: Session, state: ClusterState) -> Mapping[str, Survivor]:
     return {name: answer for name, answer in answers.items() if isinstance(answer, Survivor)}
 
 
-def without_odd(
+def keep_agreeing_logs(
     session: Session, state: ClusterState, logs: Mapping[str, Survivor]
 ) -> Mapping[str, Survivor]:
     """Keep the logs of a majority whose keys agree: they have every acknowledged write. Refused if keys are disputed."""

@@ -13,7 +13,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from ...backups.drill import Restored, Unrestorable
-from ...backups.listing import look, note
+from ...backups.listing import read_listing, store_manifest
 from ...backups.manifest import Drill, Manifest
 from ...backups.order import newest_first
 from ...backups.provenance import Provenance, read_provenance
@@ -22,10 +22,10 @@ from ...desired.inventory.model import Version
 from ...errors import Damaged, Problem, Refused, UsageError
 from ...observed.state import ClusterState
 from ...values.codes import Coded
-from ..rollout.stability import SHORT_SETTLE, settled
+from ..rollout.stability import SHORT_SETTLE, observe_stable
 from ..session.progress import LAPTOP, StageReporter
 from ..session.session import Session
-from .copies import some
+from .copies import newest_lines
 from .drill import DrillSite, describe
 from .fetch import Fetcher
 from .signing import sign_and_record
@@ -60,7 +60,7 @@ def verify(
     session: Session, stores: Sequence[BackupStore], folder: Path, name: str = "", *, everything: bool = False
 ) -> Verification:
     """Check and test-restore the newest backup of each store, or the named one, or all of them."""
-    state = settled(session, within=SHORT_SETTLE) if session.fleet.hosts else ClusterState({})
+    state = observe_stable(session, within=SHORT_SETTLE) if session.fleet.hosts else ClusterState({})
     run = _Run(session, state, read_provenance(session.cluster), folder)
     chosen: list[tuple[BackupStore, Manifest]] = []
     silent: list[Problem] = []
@@ -96,7 +96,7 @@ class _Run:
 
     def choose(self, store: BackupStore, name: str, *, everything: bool) -> Sequence[Manifest]:
         """List the backups to verify, newest first. By default the newest proven one is preferred to an unproven one."""
-        listing = look(store, self.session.cluster.name, self.provenance)
+        listing = read_listing(store, self.session.cluster.name, self.provenance)
         backups = listing.manifests
         if name in listing.unknown:
             raise Refused(
@@ -106,7 +106,7 @@ class _Run:
         if name:
             return [backup for backup in backups if backup.name == name]
         skipped = (f"{store.url}: {other} was skipped: {why}" for other, why in listing.unknown.items())
-        for line in some(skipped):
+        for line in newest_lines(skipped):
             self.session.ui.tell(line)
         if everything:
             return backups
@@ -148,7 +148,7 @@ class _Run:
                 raise Refused(doubt)
             if not doubt:
                 manifest = sign_and_record(self.session, manifest)
-            note(store, manifest)
+            store_manifest(store, manifest)
         except Problem as error:
             self.session.ui.tell(
                 f"{store.url}: the manifest of {manifest.name} was not updated: {error.message}"

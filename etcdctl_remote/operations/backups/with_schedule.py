@@ -13,7 +13,7 @@ from ...errors import Problem
 from ...plan.step import Fact, Plan
 from ...plan.steps.node import WriteFiles
 from ...plan.steps.timer import InstallTimer, TakeBackup
-from ..carry_out import Operation, Sequel, announced
+from ..carry_out import Operation, Sequel, allow_announced
 from ..session.consent import Consent
 from ..session.session import Session
 from . import schedule
@@ -33,7 +33,7 @@ def with_schedule(operation: Operation) -> Operation:
             if not any(host.scheduled for host in session.contact.listening.values()):
                 return Plan("")
             try:
-                before.update(schedule.nodes(session))
+                before.update(schedule.read_node_reports(session))
                 return Plan("", notes=(AFTERWARDS,)) if task_plan else _plan_update(session, before)
             except Problem as problem:
                 return _not_updated(problem)
@@ -43,8 +43,8 @@ def with_schedule(operation: Operation) -> Operation:
         whole_plan = sequel.after(task_plan)
         if consent.dry_run or not (before and whole_plan):
             return whole_plan
-        confirmed_session = announced(
-            sequel.confirmed(session, task_plan), WriteFiles, InstallTimer, TakeBackup
+        confirmed_session = allow_announced(
+            sequel.confirm(session, task_plan), WriteFiles, InstallTimer, TakeBackup
         )
         try:
             if update := _plan_update(session, before):
@@ -62,7 +62,7 @@ def _plan_update(session: Session, before: Mapping[str, OnNode]) -> Plan:
 
     The plan is empty if nothing but a backup is due.
     """
-    installed = schedule.usual(before)
+    installed = schedule.most_common_schedule(before)
     if installed is None:
         return Plan("")
     request = schedule.ScheduleRequest(installed.every, installed.keep, installed.days, installed.max_size)

@@ -36,20 +36,20 @@ class AllDamaged(Refused):
     """Every member that was tried has damaged files."""
 
 
-def from_remains(
+def save_from_remains(
     session: Session, state: ClusterState, path: Path, request: SalvageRequest, *, with_log: bool
 ) -> Taken:
     """Save the best member's data. Salvage it if all members are known to be damaged, or turn out to be."""
     if not needs_salvage(state, request.node):
         with suppress(AllDamaged):
-            return from_best_member(session, state, path, request.node, with_log=with_log)
+            return save_from_best_member(session, state, path, request.node, with_log=with_log)
     try:
         return _salvage(session, state, path, request)
     except NothingTrue:
         raise
     except Problem as problem:
         session.ui.warn(f"{problem.what}. So nothing is salvaged, and a database file is saved as it is")
-        return from_best_member(session, state, path, request.node, with_log=False)
+        return save_from_best_member(session, state, path, request.node, with_log=False)
 
 
 def _salvage(session: Session, state: ClusterState, path: Path, request: SalvageRequest) -> Taken:
@@ -70,7 +70,7 @@ def _salvage(session: Session, state: ClusterState, path: Path, request: Salvage
     )
 
 
-def from_best_member(
+def save_from_best_member(
     session: Session, state: ClusterState, path: Path, node: str, *, with_log: bool
 ) -> Taken:
     """Save the data of `node`, or the newest that does not differ from the majority. If that fails, try the next.

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 
-from ...local.safe_write import ExistingFile
+from ...local.shared_files import ExistingFile
 from ...pki.clients.applications import KINDS, stem
 from ...pki.clients.bundle import CA, Bundle
 from ...pki.clients.delivery import record

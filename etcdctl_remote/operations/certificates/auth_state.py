@@ -12,7 +12,7 @@ from dataclasses import replace
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Problem
 from ...etcd_api.gateway import NO_USER, STATUS
-from ...observed.certificates.wire import own, shown
+from ...observed.certificates.wire import credential_to_present, request_port
 from ...pki.profiles import Kind
 from ...pki.store import Store
 from ..session.session import Session
@@ -45,8 +45,8 @@ def _ask_auth_enabled(session: Session) -> bool | None:
     generation = session.certs.held()
     cluster = session.cluster
     for name, host in session.fleet.hosts.items():
-        credential = own(generation, (name, Kind.CLIENT))
-        served, text = shown(
+        credential = credential_to_present(generation, (name, Kind.CLIENT))
+        served, text = request_port(
             host,
             cluster.node(name).bind,
             cluster.ports.client,

@@ -13,7 +13,7 @@ from ...errors import Failed
 from ...observed.state import ClusterState
 from ...pki import rotation
 from ...pki.generation import Generation, State
-from ...pki.renewal import renewed
+from ...pki.renewal import renew_leaves
 from ...plan import conditions
 from ...plan.permit import permit
 from ...plan.quorum_gate import Act, Intent, Risk
@@ -47,7 +47,7 @@ def replace_expired_ca(session: Session, consent: Consent, generation: Generatio
     cluster = session.cluster
     now = datetime.now(UTC)
     if rotation.expired(generation.authorities, now):
-        generation = renewed(rotation.at_once(generation, cluster, now), cluster, now)
+        generation = renew_leaves(rotation.replace_at_once(generation, cluster, now), cluster, now)
     desired = DesiredState(cluster, generation)
     state = apply.observe(session, desired)
     refuse_wrong_clock(state)
@@ -58,7 +58,7 @@ def replace_expired_ca(session: Session, consent: Consent, generation: Generatio
     def run(session: Session) -> None:
         nonlocal desired, planned
         if generation.pending:
-            desired = apply.signed(session, desired)
+            desired = apply.sign_certificates(session, desired)
             planned = plan(desired, state)
             refuse_invalid_leaves(desired, state)
         apply.execute(session, desired, state, planned)
@@ -69,7 +69,7 @@ def replace_expired_ca(session: Session, consent: Consent, generation: Generatio
         raise Failed("the CA was replaced, but some steps are still left", "run the task again", left.by_host)
     saved = session.certs.held()
     if saved and saved.rotation and not state.unreachable:
-        session.certs.save(rotation.advanced(saved))
+        session.certs.save(rotation.next_ca_state(saved))
     return planned
 
 

@@ -8,7 +8,7 @@ from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused, UsageError
 from ...pki.clients import issued
 from ...pki.clients.applications import KINDS, IssueOptions
-from ...pki.clients.bundle import bundle
+from ...pki.clients.bundle import prepare_bundle
 from ...pki.keyring import Keyring
 from ...pki.store import Store
 from .application_files import OPERATOR, deliver
@@ -25,7 +25,7 @@ def export(
         raise UsageError("--out is missing: give the folder for the files", "for example --out ./client")
     generation = load_existing(cluster, keys)
     root = Store.beside(cluster).root
-    register = issued.issued(root)
+    register = issued.read_register(root)
     known = list(dict.fromkeys(one.name for one in register))
     if name != OPERATOR and name not in known:
         raise UsageError(
@@ -45,7 +45,7 @@ def export(
             "from a replaced CA, or not a client certificate",
             f"issue a new one with `{issued.named(register, name)[-1].reissue_command()}`",
         )
-    destination = bundle(out, root, entry, with_key=entry.key_pem is not None)
+    destination = prepare_bundle(out, root, entry, with_key=entry.key_pem is not None)
     notes = [*deliver(Store.beside(cluster), destination, entry, generation.ca_bundle)]
     reissue = entry.reissue_command(str(destination.folder))
     if not entry.key_pem:

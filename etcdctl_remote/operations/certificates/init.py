@@ -21,7 +21,7 @@ from ...pki.crl import Port
 from ...pki.generation import Authorities, Generation, from_cas
 from ...pki.keyring import Passphrase
 from ...pki.profiles import Profile, node_profiles
-from ...pki.reading import seen
+from ...pki.reading import change_marker
 from ...pki.renewal import new_authorities
 from ...pki.resealing import PROTECTION, plain_copies, reseal, wrongly_protected
 from ...pki.store import Store
@@ -57,7 +57,7 @@ class InitResult:
         return {"done": list(self.done), "warnings": list(self.warnings), "authorities": shown}
 
 
-def refuse_second(session: Session) -> None:
+def refuse_second_ca(session: Session) -> None:
     """Refuse to create a CA for a cluster that has members; warn about unreachable hosts."""
     cluster = session.cluster
     state = session.observe({node.name: (cluster.paths.identity,) for node in cluster.nodes})
@@ -78,7 +78,7 @@ def certs_init(cluster: ClusterSpec, store: Store, imports: Imports, *, dry_run:
     """Create or import the CAs. If the store has CAs already, protect their keys as the inventory says."""
     _refuse_conflicting_flags(cluster, imports)
     now = datetime.now(UTC)
-    wanted, warnings = imported(cluster, imports, now)
+    wanted, warnings = read_imports(cluster, imports, now)
     if generation := store.load():
         _refuse_other(cluster, generation, wanted)
         return InitResult(
@@ -91,7 +91,9 @@ def certs_init(cluster: ClusterSpec, store: Store, imports: Imports, *, dry_run:
         for name, ca in authorities.distinct.items()
     )
     if not dry_run:
-        first = replace(from_cas(authorities), issued=done, new_authorities=True, seen=seen(store.root))
+        first = replace(
+            from_cas(authorities), issued=done, new_authorities=True, seen=change_marker(store.root)
+        )
         store.save(first)
     return InitResult(done, warnings, authorities)
 
@@ -109,7 +111,7 @@ def _refuse_conflicting_flags(cluster: ClusterSpec, imports: Imports) -> None:
         )
 
 
-def imported(
+def read_imports(
     cluster: ClusterSpec, imports: Imports, now: datetime
 ) -> tuple[dict[Port, Authority], tuple[str, ...]]:
     """Read the CAs to import; UsageError lists all their problems."""
@@ -117,9 +119,9 @@ def imported(
         "client": (imports.client, "--import"),
         "peer": (imports.peer, "--import-peer"),
     }
-    files = {name: importing.pair(text, flag) for name, (text, flag) in given.items() if text}
+    files = {name: importing.parse_pair(text, flag) for name, (text, flag) in given.items() if text}
     candidates = {
-        name: importing.candidate(
+        name: importing.read_candidate(
             *paths, importing.Use(_profiles(cluster, name), now, imports.passphrase.of_each)
         )
         for name, paths in files.items()

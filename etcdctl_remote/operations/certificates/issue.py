@@ -15,14 +15,14 @@ from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 from pathlib import Path
 
-from ...desired.inventory.encoding import whole
+from ...desired.inventory.encoding import read_bounded
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused, UsageError
 from ...pki import rotation
 from ...pki.authority import Authority, Credential
 from ...pki.clients import incoming_csr, issued
-from ...pki.clients.applications import Application, IssueOptions, application
-from ...pki.clients.bundle import Bundle, bundle
+from ...pki.clients.applications import Application, IssueOptions, parse_application
+from ...pki.clients.bundle import Bundle, prepare_bundle
 from ...pki.clients.issued import Issued
 from ...pki.generation import Generation, State
 from ...pki.inspect import read_leaf
@@ -52,7 +52,7 @@ def issue(
     cluster: ClusterSpec, options: IssueOptions, now: datetime, keys: Keyring | None = None
 ) -> Issuance:
     """Check the options, have a certificate signed, enter it in the register, and write the requested files."""
-    app = application(cluster, options)
+    app = parse_application(cluster, options)
     out = options.out
     csr = options.csr
     key = incoming_csr.requested_key(_read(csr), csr, app.profile.usages) if csr else None
@@ -62,7 +62,7 @@ def issue(
     signer = generation.authorities.client
     if key and signer.outside:
         _refuse_csr_for_external_ca(app, signer, csr)
-    destination = bundle(out, store.root, app, with_key=key is None) if out else None
+    destination = prepare_bundle(out, store.root, app, with_key=key is None) if out else None
     signed = signer.certify(app.profile, key, now) if key else _sign(store, cluster, app, signer, now)
     entry = _entry(app, generation, signed)
     number = store.append(issued.entry_files(entry))
@@ -85,8 +85,8 @@ def _sign(
     if not signer.outside:
         return signer.issue(app.profile, now)
     request = Request(app.name, "application", app.profile, signer)
-    store.tidy(cluster, [entry.credential for entry in issued.issued(store.root) if entry.credential])
-    return store.requested(cluster, [request], now)[request.label]
+    store.tidy(cluster, [entry.credential for entry in issued.read_register(store.root) if entry.credential])
+    return store.request_signatures(cluster, [request], now)[request.label]
 
 
 def _refuse_csr_for_external_ca(app: Application, signer: Authority, csr: str) -> None:
@@ -103,7 +103,7 @@ def _refuse_csr_for_external_ca(app: Application, signer: Authority, csr: str) -
 
 def load_existing(cluster: ClusterSpec, keys: Keyring | None = None) -> Generation:
     """Read the certificate store; never create a CA as a side effect."""
-    generation = lost_certificates.required(cluster, Store.beside(cluster, keys).load())
+    generation = lost_certificates.require_generation(cluster, Store.beside(cluster, keys).load())
     refuse_other_nodes(
         generation, cluster, "if the addresses of the hosts have changed, run `readdress` first"
     )
@@ -154,7 +154,7 @@ def _notes(app: Application, entry: Issued, generation: Generation, now: datetim
 def _read(path: str) -> bytes:
     """Read a signing request; UsageError if the file is unreadable."""
     try:
-        return whole(Path(path).expanduser(), incoming_csr.LIMIT)
+        return read_bounded(Path(path).expanduser(), incoming_csr.LIMIT)
     except OSError as error:
         raise UsageError(
             f"--csr {path}: {error.strerror}", "give a file with a certificate signing request"

@@ -6,16 +6,16 @@ from collections.abc import Iterator, Mapping
 from datetime import UTC, datetime, timedelta
 
 from ...desired.inventory.abilities import has_store
-from ...errors import Problem, answered, bare
+from ...errors import Problem, bare, split_answers
 from ...observed.certificates import attached
-from ...observed.certificates.judging import judge
 from ...observed.certificates.on_node import NodeCertificates, look
-from ...observed.certificates.verdicts import CertReport, Survey
+from ...observed.certificates.report_model import CertReport, Survey
+from ...observed.certificates.report_rows import judge
 from ...pki.clients.issued import Issued, for_listing
 from ...pki.generation import Generation
 from ...pki.resealing import protection_warnings
-from ...pki.rotation import waits
-from ..clients import report
+from ...pki.rotation import unfinished_ca_notes
+from ..clients import certificate_rows
 from ..clients.deliver import departed
 from ..session.session import Session
 
@@ -32,7 +32,7 @@ def certs(session: Session, within: timedelta | None = None) -> CertReport:
     generation, damaged = _read_store(session)
     applications, unreadable = _read_register(session, generation)
     answers = session.fleet.spread(session.fleet.hosts, lambda host: look(cluster, generation, host))
-    nodes, silent = answered(answers, "read certificates")
+    nodes, silent = split_answers(answers, "read certificates")
     problems = {**session.unreachable, **silent}
     unreachable = {name: bare(name, problem) for name, problem in problems.items()}
     hints = {name: problem.hint for name, problem in problems.items() if problem.hint}
@@ -49,7 +49,7 @@ def certs(session: Session, within: timedelta | None = None) -> CertReport:
     return CertReport(
         cluster.name,
         taken=survey.now,
-        rows=(*judge(survey), *report.rows(session, survey)),
+        rows=(*judge(survey), *certificate_rows.rows(session, survey)),
         notes=(*_notes(session, generation, damaged, unreadable), *departed(session)),
         unreachable=unreachable,
         damaged=damaged or unreadable,
@@ -60,7 +60,7 @@ def certs(session: Session, within: timedelta | None = None) -> CertReport:
 
 def _of_attached(session: Session, within: timedelta | None) -> CertReport:
     """Report the certificates of an attached cluster, which has no store to compare them with."""
-    nodes, silent = answered(
+    nodes, silent = split_answers(
         session.fleet.spread(session.fleet.hosts, session.observer.certificates_of), "read certificates"
     )
     unreachable = {name: bare(name, problem) for name, problem in {**session.unreachable, **silent}.items()}
@@ -103,6 +103,6 @@ def _notes(session: Session, generation: Generation | None, damaged: str, unread
     elif generation is None:
         yield f"there is no certs/{session.cluster.name} next to the inventory, so the nodes are not compared with it"
     else:
-        yield from (*waits(generation), *protection_warnings(session.certs.store()))
+        yield from (*unfinished_ca_notes(generation), *protection_warnings(session.certs.store()))
     if unreadable:
         yield f"the register of applications cannot be read: {unreadable}"

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from pathlib import Path
 
-from ...observed.certificates.verdicts import MILD, CertReport, Row
+from ...observed.certificates.report_model import MILD, CertReport, Row
 from ..session import prometheus
 from ..session.prometheus import Sample
 

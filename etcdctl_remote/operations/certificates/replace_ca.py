@@ -26,7 +26,7 @@ from ...errors import Failed, Refused, UsageError
 from ...observed.state import ClusterState
 from ...pki import rotation
 from ...pki.generation import Generation, State
-from ...pki.renewal import renewed
+from ...pki.renewal import renew_leaves
 from ...pki.rotation import Which
 from ...plan.step import Detail, Plan, Stage
 from ...values.codes import Coded
@@ -40,9 +40,9 @@ from ..rollout.plan_notes import with_unsigned
 from ..rollout.stability import look_again
 from ..session.consent import Asker, Consent
 from ..session.laptop_clock import refuse_wrong_clock
-from ..session.session import Session, resolved
+from ..session.session import Session, require_addresses
 from . import expired_ca
-from .applications import Applications, Transition
+from .application_lockouts import Applications, Transition
 
 Pause = Literal["", "before-leaves", "before-drop"]
 PAUSES: dict[State, Pause] = {State.TRUST_BOTH: "before-leaves", State.NEW_LEAVES: "before-drop"}
@@ -68,7 +68,7 @@ class CaRequest:
 
 def replace_ca(session: Session, consent: Consent, task: CaRequest) -> Plan:
     """Replace the CAs, or continue where an earlier run stopped; return all that was planned."""
-    cluster = resolved(session.cluster)
+    cluster = require_addresses(session.cluster)
     stored = require_certificates(session)
     now = datetime.now(UTC)
     _refuse_which(cluster, stored, task.which)
@@ -93,7 +93,7 @@ def replace_ca(session: Session, consent: Consent, task: CaRequest) -> Plan:
     )
     route = applications.route(_up_to(task.pause, _remaining_states(desired, task.which, now)))
     new_login = route.states[0].login != stored.login
-    user_plan = node_users.missing(session, state, route.states[0], ()) if new_login else Plan("")
+    user_plan = node_users.plan_missing(session, state, route.states[0], ()) if new_login else Plan("")
     plan = _plan(cluster, route, state)
     plan = replace(plan, stages=(*user_plan.stages, *plan.stages))
     if route.states[0].shared != stored.shared:
@@ -115,7 +115,7 @@ def replace_ca(session: Session, consent: Consent, task: CaRequest) -> Plan:
         reached = _enter(session, route.states[0])
         for _ in route.states[1:]:
             applications.refuse_lockout(reached)  # the register may have changed since the plan was made
-            reached = _enter(session, renewed(rotation.advanced(reached), cluster, now))
+            reached = _enter(session, renew_leaves(rotation.next_ca_state(reached), cluster, now))
 
     asker = _AdvisePause(consent.asker) if route.waits else consent.asker
     carry_out(session, replace(consent, asker=asker), plan, state, run)
@@ -129,7 +129,7 @@ def replace_ca(session: Session, consent: Consent, task: CaRequest) -> Plan:
 
 def _enter(session: Session, generation: Generation) -> Generation:
     """Bring the cluster to one state, with a fresh plan; return the saved state."""
-    desired = apply.signed(session, DesiredState(session.cluster, generation))
+    desired = apply.sign_certificates(session, DesiredState(session.cluster, generation))
     state = apply.observe(session, desired)
     _refuse_unready(desired, state)
     plan = _plan_state(desired, state)
@@ -182,7 +182,7 @@ def _remaining_states(
     generation = present.generation
     states = [generation if generation.rotation else rotation.trust_both(generation, cluster, now, which)]
     while rotation.of(states[-1]).state is not State.TRUST_NEW:
-        states.append(renewed(rotation.advanced(replace(states[-1], issued=())), cluster, now))
+        states.append(renew_leaves(rotation.next_ca_state(replace(states[-1], issued=())), cluster, now))
     return tuple(states)
 
 
@@ -194,7 +194,7 @@ def _up_to(pause: Pause, states: tuple[Generation, ...]) -> tuple[Generation, ..
         if PAUSES.get(rotation.of(generation).state) == pause:
             return states[:number]
     raise UsageError(
-        f"--pause-{pause}: the replacement is already past that point, in {rotation.reached(states[0])}",
+        f"--pause-{pause}: the replacement is already past that point, in {rotation.ca_state_title(states[0])}",
         "leave it out",
     )
 
@@ -202,7 +202,7 @@ def _up_to(pause: Pause, states: tuple[Generation, ...]) -> tuple[Generation, ..
 def _plan_state(desired: DesiredState, state: ClusterState) -> Plan:
     """Plan one state, with its name in the title of each stage."""
     plan = planner.plan(desired, state)
-    name = rotation.reached(desired.generation).replace("state", "State", 1)
+    name = rotation.ca_state_title(desired.generation).replace("state", "State", 1)
     return replace(
         plan, stages=tuple(replace(stage, title=f"{name}: {stage.title}") for stage in plan.stages)
     )
@@ -219,7 +219,7 @@ def _plan(cluster: ClusterSpec, route: Transition, state: ClusterState) -> Plan:
         state = as_deployed(desired, state)
     notes.append("the order of the members may change, because the leader restarts last in each state")
     last = route.states[-1]
-    end = "" if rotation.of(last).state is State.TRUST_NEW else f", up to {rotation.reached(last)}"
+    end = "" if rotation.of(last).state is State.TRUST_NEW else f", up to {rotation.ca_state_title(last)}"
     plan = Plan(f"replace the CA of {cluster.name}{end}", tuple(stages), tuple(notes))
     plan = with_unsigned(plan, DesiredState(cluster, route.states[0]), *route.states[1:])
     for_applications = Plan("", notes=route.notes, dangers=route.left_behind)
@@ -267,9 +267,11 @@ def _verify(session: Session, desired: DesiredState) -> None:
 def _conclude(session: Session, applications: Applications, reached: Generation) -> None:
     """Record the end of the replacement, or say how to continue after a pause."""
     if rotation.of(reached).state is State.TRUST_NEW:
-        session.certs.save(rotation.advanced(reached))
+        session.certs.save(rotation.next_ca_state(reached))
         session.ui.tell("run `certs.backup` now: older copies of the certificate store lack the new CA")
     elif cutoff := applications.cutoff(reached):
         session.ui.tell(f"{cutoff.message(reached)}. {cutoff.hint}")
     else:
-        session.ui.tell(f"paused after {rotation.reached(reached)}: run `rotate-certs --ca` to continue")
+        session.ui.tell(
+            f"paused after {rotation.ca_state_title(reached)}: run `rotate-certs --ca` to continue"
+        )

@@ -12,7 +12,7 @@ from dataclasses import replace
 from datetime import datetime
 from pathlib import Path
 
-from ...desired.inventory.encoding import whole
+from ...desired.inventory.encoding import read_bounded
 from ...desired.inventory.model import ClusterSpec
 from ...errors import UsageError
 from ...local import disk, durable, gitignore
@@ -56,7 +56,7 @@ def staged(store: Store) -> Iterator[Store]:
     """Provide an empty store next to this one, to be filled and swapped in. Leftovers are removed."""
     partial = store.root.with_name(f"{PARTIAL}restore-{store.root.name}")
     with writing("the certificates", store.root, DISK_HINT):
-        disk.directory(partial.parent)
+        disk.make_directory(partial.parent)
         with disk.one_at_a_time(partial.parent):
             shutil.rmtree(partial, ignore_errors=True)
             try:
@@ -74,7 +74,7 @@ def signing_key_file(root: Path) -> Tree:
 
 def _read(source: Path) -> bytes:
     try:
-        return whole(source, LARGEST)
+        return read_bounded(source, LARGEST)
     except OSError as error:
         raise UsageError(
             f"{source} cannot be read: {error.strerror}; nothing was changed",

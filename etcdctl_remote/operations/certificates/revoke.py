@@ -25,15 +25,15 @@ from ...pki.keyring import Sealed
 from ...plan.step import Plan
 from ...values.codes import Coded
 from ..carry_out import carry_out
-from ..clients import moving
+from ..clients import endpoint_change
 from ..rollout import apply, planner, switch_certificates
 from ..rollout.checks.quorum_refusals import lost_quorum
 from ..rollout.desired_state import DesiredState
 from ..rollout.plan_notes import SEALED, with_unsigned
 from ..session.consent import Consent
-from ..session.session import Session, resolved
-from .revocation import RevokeOptions, found, listed, where_listed
+from ..session.session import Session, require_addresses
 from .revocation_check import prove
+from .revocation_targets import RevokeOptions, build_revocations, find_targets, with_listed_ports
 
 OPEN = (
     "connections that are already open keep working: to close them, "
@@ -56,19 +56,19 @@ KNOWN_THERE = "every node already has this list: it is only imported into the ce
 
 def revoke(session: Session, consent: Consent, wanted: RevokeOptions) -> Plan:
     """Revoke, distribute the list, and verify; return the plan that was carried out (or would be)."""
-    cluster = resolved(session.cluster)
+    cluster = require_addresses(session.cluster)
     before = session.certs.prepare()
     now = datetime.now(UTC)
-    targets = found(session.certs.store().root, before, wanted, now)
-    revocations = listed(before, targets, wanted, now, planned=True)
-    targets = where_listed(before, targets, revocations, wanted)
+    targets = find_targets(session.certs.store().root, before, wanted, now)
+    revocations = build_revocations(before, targets, wanted, now, planned=True)
+    targets = with_listed_ports(before, targets, revocations, wanted)
     after = replace(
         before, revocations=revocations, issued=(*before.issued, *_describe_revocations(before, revocations))
     )
     desired = DesiredState(cluster, after)
     state = apply.observe(session, desired, DesiredState(cluster, before))
     apply.refuse(desired, state)
-    moving.refuse_pending(session)
+    endpoint_change.refuse_pending(session)
 
     desired = apply.with_archives(session, desired, state, dry_run=consent.dry_run)
     planned = with_unsigned(plan(desired, state, before, targets), desired)
@@ -83,10 +83,11 @@ def revoke(session: Session, consent: Consent, wanted: RevokeOptions) -> Plan:
         nonlocal desired, planned
         if sealed:
             desired = replace(
-                desired, generation=replace(after, revocations=listed(before, targets, wanted, now))
+                desired,
+                generation=replace(after, revocations=build_revocations(before, targets, wanted, now)),
             )
         if sealed or after.pending:
-            desired = apply.signed(session, desired)
+            desired = apply.sign_certificates(session, desired)
             planned = plan(desired, state, before, targets)
             apply.check_leaves(session, desired, state, planned)
         apply.execute_and_verify(session, desired, state, planned)
@@ -159,7 +160,7 @@ def _unknown_serial_dangers(
         serial
         for host in state.hosts.values()
         for file in crl.FILES.values()
-        for serial in switch_certificates.refused(desired, host, file)
+        for serial in switch_certificates.revoked_on_host(desired, host, file)
     }
     unknown = [target for target in targets if not target.known and target.revoked.serial not in on_nodes]
     return (Coded("unknown-serial", UNKNOWN),) if unknown else ()
@@ -169,7 +170,7 @@ def _newly_refused(desired: DesiredState, state: ClusterState, serial: str) -> b
     """Whether some node still accepts the serial on a port that will refuse it."""
     files = [file for file, der in desired.generation.revocations.files.items() if serial in crl.serials(der)]
     return not files or any(
-        serial not in switch_certificates.refused(desired, host, file)
+        serial not in switch_certificates.revoked_on_host(desired, host, file)
         for file in files
         for host in state.hosts.values()
     )

@@ -26,17 +26,17 @@ from ..rollout.switch_certificates import running_with_other_cas
 from ..rollout.trials.new_certificates import refuse_rejected_leaves
 from ..session.consent import Consent
 from ..session.laptop_clock import refuse_wrong_clock
-from ..session.session import Session, resolved
+from ..session.session import Session, require_addresses
 from . import expired_ca, rotate
 
 
 def roll_back(session: Session, consent: Consent) -> Plan:
     """Install the generation before the current one; return the plan that was carried out (or would be)."""
-    cluster = resolved(session.cluster)
+    cluster = require_addresses(session.cluster)
     now = datetime.now(UTC)
     session.require_a_host()
     current = require_certificates(session)
-    desired = DesiredState(cluster, session.certs.store().former())
+    desired = DesiredState(cluster, session.certs.store().require_former())
     state = apply.observe(session, desired)
     refuse_wrong_clock(state)
     if expired_ca.interrupted(desired, state):

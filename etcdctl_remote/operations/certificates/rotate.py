@@ -20,7 +20,7 @@ from datetime import UTC, datetime
 
 from ...desired.inventory.reader import refuse_unknown
 from ...errors import Failed, Refused
-from ...local.background import started
+from ...local.background import start_in_background
 from ...observed.state import ClusterState, Data, HostState
 from ...pki import rotation
 from ...pki.generation import Due, Generation
@@ -37,18 +37,18 @@ from ..rollout.desired_state import DesiredState
 from ..rollout.lost_certificates import require_certificates
 from ..rollout.plan_notes import with_unsigned
 from ..rollout.restart_member import RESTART_DEADLINE, start_steps
-from ..rollout.stability import look_again, settled
+from ..rollout.stability import look_again, observe_stable
 from ..rollout.trials.new_certificates import refuse_rejected_leaves
 from ..rollout.verify import paths
 from ..session.consent import Consent
 from ..session.laptop_clock import refuse_wrong_clock
-from ..session.session import Session, resolved
+from ..session.session import Session, require_addresses
 from . import expired_ca
 
 
 def rotate(session: Session, consent: Consent, due: Due) -> Plan:
     """Renew the leaves that are due; return the plan that was carried out (or would be)."""
-    cluster = resolved(session.cluster)
+    cluster = require_addresses(session.cluster)
     now = datetime.now(UTC)
     refuse_unknown(due.only or (), cluster)
     session.require_a_host()
@@ -63,14 +63,14 @@ def rotate(session: Session, consent: Consent, due: Due) -> Plan:
 
     planned = with_unsigned(plan(desired, state, now), desired)
     if not (consent.dry_run or desired.generation.pending):
-        sudo_log_check = started(refuse_recorded, session.fleet, planned)
+        sudo_log_check = start_in_background(refuse_recorded, session.fleet, planned)
         refuse_rejected_leaves(session, desired, state, tuple(planned.hosts))
         sudo_log_check.result()
 
     def run(session: Session) -> None:
         nonlocal desired, planned
         if desired.generation.pending:  # the real leaves exist only after consent, so test them now
-            desired = apply.signed(session, desired)
+            desired = apply.sign_certificates(session, desired)
             planned = replace(planned, stages=plan(desired, state, now).stages)
             refuse_rejected_leaves(session, desired, state, tuple(planned.hosts))
         apply.execute(session, desired, state, planned)
@@ -174,7 +174,7 @@ def _repair_stages(
     """Give unhealthy members their certificates, and start those that crashed."""
     awaited = [name for name in writes if not _stopped(state.hosts[name])]
     dead = [name for name in awaited if not state.hosts[name].unit.running]
-    ready = conditions.every(
+    ready = conditions.all_gates(
         *(switch_certificates.shows(desired, name) for name in awaited), conditions.all_serve(awaited)
     )
     write = Stage(
@@ -261,7 +261,7 @@ def verify(session: Session, desired: DesiredState, now: datetime) -> None:
         running = (name for name, host in state.hosts.items() if host.unit.running)
         return {name: why for name in running if (why := switch_certificates.not_shown(desired, state, name))}
 
-    state = look_again(lambda: settled(session, paths(desired), tuple(session.fleet.hosts)), not_shown)
+    state = look_again(lambda: observe_stable(session, paths(desired), tuple(session.fleet.hosts)), not_shown)
     left = plan(replace(desired, generation=session.certs.prepare()), state, now)
     wrong = not_shown(state)
     if left or wrong:

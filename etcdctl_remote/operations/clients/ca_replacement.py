@@ -8,7 +8,7 @@ from ...pki import rotation
 from ...pki.generation import Generation, State
 from ...plan.step import Plan
 from ...values.codes import Coded
-from ..carry_out import announced
+from ..carry_out import allow_announced
 from ..session.duties import Job
 from ..session.session import Session
 from .deliver import STEPS, deliver
@@ -42,10 +42,11 @@ def follow(session: Session, reached: Generation) -> None:
     """Give the clients the files of this state. Failed unless all are seen to have them: the next state needs that."""
     if not session.cluster.clients or "client" not in rotation.under_way(reached):
         return
-    session = announced(session, *STEPS)
+    session = allow_announced(session, *STEPS)
     if rotation.of(reached).state is not State.TRUST_NEW and (behind := deliver(session, Job())):
         raise Failed(
-            f"paused after {rotation.reached(reached)}; the cluster keeps working. The next state would lock out clients",
+            f"paused after {rotation.ca_state_title(reached)}; the cluster keeps working. "
+            "The next state would lock out clients",
             "fix that, or remove a host that is lost for good from `clients`. Then continue with `rotate-certs --ca`",
             {str(place): why for place, why in behind.items()},
             rerun=True,

@@ -17,7 +17,7 @@ from typing import NoReturn, cast
 
 from ...errors import Failed, Problem, UsageError
 from ...pki.clients import client_certificates
-from ...pki.clients.issued import issued
+from ...pki.clients.issued import read_register
 from ...plan.step import Plan
 from ...plan.steps.auth import ChangeAuth
 from ...plan.steps.clients import Reload, WriteClientFiles, WriteFolder
@@ -30,7 +30,7 @@ from ..session.duties import Job
 from ..session.progress import LAPTOP
 from ..session.session import Session
 from . import notes, planner, state, trial
-from .desired import DesiredClients, saved, stored, with_logins
+from .desired import DesiredClients, issue_and_save, read_desired_clients, with_logins
 from .state import ClientState, Place
 
 GRANT = "Give the clients access in etcd"
@@ -42,7 +42,7 @@ STEPS = (ChangeAuth, WriteClientFiles, WriteFolder, Reload)
 def survey(session: Session, job: Job, *, ahead: bool = False) -> tuple[DesiredClients, ClientState]:
     """Observe, and work out what is wanted. With `ahead`, as if the members were those of the inventory already."""
     cluster = session.cluster
-    desired = stored(session, job)
+    desired = read_desired_clients(session, job)
     logins = [*desired.logins.values(), *desired.retired.values()]
     if own_login := session.certs.login():
         logins.append(own_login)
@@ -91,7 +91,7 @@ def forecast(session: Session, desired: DesiredClients, observed: ClientState) -
     if ENABLE not in restrictions:
         plan = plan.with_notes(["etcd's auth stays off until every client with a password has its files"])
     elif observed.admin:
-        plan = plan.then(notes.shut_out(session, desired, observed, files))
+        plan = plan.then(notes.auth_lockouts(session, desired, observed, files))
     return plan.then(patroni.warnings(session, desired.cluster.version, auth=True))
 
 
@@ -103,7 +103,7 @@ def deliver(session: Session, job: Job) -> dict[Place, str]:
     desired, observed = survey(session, job)
     if observed.denied and (desired.auth is not None or job.rebuilds):
         raise observed.denied
-    desired = saved(session, desired)
+    desired = issue_and_save(session, desired)
     _change_auth(session, observed, _first_title(desired), planner.access(desired, observed))
     files = planner.deliveries(desired, observed)
     failed = _deliver_files(session, desired, observed, files)
@@ -127,7 +127,7 @@ def departed(session: Session) -> tuple[str, ...]:
     """Report the clients that have left the inventory. A damaged register is left to `certs`."""
     try:
         generation = session.certs.held()
-        register = issued(session.certs.store().root)
+        register = read_register(session.certs.store().root)
     except UsageError:
         return ()
     if generation is None:
@@ -148,7 +148,7 @@ def _deliver_files(
     failed: dict[Place, str] = {}
     for client in desired.cluster.clients:
         stages = {place: stage for place, stage in deliveries.stages.items() if place.client == client.name}
-        if stages and (why := trial.failure(session, desired, observed, client)):
+        if stages and (why := trial.try_access(session, desired, observed, client)):
             failed |= dict.fromkeys(stages, f"keeps its old files, because {why}")
             continue
         client_session = replace(
@@ -159,7 +159,7 @@ def _deliver_files(
                 client_session.execute(Plan(stage.title, (stage,)))
             except Problem as problem:
                 session.guards.still_ours()
-                failed[place] = state.described(place, problem)
+                failed[place] = state.describe_problem(place, problem)
                 break
     return failed
 
@@ -176,7 +176,8 @@ def _change_auth(session: Session, observed: ClientState, title: str, changes: I
 
 def _refuse_denied(session: Session, desired: DesiredClients, observed: ClientState, result: str) -> None:
     tried = {
-        client.name: trial.failure(session, desired, observed, client) for client in desired.cluster.clients
+        client.name: trial.try_access(session, desired, observed, client)
+        for client in desired.cluster.clients
     }
     if failures := {name: why for name, why in tried.items() if why}:
         raise Failed(f"{result}, because not every client has access", "fix that", failures)

@@ -98,7 +98,7 @@ def _uses_keys(client: ClientSpec) -> bool:
     return client.kind == "apiserver" or bool(client.prefixes)
 
 
-def stored(session: Session, job: Job) -> DesiredClients:
+def read_desired_clients(session: Session, job: Job) -> DesiredClients:
     """Read what the certificate store has for the clients, and work out which certificates are due."""
     cluster = session.cluster
     generation = session.certs.held()
@@ -166,7 +166,7 @@ def _number(user: str) -> int:
     return int(untrusted.matching(re.compile("[0-9]{1,9}"), user.partition("@")[2]) or 1)
 
 
-def saved(session: Session, desired: DesiredClients) -> DesiredClients:
+def issue_and_save(session: Session, desired: DesiredClients) -> DesiredClients:
     """Issue the certificates that are due, and save them and the passwords: no host gets what the store lacks."""
     store = session.certs.store()
     generation = desired.held

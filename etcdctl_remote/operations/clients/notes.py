@@ -109,7 +109,7 @@ def _unknown_clients(desired: DesiredClients, accounts: Accounts) -> Iterator[Co
             yield Coded("inventory-outdated", f"{text}: another folder may have added it")
 
 
-def shut_out(
+def auth_lockouts(
     session: Session, desired: DesiredClients, observed: ClientState, deliveries: Deliveries
 ) -> Plan:
     """Name the addresses that are connected now, and that enabling auth would shut out."""

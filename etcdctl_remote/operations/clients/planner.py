@@ -17,7 +17,7 @@ from ...pki.clients.client_certificates import signers
 from ...pki.generation import State
 from ...plan.step import Stage, Step
 from ...plan.steps.clients import Reload, WriteClientFiles, WriteFolder
-from ..auth.changes import DISABLE, ENABLE, Change, ending, granting, removing
+from ..auth.changes import DISABLE, ENABLE, Change, plan_deletions, plan_grants, plan_password_end
 from .desired import DesiredClients, client_of, needs_password, superseded
 from .state import ClientState, Place, places_of
 
@@ -40,7 +40,7 @@ class Deliveries:
 def access(desired: DesiredClients, observed: ClientState) -> list[Change]:
     """Plan the changes in etcd that lock no client out."""
     if desired.auth:
-        return list(granting(desired.accounts, observed.accounts))
+        return list(plan_grants(desired.accounts, observed.accounts))
     return [DISABLE] if desired.auth is False and observed.accounts.enabled else []
 
 
@@ -65,7 +65,7 @@ def restrictions(desired: DesiredClients, observed: ClientState, behind: Collect
     accounts = observed.accounts
     waiting = {place.client for place in behind}
     ended = [
-        ending(login)
+        plan_password_end(login)
         for name, login in desired.retired.items()
         if login in accounts.logins and name not in waiting
     ]
@@ -81,14 +81,14 @@ def restrictions(desired: DesiredClients, observed: ClientState, behind: Collect
             for user in accounts.ours
             if client_of(user) not in waiting and superseded(desired, accounts, user)
         ]
-        return [*ended, *removing([*of_former_nodes, *with_old_passwords], accounts)]
+        return [*ended, *plan_deletions([*of_former_nodes, *with_old_passwords], accounts)]
     if desired.auth is False:
-        return list(removing(accounts.ours, accounts, kept_roles=()))
+        return list(plan_deletions(accounts.ours, accounts, kept_roles=()))
     removable = {user for user in accounts.ours if client_of(user) not in waiting}
     users = {account.user for account in desired.accounts}
     roles = {account.role for account in desired.accounts}
     unwanted = removable - users - set(_logins_in_use(desired, observed))
-    changes = [*ended, *removing(unwanted, accounts, kept_roles={*roles, MARK})]
+    changes = [*ended, *plan_deletions(unwanted, accounts, kept_roles={*roles, MARK})]
     unprepared = waiting & desired.logins.keys() and not desired.was_on
     return changes if accounts.enabled or unprepared else [*changes, ENABLE]
 

@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from ...desired.client_files import SOURCE, source
 from ...desired.inventory.model import ClientSpec, ClusterSpec
-from ...errors import Problem, Refused, answered, bare
+from ...errors import Problem, Refused, bare, split_answers
 from ...observed.clients import delivered
 from ...observed.clients.accounts import Accounts
 from ...observed.clients.delivered import Delivered
@@ -16,7 +16,7 @@ from ...observed.state import ClusterState
 from ...values.secret import Login
 from ..auth import admin, tokens
 from ..auth.admin import Admin, NoRootAccess
-from ..rollout.stability import settled
+from ..rollout.stability import observe_stable
 from ..session.progress import LAPTOP
 from ..session.session import Session
 
@@ -56,17 +56,17 @@ def places_of(client: ClientSpec) -> list[Place]:
 
 def observe(session: Session, logins: Collection[Login]) -> ClientState:
     """Observe the cluster, the clients' directories and etcd's accounts, and try these logins."""
-    state = settled(session)
+    state = observe_stable(session)
     uses_auth = session.cluster.auth is not None or state.denied or tokens.seen_on(session)
     try:
         return ClientState(
-            state, *directories(session), admin.find(session, state, logins) if uses_auth else None
+            state, *observe_directories(session), admin.find(session, state, logins) if uses_auth else None
         )
     except NoRootAccess as problem:
-        return ClientState(state, *directories(session), denied=problem)
+        return ClientState(state, *observe_directories(session), denied=problem)
 
 
-def directories(session: Session) -> tuple[dict[Place, Delivered], dict[Place, str]]:
+def observe_directories(session: Session) -> tuple[dict[Place, Delivered], dict[Place, str]]:
     """Look at every place at once. Return what is there, and the problems of the others."""
     fleet, unreachable = session.client_hosts()
     clients = {client.name: client for client in session.cluster.clients}
@@ -84,14 +84,14 @@ def directories(session: Session) -> tuple[dict[Place, Delivered], dict[Place, s
         return directory
 
     places = {str(place): place for client in clients.values() for place in places_of(client)}
-    answers, problems = answered(fleet.spread(places, look), "look at the clients")
+    answers, problems = split_answers(fleet.spread(places, look), "look at the clients")
     return (
         {places[name]: answer for name, answer in answers.items()},
-        {places[name]: described(places[name], problem) for name, problem in problems.items()},
+        {places[name]: describe_problem(places[name], problem) for name, problem in problems.items()},
     )
 
 
-def described(place: Place, problem: Problem) -> str:
+def describe_problem(place: Place, problem: Problem) -> str:
     """Put a problem and its hint into one line."""
     return "; ".join(filter(None, (bare(place.host, problem), problem.hint)))
 

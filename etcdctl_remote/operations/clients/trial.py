@@ -16,7 +16,7 @@ from .desired import DesiredClients
 from .state import ClientState
 
 
-def failure(session: Session, desired: DesiredClients, observed: ClientState, client: ClientSpec) -> str:
+def try_access(session: Session, desired: DesiredClients, observed: ClientState, client: ClientSpec) -> str:
     """Say why no member serves this client; empty if one does, or if none serves at all.
 
     While auth is off, etcd checks only the certificate. Without `desired.auth`, a denied user is no failure.

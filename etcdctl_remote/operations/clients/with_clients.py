@@ -9,13 +9,13 @@ from ...errors import Failed, Problem, Refused
 from ...plan.step import Fact, Plan
 from ...plan.steps.auth import ChangeAuth
 from ..auth import tokens
-from ..carry_out import Operation, Sequel, announced, before_each_stage
+from ..carry_out import Operation, Sequel, allow_announced, before_each_stage
 from ..patroni import patroni
 from ..session.consent import Consent
 from ..session.duties import Job
 from ..session.session import Session
 from .deliver import STEPS, deliver, departed, forecast, survey
-from .moving import EndpointChange
+from .endpoint_change import EndpointChange
 from .state import Place
 
 AFTERWARDS = Fact("at the end, any client whose files or user are out of date is updated and reloaded")
@@ -37,7 +37,7 @@ def with_clients(operation: Operation, job: Job) -> Operation:
         has_work = _has_clients_or_auth(session) if sequel.asked else bool(planned)
         if not has_work:
             return sequel.after(task_plan)
-        behind = _finish(announced(sequel.confirmed(session, task_plan), *unlisted), job)
+        behind = _finish(allow_announced(sequel.confirm(session, task_plan), *unlisted), job)
         planned = _without_served(planned, behind)
         return _with_result(task_plan.then(planned), planned, behind, job)
 

@@ -13,7 +13,7 @@ from ..session.cache import work_folder
 from ..session.session import Session
 from .comparison import Comparison
 from .databases import Databases
-from .hashes import by_hashes
+from .hashes import group_by_hashes
 
 
 def compare(session: Session, state: ClusterState) -> Comparison:
@@ -84,7 +84,7 @@ def compare_hashes(session: Session, state: ClusterState) -> Comparison:
         wording=wording_of(cluster, state),
     )
     if len(serving) > 1:
-        return by_hashes(session, state, comparison)
+        return group_by_hashes(session, state, comparison)
     return replace(comparison, groups=tuple((name,) for name in serving))
 
 

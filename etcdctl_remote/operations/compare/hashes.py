@@ -34,7 +34,7 @@ class Hash:
     value: int
 
 
-def by_hashes(session: Session, state: ClusterState, comparison: Comparison) -> Comparison:
+def group_by_hashes(session: Session, state: ClusterState, comparison: Comparison) -> Comparison:
     """Group the serving members by their hashes. One that gives no comparable hash is skipped."""
     # The furthest member chooses the revision. One that has lost writes never reaches it, so it cannot pass.
     names = sorted(comparison.serving, key=lambda name: (-state.endpoints[name].revision, name))
@@ -76,7 +76,7 @@ def _ask_each(
         # For the revision of a compaction, etcd repeats the hash that it saved then, and would hide later damage.
         revision = first.revision if first and first.revision > first.compacted else NEWEST
         try:
-            answer = hashed(session.fleet.hosts[name], state.installed[name], revision)
+            answer = ask_for_hash(session.fleet.hosts[name], state.installed[name], revision)
         except (Failed, Unreachable) as problem:
             failed[name] = bare(name, problem)
         else:
@@ -90,7 +90,7 @@ def _ask_each(
     return hashes, failed, {}
 
 
-def hashed(host: Host, config: UnitConfig, revision: int) -> Hash:
+def ask_for_hash(host: Host, config: UnitConfig, revision: int) -> Hash:
     """Ask one member for its hash; Failed where it has compacted that revision, or not reached it."""
     newest, compacted, value = member_on(host, config.client, "compute the hash of its data").hash(revision)
     return Hash(revision or newest, compacted, value)

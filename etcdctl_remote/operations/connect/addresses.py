@@ -17,7 +17,7 @@ def with_addresses(session: Session, duties: Duties) -> Session:
     reported, problems = interface_addresses.read(cluster, session.fleet)
     resolved, unresolved = name_addresses.read(session, former)
     reported |= resolved
-    problems |= unresolved | interface_addresses.taken(cluster.with_addresses(reported), reported)
+    problems |= unresolved | interface_addresses.find_duplicates(cluster.with_addresses(reported), reported)
     if problems and duties.needs_all_hosts:
         raise gather(problems, "find the nodes' addresses")
     addresses = former | {name: address for name, address in reported.items() if name not in problems}

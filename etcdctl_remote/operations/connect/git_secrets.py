@@ -16,7 +16,7 @@ from ...errors import UsageError
 from ...local import gitignore
 from ...pki.clients import delivery
 from ...pki.clients.applications import stem
-from ...pki.clients.issued import issued
+from ...pki.clients.issued import read_register
 from ...pki.store import Store
 from ...values import untrusted
 from ...values.quantities import counted
@@ -76,7 +76,7 @@ def _application_folders(root: Path) -> Iterator[SecretFolder]:
     deliveries = delivery.deliveries(root)
     register = {
         certificate.leaf.serial: certificate
-        for certificate in (issued(root) if deliveries else ())
+        for certificate in (read_register(root) if deliveries else ())
         if certificate.key_pem
     }
     for folder in dict.fromkeys(entry.folder for entry in deliveries):

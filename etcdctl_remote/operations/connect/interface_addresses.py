@@ -9,7 +9,7 @@ from functools import partial
 from ... import scripts
 from ...desired.inventory import words
 from ...desired.inventory.model import ClusterSpec, NodeSpec
-from ...errors import Failed, Problem, UsageError, answered
+from ...errors import Failed, Problem, UsageError, split_answers
 from ...remote.fleet import Fleet
 from ...remote.host import Command, Host
 
@@ -21,7 +21,7 @@ DOING = "read interface addresses"
 def read(cluster: ClusterSpec, fleet: Fleet) -> tuple[dict[str, str], dict[str, Problem]]:
     """Return the addresses that the connected hosts report, and a problem for each host without one."""
     asked = {name: host for name, host in fleet.hosts.items() if cluster.node(name).interface}
-    return answered(fleet.spread(asked, partial(_address, cluster)), DOING)
+    return split_answers(fleet.spread(asked, partial(_address, cluster)), DOING)
 
 
 def _address(cluster: ClusterSpec, host: Host) -> str:
@@ -34,7 +34,7 @@ def _address(cluster: ClusterSpec, host: Host) -> str:
     return addresses[0]
 
 
-def taken(cluster: ClusterSpec, reported: Mapping[str, str]) -> dict[str, Problem]:
+def find_duplicates(cluster: ClusterSpec, reported: Mapping[str, str]) -> dict[str, Problem]:
     """Find hosts that report another node's address. It would end up in their certificates."""
     problems: dict[str, Problem] = {}
     for name, address in reported.items():

@@ -11,7 +11,7 @@ from functools import partial
 
 from ... import scripts
 from ...desired.inventory import words
-from ...errors import Problem, UsageError, answered
+from ...errors import Problem, UsageError, split_answers
 from ...pki.profiles import Kind, split_names
 from ...preflight.names import addresses
 from ...remote.host import Command, Host
@@ -36,7 +36,7 @@ def certified(session: Session) -> dict[str, str]:
 def read(session: Session, former: Mapping[str, str]) -> tuple[dict[str, str], dict[str, Problem]]:
     """Return the addresses that the connected hosts report, and a problem for each host without one."""
     asked = {name: host for name, host in session.fleet.hosts.items() if session.cluster.node(name).dns_name}
-    return answered(
+    return split_answers(
         session.fleet.spread(asked, partial(_find_address, session, former)), "resolve the nodes' names"
     )
 
@@ -71,7 +71,7 @@ def _resolved_by_others(session: Session, host: Host, name: str) -> set[str]:
         scripts.load("preflight/resolve"), (name,), about=about, writes=False, root=False, timeout=10
     )
     others = {other: each for other, each in session.fleet.hosts.items() if other != host.name}
-    answers, _ = answered(session.fleet.spread(others, lambda other: other.run(command).text), about)
+    answers, _ = split_answers(session.fleet.spread(others, lambda other: other.run(command).text), about)
     return _parse_addresses(line for text in answers.values() for line in text.splitlines())
 
 

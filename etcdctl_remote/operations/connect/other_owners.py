@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 
 from ...desired.layout import Layout
-from ...errors import NotOurs, answered
+from ...errors import NotOurs, split_answers
 from ...local.installed import page
 from ...observed.host.answer import parse
 from ...observed.observe import Question, command
@@ -105,5 +105,5 @@ def _observe_hosts(session: Session, timeout: float) -> Mapping[str, HostState]:
         )
         return parse(host.name, host.run(replace(command(session.cluster, question), timeout=timeout)).text)
 
-    hosts, _ = answered(session.fleet.spread(session.fleet.hosts, look), "observe")
+    hosts, _ = split_answers(session.fleet.spread(session.fleet.hosts, look), "observe")
     return hosts

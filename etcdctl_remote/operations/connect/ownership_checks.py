@@ -9,7 +9,7 @@ from __future__ import annotations
 from ... import scripts
 from ...desired.host.identity import Identity
 from ...desired.layout import Layout
-from ...errors import answered
+from ...errors import split_answers
 from ...remote.host import Command, Host
 from ..session.duties import Duties, StoreUse
 from ..session.session import Session
@@ -43,7 +43,7 @@ def _all_ours(session: Session, token: str) -> bool:
     def ours(host: Host) -> bool:
         return shows_owner(host.run(ask).text, cluster.name, token)
 
-    is_ours, _ = answered(session.fleet.spread(session.fleet.hosts, ours), "observe")
+    is_ours, _ = split_answers(session.fleet.spread(session.fleet.hosts, ours), "observe")
     return bool(is_ours) and all(is_ours.values())
 
 

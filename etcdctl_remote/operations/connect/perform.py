@@ -45,7 +45,7 @@ def _with_new_cluster_id(operation: Operation, session: Session, consent: Consen
 
 def _with_our_duties(duties: Duties, operation: Operation, session: Session, consent: Consent) -> Plan:
     """Add what follows from the inventory: the nodes' users, the clients' part, the backup schedule."""
-    reverts = inventory_check.reverted(duties, inventory_check.unseen(session))
+    reverts = inventory_check.reverted_by_task(duties, inventory_check.unseen_changes(session))
     warnings = inventory_check.warnings(session, duties, reverts)
     if session.access.behind and duties.outdated:
         warnings = warnings.then(old_store.dangers(session))
@@ -66,5 +66,5 @@ def _with_our_duties(duties: Duties, operation: Operation, session: Session, con
     with inventory_check.explaining(session, reverts):
         task_plan = operation(session, sequel.consent)
     if warnings.dangers and duties.sets_recipients and not consent.dry_run:
-        sequel.confirmed(session, task_plan).guards.record_change()  # a change of the recipients has no step
+        sequel.confirm(session, task_plan).guards.record_change()  # a change of the recipients has no step
     return sequel.after(task_plan)

@@ -11,17 +11,17 @@ from ...observed.diagnosis.vacancies import vacancies
 from ...observed.member.matching import member_of
 from ...observed.state import ClusterState
 from ..rollout import lost_certificates
-from ..rollout.stability import SHORT_SETTLE, settled
+from ..rollout.stability import SHORT_SETTLE, observe_stable
 from ..session.session import Session
 
 
-def problem(session: Session) -> Problem:
+def explain_unreachable(session: Session) -> Problem:
     """Say why hosts are unreachable, and which task works without them. The other hosts give the member list."""
     gathered = gather(session.unreachable, "connect")
     silent = [name for name, error in session.unreachable.items() if _no_answer(error)]
     if silent and session.fleet.hosts:
         with suppress(Problem):
-            fixes = "; ".join(_hints(session, settled(session, within=SHORT_SETTLE), silent))
+            fixes = "; ".join(_hints(session, observe_stable(session, within=SHORT_SETTLE), silent))
             gathered = copy(gathered)
             gathered.hint = "; ".join(filter(None, (gathered.hint, fixes)))
     return gathered

@@ -8,7 +8,7 @@ from functools import partial
 
 from ...desired.inventory.model import ClusterSpec
 from ...errors import NotOurs, Problem, Unreachable, bare
-from ...observed.diagnosis.member import describe_cause, find_cause
+from ...observed.diagnosis.member_cause import describe_cause, find_cause
 from ...observed.diagnosis.other_clusters import describe_clone, describe_other_data
 from ...observed.host.findings import Finding, Grade
 from ...observed.state import ClusterState
@@ -16,8 +16,8 @@ from ...plan.journal import operator
 from ...preflight import checks
 from ...preflight.release import LAPTOP
 from ...remote.lock import beside
-from ..clients.findings import findings as client_findings
-from ..rollout.stability import SHORT_SETTLE, settled
+from ..clients.check_findings import findings as client_findings
+from ..rollout.stability import SHORT_SETTLE, observe_stable
 from ..rollout.trials.connection_faults import wrong_certificates
 from ..session.cache import cache_dir
 from ..session.progress import StageReporter
@@ -56,7 +56,7 @@ def check(session: Session) -> tuple[Finding, ...]:
         for name, why in wrong_certificates(narrowed, on_disk).items()
     ]
     state = narrowed.observer.with_unusable(
-        narrowed.observer.examined(settled(narrowed, within=SHORT_SETTLE)), on_disk
+        narrowed.observer.examine(observe_stable(narrowed, within=SHORT_SETTLE)), on_disk
     )
     if certificate_faults or session.access.behind:
         findings = tuple(finding for finding in findings if not finding.tls)

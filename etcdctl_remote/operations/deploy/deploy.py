@@ -15,7 +15,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import replace
 
-from ...local.background import started
+from ...local.background import start_in_background
 from ...observed.state import ClusterState
 from ...plan.step import Plan
 from ...preflight.packages import package_warnings
@@ -24,18 +24,18 @@ from ..rollout import apply, planner
 from ..rollout.desired_state import DesiredState
 from ..rollout.plan_notes import open_metrics, with_unsigned
 from ..session.consent import Consent
-from ..session.session import Session, resolved
+from ..session.session import Session, require_addresses
 from . import enable_tls
-from .destroyed import destroyed_note
 from .former_backups import backups_note
+from .past_destroys import destroyed_note
 
 
 def deploy(session: Session, consent: Consent) -> Plan:
     """Deploy, and return the plan that was carried out (or would be, in a dry run)."""
     desired = DesiredState(
-        resolved(session.cluster), session.certs.prepare(), defer_replacements=True, enables_tls=True
+        require_addresses(session.cluster), session.certs.prepare(), defer_replacements=True, enables_tls=True
     )
-    packages = started(package_warnings, desired.cluster, session.fleet)
+    packages = start_in_background(package_warnings, desired.cluster, session.fleet)
     state = apply.observe(session, desired)
 
     apply.refuse(enable_tls.first_state(desired, state), state)
@@ -50,7 +50,7 @@ def deploy(session: Session, consent: Consent) -> Plan:
         return plan
 
     def run(session: Session) -> None:
-        signed = apply.signed(session, desired)  # the CA's key is decrypted only after a yes
+        signed = apply.sign_certificates(session, desired)  # the CA's key is decrypted only after a yes
         first = enable_tls.first_state(signed, state)
         as_shown = first is signed and not desired.generation.pending
         steps = plan if as_shown else planner.plan(first, state)
@@ -58,7 +58,7 @@ def deploy(session: Session, consent: Consent) -> Plan:
             apply.check_leaves(session, first, state, steps)
         apply.execute_and_verify(session, first, state, steps)
         if first is not signed:
-            enable_tls.second_restart(session, replace(signed, generation=session.certs.prepare()))
+            enable_tls.run_second_restart(session, replace(signed, generation=session.certs.prepare()))
 
     apply.check(session, enable_tls.first_state(desired, state), state, plan)
     if not consent.confirm:

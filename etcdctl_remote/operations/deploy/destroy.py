@@ -24,11 +24,11 @@ from ..rollout.checks.misplaced_data import moved
 from ..rollout.checks.safety import refuse_unreachable
 from ..rollout.lost_certificates import require_certificates
 from ..rollout.restart_member import stop_all_stages
-from ..rollout.uninstall import OURS, installed, kept_log_files, uninstall_steps
+from ..rollout.uninstall import OURS, installed_paths, kept_log_files, uninstall_steps
 from ..session.consent import Consent
 from ..session.ownership import may_change, refuse_foreign, refuse_other_store
 from ..session.session import Session
-from .destroyed import half_moved
+from .past_destroys import half_moved
 from .unlisted_members import refuse_unlisted, unlisted_members, with_unlisted
 
 NOT_ETCD = {Data.OTHER: "files that are not etcd's; any `moved-aside.*` there is kept too"}
@@ -44,7 +44,7 @@ def destroy(session: Session, consent: Consent, *, delete_data: bool, outdated: 
         dates = dict.fromkeys(state.hosts, f"{datetime.now(UTC):%Y%m%dT%H%M%S}") | half_moved(session, state)
         return plan(cluster, state, dates, token=generation.token, delete_data=delete_data)
 
-    state = session.observe(installed(cluster))
+    state = session.observe(installed_paths(cluster))
     refuse_other_store(cluster, generation, state)
     destroy_plan = plan_for(state)
     unlisted = unlisted_members(cluster, state) if destroy_plan else {}
@@ -63,7 +63,7 @@ def destroy(session: Session, consent: Consent, *, delete_data: bool, outdated: 
     )
     if not carry_out(session, consent, destroy_plan, state, canary=False):
         return destroy_plan
-    if remaining := plan_for(session.observe(installed(cluster))):
+    if remaining := plan_for(session.observe(installed_paths(cluster))):
         raise Failed("not everything was removed", "run the task again to remove the rest", remaining.by_host)
     session.certs.save(generation.with_new_token())
     return destroy_plan

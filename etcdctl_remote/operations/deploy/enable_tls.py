@@ -47,7 +47,7 @@ def with_second_restart(plan: Plan, first: DesiredState, desired: DesiredState, 
     )
 
 
-def second_restart(session: Session, desired: DesiredState) -> None:
+def run_second_restart(session: Session, desired: DesiredState) -> None:
     """Move the peers to https, by a fresh plan."""
     state = apply.observe(session, desired)
     apply.execute_and_verify(session, desired, state, planner.plan(desired, state))

@@ -35,7 +35,7 @@ def refuse_half_swapped(installation: Installation, state: ClusterState) -> None
         )
 
 
-def ended_by(installation: Installation, state: ClusterState, start: Plan) -> Plan:
+def with_restore_ended(installation: Installation, state: ClusterState, start: Plan) -> Plan:
     """Extend the plan of `start` so that it ends an unfinished run, and says which data it keeps."""
     note = installation.unfinished(state)
     if note is None:

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from ...backups.listing import look as list_backups
-from ...backups.open import store_of
+from ...backups.listing import read_listing as list_backups
+from ...backups.open import open_backup_store
 from ...desired.inventory.model import ClusterSpec
 from ...desired.inventory.places import is_address
 from ...errors import Problem
@@ -15,7 +15,7 @@ def backups_note(cluster: ClusterSpec) -> str:
         if is_address(place):
             continue
         try:
-            manifests = list_backups(store_of(place, cluster.source), cluster.name).manifests
+            manifests = list_backups(open_backup_store(place, cluster.source), cluster.name).manifests
         except Problem:
             continue
         if manifests:

@@ -16,9 +16,9 @@ from collections.abc import Collection, Iterable, Sequence
 
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Failed, Refused
-from ...local.background import started
+from ...local.background import start_in_background
 from ...observed.diagnosis.data_loss import describe_missing
-from ...observed.diagnosis.obstacles import missing_files
+from ...observed.diagnosis.start_obstacles import missing_files
 from ...observed.state import ClusterState, Data, HostState, quorum
 from ...plan import conditions
 from ...plan.step import Gate, Plan
@@ -27,20 +27,20 @@ from ..installation.choice import installation_of
 from ..installation.interface import Installation
 from ..rollout.checks.data_stayed import data_stayed
 from ..rollout.restart_member import order, refuse_obstacles, restart_stages
-from ..rollout.stability import settled
+from ..rollout.stability import observe_stable
 from ..session.consent import Consent
 from ..session.session import Session
 
 
 def restart(session: Session, consent: Consent, nodes: Sequence[str]) -> Plan:
     """Restart all members, or those named; return the plan that was carried out."""
-    on_disk = started(session.observer.certificates)
+    on_disk = start_in_background(session.observer.certificates)
     installation, state = installation_of(session).for_restart()
     state = session.observer.with_unusable(state, on_disk.result())
     restart_plan = plan(installation, state, nodes).with_notes(installation.restart_notes())
 
     def run(session: Session) -> None:
-        _verify(restart_plan, state, session.execute(restart_plan, state) or settled(session))
+        _verify(restart_plan, state, session.execute(restart_plan, state) or observe_stable(session))
 
     if restart_plan:
         carry_out(session, consent, restart_plan, state, run)
@@ -126,6 +126,6 @@ def _why_unfit(cluster: ClusterSpec, host: HostState, stopped: bool) -> str:
 
 def _verify(plan: Plan, before: ClusterState, state: ClusterState) -> None:
     """Fail unless every member of the plan has a new process and is healthy."""
-    all_restarted = conditions.every(*(_restarted(before.hosts[name]) for name in plan.hosts))
+    all_restarted = conditions.all_gates(*(_restarted(before.hosts[name]) for name in plan.hosts))
     if reason := all_restarted(state):
         raise Failed(f"the restarts ran, but {reason}", "check `health` and `logs`, then run the task again")

@@ -9,15 +9,15 @@ from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused
 from ...local.installed import page
 from ...observed.diagnosis import data_loss
-from ...observed.diagnosis.member import describe_cause, find_cause, unhealthy_notes
-from ...observed.diagnosis.obstacles import (
+from ...observed.diagnosis.member_cause import describe_cause, find_cause, unhealthy_notes
+from ...observed.diagnosis.other_clusters import describe_clone, describe_other_data
+from ...observed.diagnosis.remedies import Remedy, wording_of
+from ...observed.diagnosis.start_obstacles import (
     damaged_database,
     describe_masked,
     missing_files,
     obstacles_to_stop,
 )
-from ...observed.diagnosis.other_clusters import describe_clone, describe_other_data
-from ...observed.diagnosis.remedies import Remedy, wording_of
 from ...observed.host.disk import hidden_data
 from ...observed.state import ClusterState, Data, HostState, quorum
 from ...pki.generation import Generation
@@ -30,11 +30,11 @@ from ..installation.choice import installation_of
 from ..installation.interface import Installation
 from ..rollout.checks.safety import refuse_unreachable
 from ..rollout.restart_member import refuse_obstacles, start_steps, stop_all_stages
-from ..rollout.stability import settled
+from ..rollout.stability import observe_stable
 from ..session.consent import Consent
 from ..session.ownership import may_change, refuse_foreign, refuse_other_store
 from ..session.session import Session
-from .end_restore import ended_by, refuse_half_swapped
+from .end_restore import refuse_half_swapped, with_restore_ended
 from .unlisted_members import refuse_unlisted, unlisted_members, with_unlisted
 
 UP = ("active", "activating")
@@ -49,7 +49,7 @@ def start(session: Session, consent: Consent) -> Plan:
     installation = installation_of(session)
     state, generation = _observe(session, settle=True)
     refuse_half_swapped(installation, state)
-    plan = ended_by(installation, state, plan_whole_start(installation, state, generation))
+    plan = with_restore_ended(installation, state, plan_whole_start(installation, state, generation))
     if plan:
         carry_out(session, consent, plan, state, canary=False)
     return plan
@@ -86,7 +86,7 @@ def _observe(session: Session, *, settle: bool = False) -> tuple[ClusterState, G
     nodes = session.cluster.nodes
     layout = session.cluster.paths
     paths = {node.name: (layout.identity, layout.restore_note) for node in nodes}
-    state = session.observer.examined(settled(session, paths)) if settle else session.observe(paths)
+    state = session.observer.examine(observe_stable(session, paths)) if settle else session.observe(paths)
     refuse_other_store(session.cluster, generation, state)
     return session.observer.with_unusable(state), generation
 

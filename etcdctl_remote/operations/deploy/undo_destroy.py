@@ -34,17 +34,17 @@ from ..rollout.checks.safety import refuse_unreachable
 from ..rollout.desired_state import DesiredState
 from ..rollout.lost_certificates import require_certificates
 from ..session.consent import Consent
-from ..session.session import Session, resolved
-from .destroyed import Destroyed, destroys, moved_data
+from ..session.session import Session, require_addresses
+from .past_destroys import Destroyed, destroys, read_moved_data
 
 
 def undo_destroy(session: Session, consent: Consent, date: str = "") -> Plan:
     """Undo the last destroy, or that of `date`; return the plan that was carried out."""
-    cluster = resolved(session.cluster)
+    cluster = require_addresses(session.cluster)
     generation = require_certificates(session)
     state = session.observe()
     refuse_unreachable(state)
-    candidates = list(destroys(cluster, state, moved_data(session)))
+    candidates = list(destroys(cluster, state, read_moved_data(session)))
     chosen = _choose_destroy(cluster, state, candidates, date)
     if not chosen.aside:
         return _with_lost(cluster, chosen, _deploy(session, consent, chosen.nodes))
@@ -178,13 +178,11 @@ def _other_dates(candidates: list[Destroyed], chosen: Destroyed) -> Iterator[str
 
 def _deploy(session: Session, consent: Consent, nodes: set[str]) -> Plan:
     """Deploy to the nodes that have their data. With one missing, the cluster cannot be verified against the inventory."""
-    cluster = resolved(session.cluster)
+    cluster = require_addresses(session.cluster)
     generation = session.certs.prepare(moving=True)
     execute = apply.execute_and_verify if len(nodes) == len(cluster.nodes) else apply.execute
     session = session.among(nodes)
-    desired = DesiredState(
-        session.cluster, generation if consent.dry_run else session.certs.signed(generation)
-    )
+    desired = DesiredState(session.cluster, generation if consent.dry_run else session.certs.sign(generation))
     state = apply.observe(session, desired)
     desired = apply.with_archives(session, desired, state, dry_run=consent.dry_run)
     deploy_plan = planner.plan(desired, state)

@@ -14,16 +14,16 @@ from ... import scripts
 from ...desired.etcd.logs import only_files
 from ...errors import bare, in_full
 from ...etcd_api.gateway import ERRORS, Gateway
-from ...local.background import started
+from ...local.background import start_in_background
 from ...observed.certificates.tls import HTTP1
-from ...observed.certificates.wire import reached
+from ...observed.certificates.wire import open_tunnel
 from ...observed.data.wal_size import WalSize, measure
 from ...observed.member import log_events, metrics
 from ...observed.member.log_events import Log
 from ...observed.state import ClusterState, HostState
 from ...remote.host import Command, Host
 from ...values import untrusted
-from ..rollout.stability import SHORT_SETTLE, settled
+from ..rollout.stability import SHORT_SETTLE, observe_stable
 from ..session.session import Session
 from ..status.stop_signals import find_told_to_stop, read_recent_logs
 from ..status.write_trial import write_faults
@@ -74,7 +74,7 @@ def diagnose(session: Session, since: int) -> Findings:
     gaps = [f"{name}: {bare(name, problem)}" for name, problem in session.unreachable.items()]
 
     def start(what: str, read: Callable[[Host], T]) -> dict[str, tuple[str, Future[T]]]:
-        return {name: (f"{name}: {what}", started(read, host)) for name, host in hosts.items()}
+        return {name: (f"{name}: {what}", start_in_background(read, host)) for name, host in hosts.items()}
 
     def result(what: str, asked: Future[T], otherwise: T) -> T:
         try:
@@ -83,8 +83,8 @@ def diagnose(session: Session, since: int) -> Findings:
             gaps.append(f"{what}: {in_full(what.partition(':')[0], error)}")
             return otherwise
 
-    observing: Future[ClusterState | None] = started(
-        lambda: session.observer.examined(settled(session, within=SHORT_SETTLE))
+    observing: Future[ClusterState | None] = start_in_background(
+        lambda: session.observer.examine(observe_stable(session, within=SHORT_SETTLE))
     )
     placement = session.observer.placement
     counters = start("the host's counters", lambda host: _host_samples(session, host))
@@ -93,7 +93,7 @@ def diagnose(session: Session, since: int) -> Findings:
     wals = start("the size of its write-ahead log", lambda host: measure(placement(host.name).wal, host))
 
     state = result("the members' state", observing, None) or _last_seen(session)
-    told = started(lambda: find_told_to_stop(session, state, read_recent_logs(session, state)))
+    told = start_in_background(lambda: find_told_to_stop(session, state, read_recent_logs(session, state)))
     down = tuple(name for name, seen in state.hosts.items() if not seen.unit.running)
     members = tuple(
         _member(
@@ -134,7 +134,7 @@ def _host_samples(session: Session, host: Host) -> Samples:
 def _metric_samples(session: Session, host: Host) -> Samples:
     listener = session.observer.metrics_listener(host.name)
     context = None if listener.plain else session.observer.tls_context(host.name, HTTP1)
-    with closing(reached(host, listener.address, listener.port)) as tunnel:
+    with closing(open_tunnel(host, listener.address, listener.port)) as tunnel:
         member = Gateway(tunnel, context, listener.address, APART)
         first = _metrics(member.get("/metrics"))
         time.sleep(APART)

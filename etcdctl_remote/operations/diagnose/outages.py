@@ -13,7 +13,7 @@ from ...observed.diagnosis.remedies import Remedy, wording_of
 from ...observed.diagnosis.stop_signals import ToldToStop
 from ...observed.health import StatusRow
 from ...observed.host.unit_state import YOUNG, UnitState
-from ...observed.member.alarms import standing
+from ...observed.member.alarms import active_alarms
 from ...observed.rows import rows
 from ...observed.state import ClusterState
 from ...values.quantities import counted
@@ -59,7 +59,7 @@ def _outages(cluster: ClusterSpec, state: ClusterState) -> Iterator[FoundCause]:
             start = wording_of(cluster, state).say(Remedy.START, row.node)
             advice = f"; if it was only stopped, {start}" if cause is STOPPED else ""
             yield FoundCause(cause, row.node, Sign(description, f"`status` says why, and what to do{advice}"))
-    for alarm in standing(state, members):
+    for alarm in active_alarms(state, members):
         yield FoundCause(ALARM, alarm.who, Sign(f"{alarm.kind} is active", alarm.fix))
 
 

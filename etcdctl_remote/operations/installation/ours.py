@@ -23,7 +23,7 @@ from ..rollout.lost_certificates import require_certificates
 from ..rollout.plan_notes import with_unsigned
 from ..rollout.restore_state import MovedAside, RestoreNote
 from ..rollout.trials.new_settings import trial_starts
-from ..session.session import Session, resolved
+from ..session.session import Session, require_addresses
 from .interface import Installation, MemberSettings
 
 _HARMLESS = (CreateUser, InstallRelease, UnpackPackage)
@@ -44,7 +44,7 @@ class OurInstallation(Installation):
         return self.prepared
 
     def for_rebuild(self, *, moving: bool = False) -> tuple[Self, ClusterState]:
-        desired = DesiredState(resolved(self.cluster), self.session.certs.prepare(moving=moving))
+        desired = DesiredState(require_addresses(self.cluster), self.session.certs.prepare(moving=moving))
         return replace(self, prepared=desired), apply.observe(self.session, desired)
 
     def member(self, state: ClusterState, node: str) -> MemberSettings:
@@ -71,7 +71,7 @@ class OurInstallation(Installation):
             yield from (replace(trial, peers=()) for trial in trial_starts(self.desired, state, [node]))
 
     def for_restart(self) -> tuple[Self, ClusterState]:
-        desired = DesiredState(resolved(self.cluster), require_certificates(self.session))
+        desired = DesiredState(require_addresses(self.cluster), require_certificates(self.session))
         return replace(self, prepared=desired), apply.observe(self.session, desired, links=True)
 
     def refuse_unrestartable(self, state: ClusterState, nodes: Collection[str]) -> None:
@@ -87,7 +87,7 @@ class OurInstallation(Installation):
         return [step for step in self._installing(state, node, identity) if not isinstance(step, _HARMLESS)]
 
     def with_certificates(self) -> Self:
-        generation = self.session.certs.issued(self.desired.generation)
+        generation = self.session.certs.issue(self.desired.generation)
         return replace(self, prepared=replace(self.desired, generation=generation))
 
     @property

@@ -38,7 +38,7 @@ from .join import Joiner, join, unaddable
 def add_node(session: Session, consent: Consent, named: Sequence[str]) -> Plan:
     """Add the named nodes; without names, all nodes of the inventory that are not voters yet."""
     new_hosts.refuse_unreachable(session, named)
-    desired = new_hosts.desired(session, named)
+    desired = new_hosts.prepare_desired(session, named)
     state = apply.observe(session, desired, links=True)
     names = named or missing(desired, state)
 
@@ -54,7 +54,7 @@ def add_node(session: Session, consent: Consent, named: Sequence[str]) -> Plan:
         task_plan = with_unreachable(task_plan, session.cluster, state)
     if task_plan:
         refuse_different(session, state, dry_run=consent.dry_run)
-        task_plan = node_users.first(session, state, desired.generation, names, task_plan)
+        task_plan = node_users.with_missing_users(session, state, desired.generation, names, task_plan)
     if not task_plan or consent.dry_run:
         return task_plan
 
@@ -62,7 +62,7 @@ def add_node(session: Session, consent: Consent, named: Sequence[str]) -> Plan:
         nonlocal desired
         desired = new_hosts.issue_certificates(session, desired)
         signed_plan = plan(desired, state, names)
-        session.execute(node_users.first(session, state, desired.generation, names, signed_plan))
+        session.execute(node_users.with_missing_users(session, state, desired.generation, names, signed_plan))
 
     new_hosts.preflight(session, desired, state, task_plan, new_hosts.Turnover(names))
     carry_out(session, consent, task_plan, state, run)

@@ -88,7 +88,7 @@ def replace_node(path: Path, name: str, by: str) -> None:
     refuse_mistakes(mistakes)
 
 
-def known(path: Path, *names: str) -> None:
+def refuse_unknown_names(path: Path, *names: str) -> None:
     """Refuse names that are not in the inventory. Empty names are ignored."""
     refuse_mistakes(_unknown_names(reader.load(path), names))
 

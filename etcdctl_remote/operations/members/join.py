@@ -13,7 +13,7 @@ from ...desired.host.identity import Identity
 from ...desired.host.spec import FileSpec, HostSpec
 from ...desired.inventory.model import ClusterSpec, NodeSpec, Version
 from ...observed.health import LAG
-from ...observed.member.matching import at, own_peer_url
+from ...observed.member.matching import member_at_url, own_peer_url
 from ...observed.member.member_state import Member
 from ...observed.state import ClusterState, Data, HostState, quorum
 from ...plan import conditions
@@ -26,7 +26,7 @@ from ..rollout import membership
 from ..rollout.desired_state import DesiredState, as_paths
 from ..rollout.first_start import failing, set_aside_stages, started_without_log
 from ..rollout.install import installing
-from ..rollout.trials.new_settings import installed
+from ..rollout.trials.new_settings import first_trial_start
 from . import initial_cluster
 from .promote import promoting
 
@@ -53,7 +53,7 @@ class Joiner:
     @property
     def member(self) -> Member | None:
         """Its entry, if it is already in the member list."""
-        return at(self.members, self.url)
+        return member_at_url(self.members, self.url)
 
     @property
     def started(self) -> bool:
@@ -134,9 +134,9 @@ def _install_and_add(joiner: Joiner, state: ClusterState) -> Iterator[Stage]:
     """Install etcd and add the learner. For a voter that was added by hand, only record its id."""
     name = joiner.node.name
     spec = joiner.spec()
-    install = (*installing(joiner.desired, spec, joiner.host), installed(joiner.desired, state, spec))
+    install = (*installing(joiner.desired, spec, joiner.host), first_trial_start(joiner.desired, state, spec))
     by_hand = joiner.member is not None and not joiner.member.learner
-    gate = _blank(name) if by_hand else conditions.every(_blank(name), _addable(joiner))
+    gate = _blank(name) if by_hand else conditions.all_gates(_blank(name), _addable(joiner))
     yield Stage(f"Install on {name}", install, gate=gate)
     title = f"Set up {name} as the voter that was already added" if by_hand else f"Add {name} as a learner"
     yield Stage(title, (replace(_add_step(joiner, state), listed=by_hand),), gate=gate)
@@ -203,7 +203,7 @@ def unaddable(cluster: ClusterSpec, node: NodeSpec, state: ClusterState, advice:
             f"{other} has an unusable peer URL in the member list, and a new member needs all peer URLs: "
             f"run `remove-node --name {other}` before you add {node.name}"
         )
-    if at(state.members, peer):
+    if member_at_url(state.members, peer):
         return None
     reason = _why_too_few(state)
     return reason + advice if reason else None
@@ -236,7 +236,7 @@ def _listed(joiner: Joiner) -> Gate:
     def gate(state: ClusterState) -> str | None:
         if joiner.host.data is Data.MEMBER and joiner.member:
             return None
-        member = at(state.members, joiner.url)
+        member = member_at_url(state.members, joiner.url)
         return None if member else f"{joiner.node.name} is not in the member list at {joiner.url}"
 
     return gate

@@ -27,7 +27,7 @@ from ...plan.steps.membership import RemoveMember
 from ...plan.steps.node import StopEtcd
 from ..rollout import membership
 from ..rollout.old_units import replace_old_unit
-from ..rollout.restart_member import led_by_another, runner_of
+from ..rollout.restart_member import hand_over_stages, runner_of
 from ..rollout.uninstall import uninstall_steps
 from ..session.ownership import may_change
 from ..session.session import Session
@@ -64,7 +64,7 @@ class Leaver:
         return tuple(member for member in members if own is None or member.id != own.id)
 
 
-def from_list(leaver: Leaver, state: ClusterState, gate: Permit) -> Iterator[Stage]:
+def removal_stages(leaver: Leaver, state: ClusterState, gate: Permit) -> Iterator[Stage]:
     """Transfer leadership and remove the member; a majority of the others confirms it."""
     target = leaver.target
     member = target.member
@@ -72,19 +72,19 @@ def from_list(leaver: Leaver, state: ClusterState, gate: Permit) -> Iterator[Sta
     if member is None:
         return
     if node in state.hosts and not member.learner:
-        yield from led_by_another(node, state, "is removed")
+        yield from hand_over_stages(node, state, "is removed")
     voter, _ = membership.voter_to_ask(state, but=[node])
     extra_gates = filter(None, (gate.also, None if member.learner else conditions.up_long_enough))
     yield Stage(
         f"Remove {target.name} from the member list",
         (RemoveMember(voter, target.name, member.id, state.installed[voter].client),),
-        gate=replace(gate, also=conditions.every(*extra_gates)),
+        gate=replace(gate, also=conditions.all_gates(*extra_gates)),
         until=membership.absent(member, node),
         deadline=membership.CONFIRMED,
     )
 
 
-def from_host(leaver: Leaver, state: ClusterState) -> Iterator[Stage]:
+def uninstall_stages(leaver: Leaver, state: ClusterState) -> Iterator[Stage]:
     """Move the data aside and remove what deploy installed, if the host can be reached and is ours."""
     cluster = leaver.cluster
     node = leaver.target.node
@@ -98,7 +98,9 @@ def once_stopped(leaver: Leaver, host: HostState, title: str, steps: Sequence[St
     """Stop the host's etcd, then run these steps there. Both happen only while it is not in the member list."""
     if not host.unit.idle:
         yield stopping(leaver, StopEtcd(host.node, runner=runner_of(host)))
-    stopped = conditions.every(conditions.none_runs([host.node]), _unlisted(leaver.target.member, host.node))
+    stopped = conditions.all_gates(
+        conditions.none_runs([host.node]), _unlisted(leaver.target.member, host.node)
+    )
     yield Stage(title, (*replace_old_unit(host), *steps), gate=stopped, kind=StageKind.UNINSTALL_REMOVED)
 
 
@@ -123,14 +125,16 @@ def _unlisted(member: Member | None, node: str) -> Gate:
     return gate
 
 
-def from_inventory(session: Session, state: ClusterState, node: NodeSpec) -> None:
+def remove_from_inventory(session: Session, state: ClusterState, node: NodeSpec) -> None:
     """Remove a node from the certificate store, so that its certificates can be revoked, and from the inventory.
 
     Failed unless a majority confirms that no member could be this node.
     """
     name = node.name
     source = session.cluster.source
-    if reason := membership.confirmed(state, partial(listed_as, session.cluster, state, node), but=name):
+    if reason := membership.why_unconfirmed(
+        state, partial(listed_as, session.cluster, state, node), but=name
+    ):
         raise Failed(f"{name} stays in {source.name}: {reason}", "see `members`, then run the task again")
     generation = session.certs.held()
     if generation and any(owner == name for owner, _ in generation.credentials):

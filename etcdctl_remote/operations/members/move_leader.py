@@ -7,7 +7,7 @@ from ...errors import Refused, UsageError
 from ...observed.member.matching import member_of
 from ...observed.member.member_state import Member
 from ...observed.state import ClusterState
-from ...plan.permit import planned, without_recent_boots
+from ...plan.permit import planned_permit, without_recent_boots
 from ...plan.quorum_gate import Act, Intent
 from ...plan.quorum_view import JUST_BOOTED
 from ...plan.step import Fact, Gate, Plan, Stage, Transient
@@ -53,7 +53,7 @@ def plan(cluster: ClusterSpec, state: ClusterState, to: str) -> Plan:
     stage = Stage(
         f"Transfer leadership to {name}",
         (MoveLeader(leader, name, successor.id, config.client, stops=False),),
-        gate=planned(Intent(Act.MOVE_LEADER, leader), state=state, also=_fit_to_lead(successor)),
+        gate=planned_permit(Intent(Act.MOVE_LEADER, leader), state=state, also=_fit_to_lead(successor)),
         until=_leads(name),
         deadline=HAND_OVER,
     )

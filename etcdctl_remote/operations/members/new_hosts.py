@@ -8,7 +8,7 @@ from datetime import timedelta
 
 from ...desired.inventory.model import NodeSpec
 from ...errors import HostKeyRefused, Refused, Unreachable, bare
-from ...observed.member.matching import advise_peer_url, at, member_of
+from ...observed.member.matching import advise_peer_url, member_at_url, member_of
 from ...observed.state import ClusterState, Data
 from ...pki.generation import Due
 from ...plan.step import Plan
@@ -46,7 +46,7 @@ def refuse_unreachable(session: Session, names: Collection[str]) -> None:
         )
 
 
-def desired(session: Session, names: Sequence[str]) -> DesiredState:
+def prepare_desired(session: Session, names: Sequence[str]) -> DesiredState:
     """Return the desired state, with certificates prepared for these nodes, or for all if none is named.
 
     It leaves out nodes whose address is unknown: a dead host cannot report the address of its interface.
@@ -68,7 +68,7 @@ def _refuse_address(desired: DesiredState, state: ClusterState, node: NodeSpec) 
     """Refuse a node that is a member at another address, and an address that another member has."""
     peer = desired.cluster.peer_url(node)
     host = state.hosts.get(node.name)
-    holder = at(state.members, peer)
+    holder = member_at_url(state.members, peer)
     own_member = member_of(desired.cluster, state, node)
     if own_member and holder is None:
         raise Refused(
@@ -126,7 +126,7 @@ def preflight(
 
 def issue_certificates(session: Session, desired: DesiredState) -> DesiredState:
     """Have the prepared certificates signed, and save them: only after the plan was agreed to."""
-    generation = session.certs.signed(desired.generation)
+    generation = session.certs.sign(desired.generation)
     if generation.issued:
         session.certs.save(generation)
     return replace(desired, generation=session.certs.prepare(Due(timedelta(0))))

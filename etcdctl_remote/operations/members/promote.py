@@ -10,7 +10,7 @@ from ...observed.member.matching import member_of
 from ...observed.member.member_state import Member
 from ...observed.state import ClusterState
 from ...plan import conditions
-from ...plan.permit import planned
+from ...plan.permit import planned_permit
 from ...plan.quorum_gate import Act, Intent
 from ...plan.step import Fact, Gate, Plan, Stage
 from ...plan.steps.membership import PromoteMember
@@ -93,8 +93,8 @@ def promoting(state: ClusterState, name: str, url: str) -> Iterator[Stage]:
     yield Stage(
         f"Promote {name} to a voter",
         (PromoteMember(voter, name, url, state.installed[voter].client),),
-        gate=planned(Intent(Act.PROMOTE, name), state=state),
-        until=conditions.every(
+        gate=planned_permit(Intent(Act.PROMOTE, name), state=state),
+        until=conditions.all_gates(
             membership.voter_at(url, name),
             _votes(name),
             conditions.caught_up([name]),

@@ -27,7 +27,7 @@ from ..rollout.desired_state import DesiredState
 from ..rollout.restore_state import unfinished
 from ..session.cache import work_folder
 from ..session.consent import Consent
-from ..session.session import Session, resolved
+from ..session.session import Session, require_addresses
 from .readdress_one import readdress_one
 from .readdress_rebuild import MOVE, readdress_rebuild
 from .readdress_rolling import lacks_address, misplaced_members, one_by_one, survey
@@ -43,7 +43,7 @@ def readdress(session: Session, consent: Consent, name: str, address: str) -> Pl
 
 def follow_inventory(session: Session, consent: Consent, folder: Path, name: str) -> Plan:
     """Move the named member, or all members, to their addresses in the inventory."""
-    cluster = resolved(session.cluster)
+    cluster = require_addresses(session.cluster)
     desired = DesiredState(cluster, session.certs.prepare())
     state = apply.observe(session, desired)
     note = unfinished(cluster, state)

@@ -22,13 +22,13 @@ from ..rollout import apply, membership
 from ..rollout.checks.safety import refuse_unreachable
 from ..rollout.desired_state import DesiredState
 from ..session.consent import Consent
-from ..session.session import Session, resolved
+from ..session.session import Session, require_addresses
 from . import readdress_rolling, ssh_address
 
 
 def readdress_one(session: Session, consent: Consent, name: str, address: str) -> Plan:
     """Move a member to an address that the inventory does not have yet."""
-    cluster = resolved(session.cluster)
+    cluster = require_addresses(session.cluster)
     editing.refuse_uneditable(editing.set_address, cluster.source, name, address)
     state = apply.observe(session, DesiredState(cluster, session.certs.prepare()))
 

@@ -15,7 +15,7 @@ from ...errors import Refused
 from ...observed.state import ClusterState, Data, quorum
 from ...plan.step import Plan
 from ...values.codes import Coded
-from ..backups.surviving_logs import Survivor, choose, furthest, read_logs, without_odd
+from ..backups.surviving_logs import Survivor, choose, furthest, keep_agreeing_logs, read_logs
 from ..carry_out import carry_out
 from ..installation.choice import installation_of
 from ..recovery import other_members, resume, revisions
@@ -53,7 +53,7 @@ def readdress_rebuild(session: Session, consent: Consent, folder: Path) -> Plan:
     other_members.refuse_running(installation, state)
     logs = read_logs(session, state)
     _refuse_minority(cluster, state, choose(cluster, state, logs, ""))
-    choice = Choice(logs, furthest(without_odd(session, state, logs)))
+    choice = Choice(logs, furthest(keep_agreeing_logs(session, state, logs)))
     refuse_beyond_quota(cluster, choice.best.node, choice.best.size)
     refuse_newer_data(cluster, state, choice.best.node, stored_minor=0)
 

@@ -17,19 +17,19 @@ from ... import scripts
 from ...desired.inventory import editing
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused
-from ...observed.member.matching import at, member_of
+from ...observed.member.matching import member_at_url, member_of
 from ...observed.member.ports import as_running, rebinding
 from ...observed.state import ClusterState
 from ...pki.generation import Generation
 from ...pki.profiles import Kind, node_profiles
-from ...plan.permit import ROUTINE, risks, within
+from ...plan.permit import ROUTINE, limit_risks, risks
 from ...plan.quorum_gate import Risk
 from ...plan.step import Fact, Plan
 from ...plan.steps.node import WriteFiles
 from ...preflight.packages import with_package_warnings
 from ...remote.host import Command, Host
 from ...values import untrusted
-from ..carry_out import announced, carry_out
+from ..carry_out import allow_announced, carry_out
 from ..rollout import apply, membership, planner
 from ..rollout.desired_state import DesiredState
 from ..rollout.plan_notes import with_unsigned
@@ -98,7 +98,7 @@ def one_by_one(session: Session, consent: Consent, move: Move) -> Plan:
             editing.set_address(*edit)
         apply.execute_and_verify(session, signed, state, signed_plan)
         if move.during != move.after:
-            _drop_former_addresses(announced(replace(session, cluster=move.after), WriteFiles))
+            _drop_former_addresses(allow_announced(replace(session, cluster=move.after), WriteFiles))
 
     if plan and not consent.dry_run:
         apply.check(moving_session, desired, state, plan)
@@ -120,8 +120,8 @@ def _sign_and_plan(
     session: Session, desired: DesiredState, state: ClusterState, agreed: Collection[Risk]
 ) -> tuple[DesiredState, Plan]:
     """Have the certificates signed and tested, and plan with them. It may refuse; it changes no host."""
-    signed = apply.signed(session, desired)
-    plan = within(planner.plan(signed, state), agreed)
+    signed = apply.sign_certificates(session, desired)
+    plan = limit_risks(planner.plan(signed, state), agreed)
     if desired.generation.pending:
         apply.check_leaves(session, signed, state, plan)
     return signed, plan
@@ -143,7 +143,7 @@ def refuse_taken(cluster: ClusterSpec, state: ClusterState, going: Collection[st
         node = cluster.node(name)
         refuse_ambiguous(cluster, state, node, member_of(cluster, state, node))
         url = cluster.peer_url(node)
-        holder = at(state.members, url)
+        holder = member_at_url(state.members, url)
         owner = nodes[holder.id].name if holder and holder.id in nodes else ""
         if holder and owner not in going:
             raise Refused(

@@ -27,7 +27,7 @@ from ...observed.member.member_state import Member
 from ...observed.state import ClusterState
 from ...pki.generation import Generation
 from ...pki.reading import was_node
-from ...plan.permit import planned
+from ...plan.permit import planned_permit
 from ...plan.step import Fact, Plan, Stage
 from ..carry_out import carry_out
 from ..compare.refusals import refuse_different
@@ -71,7 +71,7 @@ def remove_node(session: Session, consent: Consent, name: str) -> Plan:
         state = observe_members(session, generation)
         remains = replace(leaver, target=Target(name, node, member_of(cluster, state, node)))
         membership.verify_done(plan(remains, state), "the member is not completely removed")
-        leave.from_inventory(session, state, node)
+        leave.remove_from_inventory(session, state, node)
         pending_change.clear(session, state, [name])
     return task_plan
 
@@ -98,8 +98,8 @@ def plan(leaver: Leaver, state: ClusterState) -> Plan:
     remaining = leaver.others(state.members)
     stages = (
         *_recording(target, state),
-        *leave.from_list(leaver, state, planned(leaver.removal, state=state)),
-        *leave.from_host(leaver, state),
+        *leave.removal_stages(leaver, state, planned_permit(leaver.removal, state=state)),
+        *leave.uninstall_stages(leaver, state),
         initial_cluster.updating(cluster, state, remaining, {}),
     )
     notes = (*_notes(remaining), *leave.member_notes(target, state), *kept_log_files(cluster, [target.name]))

@@ -15,7 +15,7 @@ from ...desired.inventory import editing
 from ...errors import Refused, unchanged
 from ...observed.diagnosis.remedies import OWNER, can_rejoin
 from ...observed.state import ClusterState, Data
-from ...plan.permit import planned
+from ...plan.permit import planned_permit
 from ...plan.quorum_view import quorum_view
 from ...plan.step import Fact, Gate, Loss, Plan
 from ...values.codes import Coded
@@ -47,7 +47,7 @@ def remove_dead(session: Session, consent: Consent, name: str) -> Plan:
     if target.member and target.member.started and not target.member.learner:
         refuse_different(session, state, name, dry_run=consent.dry_run)
     if carry_out(session, consent, task_plan, state) and target.node:
-        leave.from_inventory(session, observe_members(session), target.node)
+        leave.remove_from_inventory(session, observe_members(session), target.node)
     return task_plan
 
 
@@ -59,7 +59,9 @@ def plan(leaver: Leaver, state: ClusterState) -> Plan:
     if target.member is None:
         return Plan(title, notes=(Fact(f"{target.name} is not in the member list"),))
     stages = tuple(
-        leave.from_list(leaver, state, planned(leaver.removal, state=state, also=_dead(target.name)))
+        leave.removal_stages(
+            leaver, state, planned_permit(leaver.removal, state=state, also=_dead(target.name))
+        )
     )
     note = f"the host of {target.name} stays as it is, but its data can never join again. Add a new member with {OWNER}"
     if node in state.hosts and can_rejoin(state.hosts[node]):

@@ -26,7 +26,7 @@ from ...observed.data.location import other_data_dir
 from ...observed.diagnosis.data_loss import advise_start, rescue_commands, runs_without_data
 from ...observed.health import MemberView
 from ...observed.state import ClusterState, Data
-from ...plan.permit import Permit, permit, planned, without_recent_boots
+from ...plan.permit import Permit, permit, planned_permit, without_recent_boots
 from ...plan.quorum_gate import Act, judge
 from ...plan.quorum_view import quorum_view
 from ...plan.step import Plan, Stage
@@ -37,7 +37,7 @@ from ..compare.refusals import refuse_different
 from ..rollout import membership, pending_change
 from ..rollout.pending_change import PendingChange, Task
 from ..rollout.restart_member import once_handed_over
-from ..rollout.stability import settled
+from ..rollout.stability import observe_stable
 from ..session.consent import Consent
 from ..session.session import Session
 from . import leave, new_hosts, replaced_member
@@ -70,7 +70,7 @@ def replace_node(session: Session, consent: Consent, old: str, new: str) -> Plan
     if task_plan and not consent.dry_run:
         hosts.preflight(session, state, task_plan, new_hosts.Turnover([new], [old]))
     if task_plan and carry_out(session, consent, task_plan, state, run):
-        state = settled(session, dict.fromkeys(session.fleet.hosts, (Layout.PENDING_CHANGE,)))
+        state = observe_stable(session, dict.fromkeys(session.fleet.hosts, (Layout.PENDING_CHANGE,)))
     if consent.dry_run:
         return task_plan
 
@@ -78,7 +78,7 @@ def replace_node(session: Session, consent: Consent, old: str, new: str) -> Plan
     if any(status.alarms for status in state.endpoints.values()):
         session.ui.tell("an alarm is still active, so the cluster accepts no writes: run `alarms.resolve`")
     if leaver.target.node and not change.same_host:
-        leave.from_inventory(session, state, leaver.target.node)
+        leave.remove_from_inventory(session, state, leaver.target.node)
     pending_change.clear(session, state, [old, new])
     return task_plan
 
@@ -144,11 +144,11 @@ def plan(hosts: MemberHosts, state: ClusterState, change: Replacement) -> Plan:
     clearing = hosts.clearing(state, change)
     if _joins_first(change, state):
         members = state.members
-        removal = leave.from_list(old, state, _permit_after_join(change, state))
+        removal = leave.removal_stages(old, state, _permit_after_join(change, state))
         stages = [*hosts.joining(state, change, members), *removal, *clearing]
     else:
         members = old.others(state.members)
-        removal = leave.from_list(old, state, planned(old.removal, state=state))
+        removal = leave.removal_stages(old, state, planned_permit(old.removal, state=state))
         stages = [
             *removal,
             *clearing,

@@ -24,12 +24,12 @@ from ...observed.clients.patroni import PatroniScope, Scopes
 from ...plan.events import Waiting
 from ...plan.permit import Permit, disturbance
 from ...plan.quorum_gate import TEMPORARY, Risk
-from ...plan.starts import starting
 from ...plan.step import Fact, Loss, Plan, Stage
 from ...plan.steps.adoption import GiveBack, TakeOver
 from ...plan.steps.auth import ChangeAuth
 from ...plan.steps.keys import write_unchanged
 from ...plan.steps.reboot import Reboot
+from ...plan.unsafe_starts import starting
 from ..session.progress import StageReporter
 from ..session.session import Session
 from .last_primary import listed

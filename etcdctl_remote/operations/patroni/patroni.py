@@ -50,7 +50,7 @@ def ask(session: Session, question: Callable[[MemberApi], Answer], *, again: boo
     def first_answer() -> list[Answer]:
         for node in serving(session):
             try:
-                with closing(admin.as_node(session, node, keys.LARGEST_ANSWER)) as etcd:
+                with closing(admin.connect_as_node(session, node, keys.LARGEST_ANSWER)) as etcd:
                     return [question(etcd)]
             except (*ERRORS, Problem) as error:
                 errors[node] = in_full(node, error)

@@ -32,7 +32,7 @@ from .release import refuse_newer_data
 from .verify_members import edited_content
 
 
-def salvaged_rebuild(
+def salvage_for_rebuild(
     installation: Installation, state: ClusterState, folder: Path, request: SalvageRequest
 ) -> tuple[Rebuild, SalvagedMember]:
     """Salvage the best member, and describe the cluster that is built from it."""

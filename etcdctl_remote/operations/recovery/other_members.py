@@ -7,7 +7,7 @@ from itertools import product
 
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused
-from ...observed.certificates.wire import LINK_SECONDS, own, responds, shown_at
+from ...observed.certificates.wire import LINK_SECONDS, credential_to_present, request_peer_url, responds
 from ...observed.member.matching import peer_url
 from ...observed.state import ClusterState, Data
 from ...pki.generation import Generation
@@ -90,8 +90,8 @@ def _listing_our_hosts(
 
     def ask(pair: tuple[str, str]) -> str:
         name, url = pair
-        _, member_list = shown_at(
-            session.fleet.hosts[name], url, own(generation, (name, Kind.PEER)), "/members"
+        _, member_list = request_peer_url(
+            session.fleet.hosts[name], url, credential_to_present(generation, (name, Kind.PEER)), "/members"
         )
         return member_list
 

@@ -21,7 +21,7 @@ from ...desired.layout import Layout
 from ...errors import Problem
 from ...observed.state import ClusterState, Data, quorum
 from ...plan import conditions
-from ...plan.permit import over
+from ...plan.permit import permit_for_steps
 from ...plan.step import Gate, Plan, Stage, Step
 from ...plan.steps.data import ASIDE
 from ...plan.steps.edit_snapshot import EditSnapshot
@@ -35,11 +35,11 @@ from ..installation.interface import Installation, MemberSettings
 from ..patroni.old_keys import OldKeys
 from ..patroni.pause import Pause
 from ..rollout import pending_change
-from ..rollout.checks.replaced_data import v2_dangers
+from ..rollout.checks.left_behind import v2_dangers
 from ..rollout.old_units import replace_old_unit, with_our_units
 from ..rollout.restart_member import runner_of, start_steps, stop_all_stages
 from ..rollout.restore_state import RestoreNote, stamp_of
-from ..rollout.stability import settled
+from ..rollout.stability import observe_stable
 from ..session.session import Session
 from . import other_members, revisions
 from .release import version_notes
@@ -215,7 +215,7 @@ def start(job: Rebuild) -> Iterable[Stage]:
     """Plan to start all members, and to wait until each serves in the new cluster."""
     generation = job.installation.session.certs.readable()
     steps = start_steps(job.cluster, with_our_units(job.state), job.members, generation)
-    stage = Stage("Start all members together", steps, over(steps), _all_serve(job), DEADLINE)
+    stage = Stage("Start all members together", steps, permit_for_steps(steps), _all_serve(job), DEADLINE)
     return job.installation.start_stages(stage, after_outage=True)
 
 
@@ -295,5 +295,5 @@ def switch_and_verify(session: Session, job: Rebuild, switch: Plan, expected: Co
     known_ids = session.cluster.restored_ids | {job.cluster_id}
     session = replace(session, cluster=replace(job.cluster, restored_ids=known_ids))
     after = session.execute(switch)
-    verify_members(session, after or settled(session), expected, job.command if expected else ())
+    verify_members(session, after or observe_stable(session), expected, job.command if expected else ())
     revisions.tell_restarts(session)

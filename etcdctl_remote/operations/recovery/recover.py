@@ -40,10 +40,10 @@ from ..backups.surviving_logs import (
     Survivor,
     choose,
     furthest,
+    keep_agreeing_logs,
     read_logs,
     refuse_mixed,
     same_cluster,
-    without_odd,
 )
 from ..carry_out import carry_out
 from ..installation.choice import installation_of
@@ -55,7 +55,7 @@ from ..rollout.restore_state import SALVAGED
 from ..session.consent import Consent
 from ..session.session import Session
 from . import other_members, rebuild, resume, revisions
-from .from_damaged import recover_salvaged, salvaged_rebuild
+from .from_damaged import recover_salvaged, salvage_for_rebuild
 from .hints import hint_on_failure, undo_hint
 from .other_sides import Side, find_sides, save_sides
 from .rebuild import Rebuild
@@ -109,7 +109,7 @@ def recover(
         request = SalvageRequest(
             f"recover --salvage --confirm {cluster.name}", node, partial, consent.dry_run
         )
-        job, member = salvaged_rebuild(installation, state, folder, request)
+        job, member = salvage_for_rebuild(installation, state, folder, request)
         return recover_salvaged(session, consent, replace(job, earlier=earlier), member)
 
     choice = _choose_survivor(session, state, node)
@@ -150,7 +150,9 @@ def best_log(session: Session, state: ClusterState, logs: Mapping[str, Survivor]
     if node:
         return choose(session.cluster, state, logs, node)
     best_undamaged(session.cluster, state, logs)  # refuses if the logs cannot be compared
-    return furthest(without_odd(session, state, {name: logs[name] for name in data_loss.with_data(state)}))
+    return furthest(
+        keep_agreeing_logs(session, state, {name: logs[name] for name in data_loss.with_data(state)})
+    )
 
 
 def best_undamaged(cluster: ClusterSpec, state: ClusterState, logs: Mapping[str, Survivor]) -> Survivor:

@@ -27,7 +27,7 @@ from pathlib import Path
 from ...backups.drill import Restored
 from ...backups.manifest import Content
 from ...desired.inventory.model import ClusterSpec
-from ...local.background import started
+from ...local.background import start_in_background
 from ...plan.quorum_gate import Risk
 from ...plan.step import Loss, Plan, Stage
 from ...values.codes import Coded
@@ -39,7 +39,7 @@ from ..patroni import old_keys
 from ..patroni.pause import Pause
 from ..rollout.checks.quota import refuse_beyond_quota
 from ..session.consent import Consent
-from ..session.session import Session, resolved
+from ..session.session import Session, require_addresses
 from . import backup_checks, other_members, rebuild, resume, revisions
 from .hints import hint_on_failure, undo_hint
 from .rebuild import Rebuild
@@ -57,7 +57,7 @@ def accept(cluster: ClusterSpec, backup: FetchedBackup, consent: Consent) -> str
 
 def restore(session: Session, consent: Consent, backup: FetchedBackup, folder: Path) -> Plan:
     """Replace the data of every member with the backup."""
-    backup_checks.refuse_other_cluster(resolved(session.cluster), backup)
+    backup_checks.refuse_other_cluster(require_addresses(session.cluster), backup)
     installation, state = installation_of(session).for_rebuild(moving=True)
     cluster = installation.cluster
     _refuse_unfit(cluster, backup)
@@ -70,7 +70,7 @@ def restore(session: Session, consent: Consent, backup: FetchedBackup, folder: P
 
     installation = installation.with_release(state, dry_run=consent.dry_run)
     site = DrillSite(session, state, cluster.version)
-    keys_in_backup = started(old_keys.in_file, backup.path)
+    keys_in_backup = start_in_background(old_keys.in_file, backup.path)
     trial = trial_restore(site, backup, dry_run=consent.dry_run) if site.possible else None
     content = trial.content if trial else backup.content
     revision = content.revision if content else None

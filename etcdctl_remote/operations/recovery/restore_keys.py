@@ -39,7 +39,7 @@ from ..carry_out import carry_out
 from ..patroni.patroni import in_cluster
 from ..rollout.observe_members import observe_members
 from ..session.consent import Consent
-from ..session.session import Session, resolved
+from ..session.session import Session, require_addresses
 from .backup_checks import refuse_other_cluster
 
 LARGEST = 256 << 20
@@ -73,13 +73,13 @@ class KeyRequest:
 
 def restore_keys(session: Session, consent: Consent, request: KeyRequest) -> Plan:
     """Create the selected keys that are missing; with `overwrite`, also put back those that differ."""
-    cluster = resolved(session.cluster)
+    cluster = require_addresses(session.cluster)
     source = request.source
     if not isinstance(source, int):
         refuse_other_cluster(cluster, source)
     state = observe_members(session)
     node = state.leader if state.leader in state.serving else min(state.serving)
-    connect = partial(admin.as_node, session, node, keys.LARGEST_ANSWER)
+    connect = partial(admin.connect_as_node, session, node, keys.LARGEST_ANSWER)
     read = partial(_read, node, connect, request.selection)
 
     if isinstance(source, int):
@@ -89,7 +89,7 @@ def restore_keys(session: Session, consent: Consent, request: KeyRequest) -> Pla
         former = _collect(keys_in_backup(source, request.selection))
     today = in_cluster(session) if any(map(patroni.prefix_of, former)) else {}
     step = WriteKeys(node, "", (), connect)
-    key_plan = plan(request, former, _digests(read(_PRESENT)), step, set(patronis_own(former, today)))
+    key_plan = plan(request, former, _digests(read(_PRESENT)), step, set(risky_patroni_keys(former, today)))
     written = [key for step in key_plan.steps if isinstance(step, WriteKeys) for key in step.keys]
 
     def run(session: Session) -> None:
@@ -108,13 +108,13 @@ def _refuse_disputed(
     """Refuse keys from one member's history unless the other members have the same."""
     expected = _digests(former.values())
     for node in sorted(others):
-        connect = partial(admin.as_node, session, node, keys.LARGEST_ANSWER)
+        connect = partial(admin.connect_as_node, session, node, keys.LARGEST_ANSWER)
         if _digests(_read(node, connect, request.selection, revision)) != expected:
             message = f"the members disagree about these keys at revision {revision}"
             raise unchanged(Refused(Coded("data-differs", message), "run `compare`, which names the repair"))
 
 
-def patronis_own(former: Keys, today: Scopes) -> Iterator[bytes]:
+def risky_patroni_keys(former: Keys, today: Scopes) -> Iterator[bytes]:
     """List the keys that could change a primary. A running Patroni rewrites all its keys except `config`."""
     for prefix in {*patroni.scopes(former.values()), *today}:
         yield from (prefix + patroni.FAILOVER, prefix + patroni.SYNC)

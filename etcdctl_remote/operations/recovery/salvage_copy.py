@@ -13,12 +13,12 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from ...backups.local_files import explain_errors
-from ...backups.programs import local
+from ...backups.programs import unpack_local_programs
 from ...desired.etcd import versions
 from ...desired.inventory.model import ReleaseSpec
 from ...errors import Problem, Refused, UsageError, unchanged
 from ...local import durable
-from ...salvage.files import MemberFiles, in_archive, in_folder
+from ...salvage.files import MemberFiles, find_member_files, unpack_member_files
 from ...salvage.findings import add_backup, examine
 from ...salvage.method import Outcome
 from ...salvage.salvage import PARTIAL, Salvaged, Stage, TemporaryEtcd, describe, nothing_true, salvage
@@ -97,9 +97,9 @@ def _refuse_paths(request: CopyRequest) -> None:
 
 def _find_files(request: CopyRequest, folder: Path, stage: Stage) -> MemberFiles:
     if request.source.is_dir():
-        return in_folder(request.source, request.wal)
+        return find_member_files(request.source, request.wal)
     with stage("unpack the archive", 0) as sent:
-        return in_archive(request.source, folder / "files", sent)
+        return unpack_member_files(request.source, folder / "files", sent)
 
 
 def _download_release(minor: int, tell: Tell) -> Path:
@@ -109,7 +109,7 @@ def _download_release(minor: int, tell: Tell) -> Path:
     if line not in versions.lines():
         raise unchanged(Refused("the files name no version of etcd that this program knows", advice))
     try:
-        programs = local(ReleaseSpec(), versions.newest(line), cache_dir(), tell)
+        programs = unpack_local_programs(ReleaseSpec(), versions.newest(line), cache_dir(), tell)
     except Problem as problem:
         raise unchanged(
             Refused(f"etcd {line} is needed, but cannot be had: {problem.what}", advice)

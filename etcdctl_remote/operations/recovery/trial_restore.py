@@ -27,7 +27,7 @@ def trial_restore(site: DrillSite, source: FetchedBackup, *, dry_run: bool) -> R
         ) as sent:
             restored = site.restore(source.path, sent)
     except (NoRoom, Refused):
-        if not dry_run and any(host.unit.running for host in site.now.hosts.values()):
+        if not dry_run and any(host.unit.running for host in site.state.hosts.values()):
             raise
         return None
     expected = source.content

@@ -34,7 +34,7 @@ from ...plan.step import Loss, Plan, Stage
 from ...plan.steps.data import ASIDE
 from ...plan.steps.recover import Unreadable
 from ...values.codes import Coded
-from ..backups.surviving_logs import Survivor, furthest, read_logs, without_odd
+from ..backups.surviving_logs import Survivor, furthest, keep_agreeing_logs, read_logs
 from ..carry_out import carry_out
 from ..installation.choice import installation_of
 from ..patroni import old_keys
@@ -93,7 +93,7 @@ def undo(session: Session, consent: Consent, folder: Path) -> Plan:
     logs = read_logs(session, old_state)
     _refuse_unread(cluster, old_state, logs)
     try:
-        logs = without_odd(session, old_state, logs)
+        logs = keep_agreeing_logs(session, old_state, logs)
     except Refused as disputed:  # each member gets its own data back
         return by_renames(disputed.what)
 

@@ -17,7 +17,7 @@ from ...plan.steps.data import ASIDE
 from ...plan.steps.node import StartEtcd
 from ...plan.steps.restore import Places, PutBack
 from ...values.codes import Coded
-from ..carry_out import announced, carry_out
+from ..carry_out import allow_announced, carry_out
 from ..deploy.start_stop import plan_whole_start
 from ..installation.choice import installation_of
 from ..installation.interface import Installation
@@ -60,7 +60,7 @@ def _execute(session: Session, undo_plan: Plan, why: str) -> None:
     serves = len(members) >= quorum(len(state.hosts))
     if serves:
         start = plan_whole_start(installation, state, session.certs.held())
-        announced(session, StartEtcd, StartApiServer).execute(start)
+        allow_announced(session, StartEtcd, StartApiServer).execute(start)
     session.execute(replace(undo_plan, stages=(delete_note,)))
     if why:
         session.ui.tell(WATCHERS)

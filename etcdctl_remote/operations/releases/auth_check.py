@@ -15,14 +15,14 @@ from ...observed.state import ClusterState
 from ...plan.step import Plan
 from ...remote.host import Command, Host
 from ..auth import tokens
-from ..clients import moving
+from ..clients import endpoint_change
 from ..patroni import patroni
 from ..session.session import Session
 
 
 def client_warnings(session: Session, target: Version) -> Plan:
     """Say what the restarts and the new version mean for clients. Refused if they would lose their endpoints."""
-    moving.refuse_pending(session)
+    endpoint_change.refuse_pending(session)
     restarts = Plan("", notes=tuple(tokens.restart_notes(session)))
     return restarts.then(patroni.warnings(session, target, auth=tokens.seen_on(session)))
 

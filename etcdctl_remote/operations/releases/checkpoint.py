@@ -19,7 +19,7 @@ from ...plan.step import Plan, Stage
 from ...plan.steps.release import AwaitSnapshot, CancelDowngrade, EnableDowngrade
 from ...plan.version_conditions import agreed_on
 from ..session.session import Session
-from .steps import RERUN, ReleaseChange, newest_etcdctl
+from .release_change import RERUN, ReleaseChange, newest_etcdctl
 
 
 def needed(release: Version, running: Collection[Version]) -> bool:

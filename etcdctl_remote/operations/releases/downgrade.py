@@ -25,45 +25,45 @@ from ...plan.permit import risks
 from ...plan.step import Plan, Stage
 from ...plan.steps.release import EnableDowngrade
 from ..carry_out import carry_out
-from ..clients import moving
+from ..clients import endpoint_change
 from ..rollout import apply
 from ..rollout.apply import all_archives
 from ..rollout.rolling import rolling
 from ..rollout.switch_certificates import refuse_lost_revocations
 from ..session.consent import Consent
-from ..session.session import Session, resolved
-from . import steps
+from ..session.session import Session, require_addresses
+from . import release_change
 from .auth_check import refuse_status_denied
 from .inventory_version import record_version, refuse_unfit_inventory
-from .put_back import put_back_stranded, stranded
-from .restarts import progress_reported, restart_members, verify
-from .steps import ReleaseChange
+from .put_back import find_stranded, put_back_stranded
+from .release_change import ReleaseChange
+from .restarts import reporting_versions, restart_members, verify
 from .upgrade import UpgradeRequest, upgrade
 
 
 def downgrade(session: Session, consent: Consent, newest: Version, *, exact: bool = False) -> Plan:
     """Downgrade to the minor version of `newest`. Without `exact`, a patch that some members still run is preferred."""
-    cluster = resolved(session.cluster)
-    change = ReleaseChange(cluster, steps.certificates(session))
+    cluster = require_addresses(session.cluster)
+    change = ReleaseChange(cluster, release_change.require_current_certificates(session))
     desired = change.desired(newest)
     state = apply.observe(session, desired)
 
-    steps.refuse_unsafe_change(desired, state)
+    release_change.refuse_unsafe_change(desired, state)
     refuse_lost_revocations(desired, state)
-    if fallback := stranded(session, change, state, newest):
+    if fallback := find_stranded(session, change, state, newest):
         return put_back_stranded(session, consent, change, fallback)
-    running = steps.running_releases(cluster, state)
+    running = release_change.running_releases(cluster, state)
     if exact and max(running.values()).line == newest.line:
         return upgrade(session, consent, UpgradeRequest(newest, older_patch=True))
     target = newest if exact else upgrade_path.back_to(running, newest)
-    if not upgrade_path.downward(running, newest):
+    if not upgrade_path.check_downgrade(running, newest):
         # A run may have been killed after the last restart, before it wrote the inventory.
         if cluster.version.line != target.line and not consent.dry_run:
             record_version(session, target)
         return Plan(f"downgrade {cluster.name}")
     refuse_unfit_inventory(cluster.source, (target,))
     refuse_status_denied(session, state, (target,))
-    moving.refuse_pending(session)
+    endpoint_change.refuse_pending(session)
 
     change = replace(
         change, releases=(target,), archives=all_archives(session, (target,), state, consent.dry_run)
@@ -73,8 +73,8 @@ def downgrade(session: Session, consent: Consent, newest: Version, *, exact: boo
     change = replace(change, agreed=risks(whole_plan))
 
     def run(session: Session) -> None:
-        with progress_reported(session, cluster, state):
-            steps.refuse_different_data(session, state)
+        with reporting_versions(session, cluster, state):
+            release_change.refuse_different_data(session, state)
             session.execute(preparation)
             restart_members(session, change, target)
             verify(session, change, target)
@@ -87,8 +87,8 @@ def downgrade(session: Session, consent: Consent, newest: Version, *, exact: boo
 def plan(change: ReleaseChange, preparation: Plan, state: ClusterState) -> Plan:
     """Plan the whole downgrade: the `preparation` stages, then the restarts."""
     (target,) = change.releases
-    restarts = rolling(change.desired(target), steps.as_installed(state, change.releases))
-    highest = max(steps.running_releases(change.cluster, state).values())
+    restarts = rolling(change.desired(target), release_change.as_installed(state, change.releases))
+    highest = max(release_change.running_releases(change.cluster, state).values())
     undo = (
         "until the last member runs the older version, you can undo this with "
         f"`upgrade --to {highest}`, which cancels the downgrade first"
@@ -111,16 +111,16 @@ def _preparation(change: ReleaseChange, target: Version, state: ClusterState) ->
     After a half-done upgrade that stage is left out. The cluster version is still the older one, so the older
     binaries work, and etcd would refuse to enable a downgrade.
     """
-    preparation = steps.preparation(change, state, datetime.now(UTC))
-    running = steps.running_releases(change.cluster, state)
+    preparation = release_change.preparation(change, state, datetime.now(UTC))
+    running = release_change.running_releases(change.cluster, state)
     if min(running.values()).line == target.line and version_conditions.no_downgrade(state) is None:
         return preparation
     newer = [name for name, version in running.items() if version.line != target.line]
-    node, etcdctl = steps.newest_etcdctl(change.cluster, state)
+    node, etcdctl = release_change.newest_etcdctl(change.cluster, state)
     convert = Stage(
         f"Convert the data to the format of {target.line}",
         (EnableDowngrade(node, target.line, etcdctl),),
-        until=conditions.every(
+        until=conditions.all_gates(
             version_conditions.agreed_on(target.line, change.nodes),
             version_conditions.stored_as(target.line, newer),
         ),

@@ -24,9 +24,9 @@ from ..rollout.desired_state import as_deployed
 from ..rollout.rolling import rolling
 from ..session.session import Session
 from .inventory_version import record_v2_off
+from .release_change import RERUN, ReleaseChange, v2_checks
 from .restarts import observe_serving, restart_members
-from .steps import RERUN, ReleaseChange, v2_checks
-from .v2_usage import V2Usage, named, stored
+from .v2_usage import V2Usage, named, read_v2_files
 
 
 def plan(change: ReleaseChange, usage: V2Usage, state: ClusterState, runs: Version) -> Plan:
@@ -71,7 +71,7 @@ def _clear(session: Session, change: ReleaseChange, usage: V2Usage, runs: Versio
     def stored_keys(nodes: Iterable[str], *, enabled: bool) -> tuple[V2Key, ...]:
         restart_members(session, _with_v2(change, enabled=enabled), runs)
         session.execute(Plan("write snapshots", _snapshots(change, observe_serving(session, change, runs))))
-        files = stored(session, nodes)
+        files = read_v2_files(session, nodes)
         if any(each.accounts for each in files):
             raise Refused(
                 "etcd 3.6 does not start with the users and roles of the v2 API", REMOVE_V2_ACCOUNTS

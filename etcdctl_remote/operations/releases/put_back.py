@@ -21,7 +21,7 @@ from ...errors import Failed, Interrupted, Problem
 from ...observed.host.unit_state import UnitState
 from ...observed.state import ClusterState, HostState
 from ...plan import conditions, version_conditions
-from ...plan.permit import risks, within
+from ...plan.permit import limit_risks, risks
 from ...plan.reconcile import files
 from ...plan.step import Plan
 from ..carry_out import carry_out, take_back
@@ -29,12 +29,12 @@ from ..rollout.checks.data_stayed import data_stayed
 from ..rollout.checks.safety import refuse_unreachable
 from ..rollout.desired_state import stale, without_bootstrap_flags
 from ..rollout.restart_member import restart_stages
-from ..rollout.stability import settled
+from ..rollout.stability import observe_stable
 from ..rollout.trials.peer_links import refuse_partitioned
 from ..rollout.verify import paths
 from ..session.consent import Consent
 from ..session.session import Session
-from .steps import RERUN, ReleaseChange, installed, replaceable
+from .release_change import RERUN, ReleaseChange, installed_versions, replaceable
 
 
 @dataclass(frozen=True)
@@ -53,7 +53,7 @@ class Fallback:
 
 def fallback(change: ReleaseChange, new: Version, state: ClusterState, node: str) -> Fallback:
     """Record the files that a member runs with, before they are overwritten."""
-    old = installed(change.cluster, state)[node]
+    old = installed_versions(change.cluster, state)[node]
     proven = _files_in_use(change.spec(new, state, node), state.hosts[node], old)
     return Fallback(new, old, proven or change.spec(old, state, node))
 
@@ -77,7 +77,7 @@ def put_back(session: Session, change: ReleaseChange, back: Fallback, problem: P
     _start_old(session, change, back, state, problem)
 
 
-def stranded(
+def find_stranded(
     session: Session, change: ReleaseChange, state: ClusterState, target: Version
 ) -> Fallback | None:
     """Find a member that a killed run left on a version that fails, if `replace-node` cannot help.
@@ -88,7 +88,9 @@ def stranded(
     back = _left_down(change, state, target)
     if back is None or not replaceable(change.cluster, state):
         return back
-    is_last = all(version.line != back.old.line for version in installed(change.cluster, state).values())
+    is_last = all(
+        version.line != back.old.line for version in installed_versions(change.cluster, state).values()
+    )
     return back if is_last and not _too_late(_observe(session, change, back), back) else None
 
 
@@ -99,11 +101,11 @@ def _left_down(change: ReleaseChange, state: ClusterState, target: Version) -> F
     downgrade. Otherwise the operator wrote it there in advance, and only a full upgrade may go to it.
     """
     old = change.cluster.version
-    for node, version in installed(change.cluster, state).items():
+    for node, version in installed_versions(change.cluster, state).items():
         host = state.hosts[node]
         stopped = (host.unit.active, host.unit.result) == ("inactive", "success")
         failed = not (host.unit.running or stopped)
-        downgrading = target <= version or version_conditions.going_back(state)
+        downgrading = target <= version or version_conditions.downgrade_target(state)
         allowed = old < version or (old > version and downgrading)
         if failed and allowed and str(old) in host.releases:
             return Fallback(version, old, change.spec(old, state, node))
@@ -149,7 +151,7 @@ def _start_old(
     old = back.old
     session.ui.tell(f"{node} did not come back with etcd {new}; rolling it back to {old}")
     try:
-        take_back(session, within(plan(change, back, state), change.agreed))
+        take_back(session, limit_risks(plan(change, back, state), change.agreed))
     except Interrupted:
         raise
     except Problem as second:
@@ -189,7 +191,7 @@ def _start_new(session: Session, change: ReleaseChange, back: Fallback) -> bool:
 
 
 def _observe(session: Session, change: ReleaseChange, back: Fallback) -> ClusterState:
-    return settled(session, paths(change.desired(back.new)), tuple(session.fleet.hosts))
+    return observe_stable(session, paths(change.desired(back.new)), tuple(session.fleet.hosts))
 
 
 def _advice(change: ReleaseChange, state: ClusterState, node: str) -> str:

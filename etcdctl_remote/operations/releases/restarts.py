@@ -10,16 +10,16 @@ from ...desired.inventory.model import ClusterSpec, Version
 from ...errors import Failed, Interrupted, Locked, Problem, Refused, Unreachable, UsageError
 from ...observed.state import ClusterState
 from ...plan import conditions, version_conditions
-from ...plan.permit import within
+from ...plan.permit import limit_risks
 from ...plan.step import Plan, Stage
 from ...plan.steps.node import RestartEtcd
 from ..rollout import apply
 from ..rollout.rolling import rolling
-from ..rollout.stability import awaited
-from ..rollout.verify import converged, refuse_stalled
+from ..rollout.stability import wait_for_gate
+from ..rollout.verify import refuse_stalled, verify_converged
 from ..session.session import Session
 from .put_back import fallback, put_back
-from .steps import RERUN, ReleaseChange, installed, refuse_unsafe_change, running_releases
+from .release_change import RERUN, ReleaseChange, installed_versions, refuse_unsafe_change, running_releases
 
 AGREEMENT = 60.0
 """Seconds for the members to agree on a cluster version. The leader checks every four seconds."""
@@ -66,21 +66,21 @@ def observe_serving(session: Session, change: ReleaseChange, version: Version) -
 
 def await_cluster_version(session: Session, change: ReleaseChange, version: Version) -> None:
     """Wait until the cluster version matches this version, and no downgrade is in progress."""
-    gate = conditions.every(
+    gate = conditions.all_gates(
         version_conditions.agreed_on(version.line, change.nodes), version_conditions.no_downgrade
     )
-    awaited(lambda: session.observe(dials=change.nodes), gate, AGREEMENT, f"all members run {version}")
+    wait_for_gate(lambda: session.observe(dials=change.nodes), gate, AGREEMENT, f"all members run {version}")
 
 
 def verify(session: Session, change: ReleaseChange, version: Version) -> None:
     """Verify that the cluster runs this version, every member is healthy, and a deploy has nothing to do."""
     await_cluster_version(session, change, version)
-    refuse_stalled(session, converged(change.desired(version), session))
+    refuse_stalled(session, verify_converged(change.desired(version), session))
 
 
 def _next_restart(change: ReleaseChange, version: Version, state: ClusterState) -> Plan:
     """Plan up to the end of the next restart, with no risks but those that were agreed to."""
-    plan = within(rolling(change.desired(version), state), change.agreed)
+    plan = limit_risks(rolling(change.desired(version), state), change.agreed)
     kept: list[Stage] = []
     for stage in plan.stages:
         kept.append(stage)
@@ -90,7 +90,7 @@ def _next_restart(change: ReleaseChange, version: Version, state: ClusterState) 
 
 
 @contextmanager
-def progress_reported(session: Session, cluster: ClusterSpec, before: ClusterState) -> Iterator[None]:
+def reporting_versions(session: Session, cluster: ClusterSpec, before: ClusterState) -> Iterator[None]:
     """Add each member's current version to an error, unless nothing has changed since `before`."""
     try:
         yield
@@ -103,16 +103,16 @@ def progress_reported(session: Session, cluster: ClusterSpec, before: ClusterSta
             raise problem from None
         old = _releases(cluster, before)
         new = _releases(cluster, state)
-        downgrade_target = version_conditions.going_back(state)
-        if all(old[name] == new[name] for name in new) and downgrade_target == version_conditions.going_back(
-            before
-        ):
+        downgrade_target = version_conditions.downgrade_target(state)
+        if all(
+            old[name] == new[name] for name in new
+        ) and downgrade_target == version_conditions.downgrade_target(before):
             raise
         kind = Unreachable if isinstance(problem, Unreachable) else Failed
         # Where an error claims that nothing was changed, that is true only of its own step.
         refused = isinstance(problem, Refused | UsageError)
         message = f"a later step was refused ({problem.what})" if refused else problem.what
-        message += f"; current state: {_by_release(installed(cluster, state), state.unreachable)}"
+        message += f"; current state: {_by_release(installed_versions(cluster, state), state.unreachable)}"
         if downgrade_target:
             message += f", and a downgrade to {downgrade_target} is in progress"
         raise kind(
@@ -125,7 +125,7 @@ def progress_reported(session: Session, cluster: ClusterSpec, before: ClusterSta
 
 def _releases(cluster: ClusterSpec, state: ClusterState) -> dict[str, tuple[Version | None, str | None]]:
     """Return the version that each observed host runs, and the binary that it would start next."""
-    runs = installed(cluster, state)
+    runs = installed_versions(cluster, state)
     links = {name: host.paths.get(cluster.paths.etcd) for name, host in state.hosts.items()}
     return {name: (runs.get(name), link.target if link else None) for name, link in links.items()}
 

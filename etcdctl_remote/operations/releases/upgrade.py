@@ -39,13 +39,13 @@ from ..rollout.desired_state import as_deployed, stale
 from ..rollout.rolling import rolling
 from ..rollout.switch_certificates import refuse_lost_revocations
 from ..session.consent import Consent
-from ..session.session import Session, resolved
-from . import checkpoint, leave_v2, steps, v2_usage
+from ..session.session import Session, require_addresses
+from . import checkpoint, leave_v2, release_change, v2_usage
 from .auth_check import client_warnings, refuse_status_denied
 from .inventory_version import record_version, refuse_unfit_inventory
-from .put_back import put_back_stranded, stranded
-from .restarts import await_cluster_version, observe_serving, progress_reported, restart_members, verify
-from .steps import ReleaseChange
+from .put_back import find_stranded, put_back_stranded
+from .release_change import ReleaseChange
+from .restarts import await_cluster_version, observe_serving, reporting_versions, restart_members, verify
 from .v2_usage import V2Usage
 
 
@@ -65,18 +65,18 @@ def upgrade(session: Session, consent: Consent, request: UpgradeRequest) -> Plan
 
     The plan that is shown is a forecast. Each restart is planned again, within the risks that were agreed to.
     """
-    cluster = resolved(session.cluster)
+    cluster = require_addresses(session.cluster)
     target = request.target
-    change = ReleaseChange(cluster, steps.certificates(session), pause=request.pause)
+    change = ReleaseChange(cluster, release_change.require_current_certificates(session), pause=request.pause)
     desired = change.desired(target)
     state = apply.observe(session, desired)
 
-    steps.refuse_unsafe_change(desired, state)
+    release_change.refuse_unsafe_change(desired, state)
     refuse_lost_revocations(desired, state)
-    if fallback := stranded(session, change, state, target):
+    if fallback := find_stranded(session, change, state, target):
         return put_back_stranded(session, consent, change, fallback)
-    running = steps.running_releases(cluster, state)
-    releases = upgrade_path.upward(running, target, back=request.older_patch)
+    running = release_change.running_releases(cluster, state)
+    releases = upgrade_path.find_upgrade_path(running, target, back=request.older_patch)
     refuse_unfit_inventory(cluster.source, releases)
     refuse_status_denied(session, state, releases)
 
@@ -93,8 +93,8 @@ def upgrade(session: Session, consent: Consent, request: UpgradeRequest) -> Plan
 
     def run(session: Session) -> None:
         nonlocal finished
-        with progress_reported(session, cluster, state):
-            steps.refuse_different_data(session, state)  # as late as possible: it compares live data
+        with reporting_versions(session, cluster, state):
+            release_change.refuse_different_data(session, state)  # as late as possible: it compares live data
             session.execute(preparation)
             finished = _through_releases(session, change, usage)
 
@@ -109,11 +109,14 @@ def upgrade(session: Session, consent: Consent, request: UpgradeRequest) -> Plan
 
 def _v2_usage(session: Session, change: ReleaseChange, state: ClusterState) -> V2Usage | None:
     """Look for the v2 API, if this upgrade starts the first member with 3.6."""
-    running = set(steps.running_releases(change.cluster, state).values())
+    running = set(release_change.running_releases(change.cluster, state).values())
     if max(running).minor >= 6 or not any(release.line == "3.6" for release in change.releases):
         return None
-    into = steps.snapshot_folder(change.cluster) / f"{datetime.now(UTC):{steps.STAMP}}{v2_usage.SUFFIX}"
-    usage = v2_usage.look(session, state, into)
+    into = (
+        release_change.snapshot_folder(change.cluster)
+        / f"{datetime.now(UTC):{release_change.STAMP}}{v2_usage.SUFFIX}"
+    )
+    usage = v2_usage.find_usage(session, state, into)
     if usage and len(running) > 1 and change.releases[0].line == "3.6":
         raise Refused(
             "to leave the v2 API, all members must run the same version; nothing was changed",
@@ -147,9 +150,9 @@ def plan(change: ReleaseChange, preparation: Plan, state: ClusterState, usage: V
     releases = change.releases
     if not releases:
         return replace(preparation, title=f"upgrade {name}")
-    running = sorted(set(steps.running_releases(change.cluster, state).values()))
+    running = sorted(set(release_change.running_releases(change.cluster, state).values()))
     stages = [*preparation.stages]
-    expected = steps.as_installed(state, releases)
+    expected = release_change.as_installed(state, releases)
     before = running
     v2 = Plan("no v2 API")
     for release in releases:
@@ -166,7 +169,7 @@ def plan(change: ReleaseChange, preparation: Plan, state: ClusterState, usage: V
         before = [release]
     verb = "downgrade" if releases[-1] < running[-1] else "upgrade"
     via = " → ".join(dict.fromkeys(map(str, (*running, *releases))))
-    dangers = tuple(coded("known-bugs", filter(None, [advisories.cost(releases[-1])])))
+    dangers = tuple(coded("known-bugs", filter(None, [advisories.why_avoid(releases[-1])])))
     notes = (*_notes(change, state), *preparation.notes, *v2.notes)
     return Plan(f"{verb} {name}: {via}", tuple(stages), notes, dangers=(*dangers, *v2.dangers))
 
@@ -174,15 +177,15 @@ def plan(change: ReleaseChange, preparation: Plan, state: ClusterState, usage: V
 def _preparation(change: ReleaseChange, state: ClusterState, usage: V2Usage | None) -> Plan:
     """Plan the stages before the first restart. A downgrade in progress is cancelled, even if no restart follows."""
     if change.releases:
-        preparation = steps.preparation(change, state, datetime.now(UTC), has_v2=bool(usage))
+        preparation = release_change.preparation(change, state, datetime.now(UTC), has_v2=bool(usage))
     else:
         preparation = Plan("no member restarts")
     if version_conditions.no_downgrade(state) is None:
         return preparation
-    lowest = min(steps.running_releases(change.cluster, state).values())
+    lowest = min(release_change.running_releases(change.cluster, state).values())
     cancel = Stage(
         "Cancel the downgrade in progress",
-        (CancelDowngrade(*steps.newest_etcdctl(change.cluster, state)),),
+        (CancelDowngrade(*release_change.newest_etcdctl(change.cluster, state)),),
         until=version_conditions.agreed_on(lowest.line, change.nodes),
         dials=change.nodes,
     )
@@ -191,14 +194,14 @@ def _preparation(change: ReleaseChange, state: ClusterState, usage: V2Usage | No
 
 def _notes(change: ReleaseChange, state: ClusterState) -> Iterator[str]:
     """Explain each intermediate version, the target's known issues, and other changes that the restarts apply."""
-    running = steps.running_releases(change.cluster, state)
+    running = release_change.running_releases(change.cluster, state)
     target = change.releases[-1]
     for release, why in upgrade_path.intermediates(running, change.releases).items():
         yield f"intermediate version {release}, because {why}"
     if not versions.listed(target):
         known = versions.newest(target.line)
         yield f"etcd {target} is newer than etcdctl-remote knows ({known}), so its known issues cannot be listed"
-    yield from filter(None, (advisories.cost(target), *advisories.known(target)))
+    yield from filter(None, (advisories.why_avoid(target), *advisories.known(target)))
     yield "the leader restarts last; the order changes if another member becomes the leader"
     edited = [
         name
@@ -212,7 +215,7 @@ def _notes(change: ReleaseChange, state: ClusterState) -> Iterator[str]:
 def _enter_line(session: Session, change: ReleaseChange, release: Version, usage: V2Usage | None) -> None:
     """Do what the minor version of `release` needs before a member starts with it."""
     state = observe_serving(session, change, release)
-    running = steps.running_releases(change.cluster, state).values()
+    running = release_change.running_releases(change.cluster, state).values()
     if len({version.line for version in running}) == 1:
         # A killed run may not have waited for it. Until then etcd refuses the next minor version and any downgrade.
         await_cluster_version(session, change, max(running))

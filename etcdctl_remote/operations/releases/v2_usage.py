@@ -60,15 +60,15 @@ class V2Usage:
             yield f"these keys have a time to live, so a client may still renew them: {named(expiring)}"
 
 
-def look(session: Session, state: ClusterState, into: Path) -> V2Usage | None:
+def find_usage(session: Session, state: ClusterState, into: Path) -> V2Usage | None:
     """Find the keys of the v2 API. Return None if that API is off, and none of its data is left."""
     serving = [name for name, host in state.hosts.items() if serves_v2(host)]
     node = min(serving or state.hosts)
-    api = V2Api(node, partial(admin.http_as_node, session, node))
+    api = V2Api(node, partial(admin.connect_http_as_node, session, node))
     if serving:
         session.ui.tell(f"watching the v2 API for {WATCH} s")
         return V2Usage(api, into, enabled=True, keys=_read_unused_keys(api))
-    files = stored(session, state.hosts)
+    files = read_v2_files(session, state.hosts)
     keys = {key.key: key for each in files for key in each.keys}
     wanted = any(each.settings.get("enable-v2") == "true" for each in session.cluster.nodes)
     if keys or wanted or any(member.logged or member.accounts for member in files):
@@ -76,7 +76,7 @@ def look(session: Session, state: ClusterState, into: Path) -> V2Usage | None:
     return None
 
 
-def stored(session: Session, nodes: Iterable[str]) -> list[V2Files]:
+def read_v2_files(session: Session, nodes: Iterable[str]) -> list[V2Files]:
     """Read the files of these members."""
     read = partial(read_files, paths=session.cluster.paths)
     return list(session.fleet.each(read, tuple(nodes), doing="look for v2 data").values())

@@ -15,20 +15,20 @@ from ...plan.key_uploads import refuse_recorded
 from ...plan.step import Plan
 from ...plan.steps.node import InstallUnit, RestartEtcd, StartEtcd
 from ...preflight import checks, unit
-from ...releases.acquire import Archive, for_hosts, look, planned
-from ...releases.distribution import Source, packages
+from ...releases.acquire import Archive, acquire_for_hosts, check_availability, planned
+from ...releases.distribution import Source, choose_packages
 from ..session.cache import cache_dir
 from ..session.session import Session
 from .checks.member_list import moving
 from .checks.safety import refuse_unsafe
 from .desired_state import DesiredState
-from .stability import settled
+from .stability import observe_stable
 from .switch_certificates import refuse_lost_revocations, restarting, switching
 from .trials.new_certificates import refuse_rejected_leaves
 from .trials.new_settings import refuse_unstartable
 from .trials.peer_links import refuse_partitioned
-from .uninstall import installed
-from .verify import converged, paths, refuse_stalled
+from .uninstall import installed_paths
+from .verify import paths, refuse_stalled, verify_converged
 
 
 def observe(
@@ -52,10 +52,10 @@ def observe(
         }
     if leaving in wanted_paths:
         wanted_paths[leaving] = tuple(
-            dict.fromkeys((*wanted_paths[leaving], *installed(desired.cluster)[leaving]))
+            dict.fromkeys((*wanted_paths[leaving], *installed_paths(desired.cluster)[leaving]))
         )
     dials = AllLinks(session.fleet.hosts) if links else ()
-    return session.observer.examined(settled(session, wanted_paths, dials))
+    return session.observer.examine(observe_stable(session, wanted_paths, dials))
 
 
 def refuse(desired: DesiredState, state: ClusterState) -> None:
@@ -83,9 +83,9 @@ def check_leaves(session: Session, desired: DesiredState, state: ClusterState, p
         refuse_rejected_leaves(session, desired, state, switching(plan), restarting(plan))
 
 
-def signed(session: Session, desired: DesiredState) -> DesiredState:
+def sign_certificates(session: Session, desired: DesiredState) -> DesiredState:
     """Sign the stand-in certificates. Call it after consent, so that a declined plan decrypts no key."""
-    return replace(desired, generation=session.certs.signed(desired.generation))
+    return replace(desired, generation=session.certs.sign(desired.generation))
 
 
 def execute(session: Session, desired: DesiredState, state: ClusterState, plan: Plan) -> None:
@@ -99,7 +99,7 @@ def execute(session: Session, desired: DesiredState, state: ClusterState, plan: 
 
 def verify(session: Session, desired: DesiredState) -> ClusterState:
     """Observe again. Fail if steps remain or a member is unhealthy."""
-    state = converged(desired, session)
+    state = verify_converged(desired, session)
     session.certs.remember(desired.generation, state)
     refuse_stalled(session, state)
     return state
@@ -156,7 +156,7 @@ def all_archives(
 def _unpublished(session: Session, version: Version, arch: str) -> UsageError | None:
     """Return the error if a release does not exist. If that cannot be checked now, only warn."""
     try:
-        look(session.cluster.release, version, arch, cache_dir(), session.ui.tell)
+        check_availability(session.cluster.release, version, arch, cache_dir(), session.ui.tell)
     except UsageError as error:
         return error
     except Problem as problem:
@@ -171,7 +171,7 @@ def archives(session: Session, version: Version, state: ClusterState, dry_run: b
             name: host.builds.get(str(version), "") if str(version) in host.releases else None
             for name, host in state.hosts.items()
         }
-        offered = packages(session.fleet, version, builds, refresh=not dry_run)
+        offered = choose_packages(session.fleet, version, builds, refresh=not dry_run)
         return {host.arch: offered for host in state.hosts.values()}
     lacking = {host.arch for host in state.hosts.values() if str(version) not in host.releases}
     if dry_run:
@@ -181,6 +181,8 @@ def archives(session: Session, version: Version, state: ClusterState, dry_run: b
     errors: list[UsageError] = []
     for arch in sorted(lacking):
         with collecting(errors):
-            by_arch[arch] = for_hosts(session.cluster.release, version, arch, cache_dir(), session.ui.tell)
+            by_arch[arch] = acquire_for_hosts(
+                session.cluster.release, version, arch, cache_dir(), session.ui.tell
+            )
     refuse_mistakes(errors)
     return by_arch

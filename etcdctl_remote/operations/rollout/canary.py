@@ -19,7 +19,7 @@ from functools import partial
 from typing import Any, Literal
 
 from ...desired.host.listeners import loopback
-from ...errors import ConnectionLost, in_full, worded
+from ...errors import ConnectionLost, describe_error, in_full
 from ...etcd_api.gateway import ERRORS, STATUS, Closing, MemberApi, decoded, encoded
 from ...local.background import start_thread
 from ...observed.member.answers import MemberConnections
@@ -178,7 +178,7 @@ class Canary:
                 self._ask_any_member("write", "/v3/kv/put", self._entry(number + 1))
             except ERRORS as error:
                 if isinstance(error, PermissionError) and not number:
-                    self._why = worded(error)
+                    self._why = describe_error(error)
                     break
                 if GONE in str(error):
                     self._why = EXPIRED
@@ -271,7 +271,7 @@ class Canary:
                     self._lost = number - len(self._read_back(number))
                 self._ask_once("/v3/lease/revoke", {"ID": self._lease}, GONE)
             except ERRORS as error:
-                self._why = worded(error)
+                self._why = describe_error(error)
                 if isinstance(error, PermissionError):
                     break
                 self._done.wait(PAUSE)

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Literal
 
-from ...desired.host.hostspec import BOOTSTRAP_ONLY, Membership, host_spec
+from ...desired.host.build_host_spec import BOOTSTRAP_ONLY, Membership, host_spec
 from ...desired.host.identity import Identity, cluster_id, member_id
 from ...desired.host.render import FOUNDING
 from ...desired.host.spec import HostSpec, Platform

@@ -17,14 +17,14 @@ from ...desired.inventory.model import ClusterSpec, PkiSpec
 from ...observed.diagnosis.data_loss import data_paths
 from ...observed.state import ClusterState, Data
 from ...plan import conditions
-from ...plan.permit import over
+from ...plan.permit import permit_for_steps
 from ...plan.step import Gate, Plan, Stage, Step
 from ...plan.steps.data import SetAside
 from ...plan.steps.node import StartEtcd, StopEtcd
 from .checks.data_stayed import data_stayed
 from .desired_state import DesiredState
 from .install import deploy_plan, installing, start_or_restart
-from .trials.new_settings import installed
+from .trials.new_settings import first_trial_start
 
 START_DEADLINE = 60.0
 """Seconds for a first election among members that all started: it takes one or two."""
@@ -44,7 +44,7 @@ def bootstrap(desired: DesiredState, state: ClusterState) -> Plan:
     starts = {name: start_or_restart(spec, state.hosts[name]) for name, spec in specs.items()}
     install = [step for spec in specs.values() for step in installing(desired, spec, state.hosts[spec.node])]
     install += [
-        installed(desired, state, spec)
+        first_trial_start(desired, state, spec)
         for name, spec in specs.items()
         if starts[name] and _needs_trial(desired, spec)
     ]
@@ -55,7 +55,7 @@ def bootstrap(desired: DesiredState, state: ClusterState) -> Plan:
         Stage(
             "Start all members together",
             tuple(start),
-            gate=over(start, also=_may_begin(desired, observed, start)),
+            gate=permit_for_steps(start, also=_may_begin(desired, observed, start)),
             until=conditions.all_serve(list(specs)),
             deadline=START_DEADLINE,
         ),
@@ -151,7 +151,7 @@ def set_aside_stages(
     )
     stop = tuple(map(StopEtcd, stopping))
     return (
-        Stage("Stop first starts that are stuck", stop, gate=over(stop, also=may_stop)),
+        Stage("Stop first starts that are stuck", stop, gate=permit_for_steps(stop, also=may_stop)),
         Stage("Move the files of unfinished first starts aside", aside),
     )
 

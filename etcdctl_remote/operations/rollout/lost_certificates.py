@@ -8,8 +8,8 @@ from __future__ import annotations
 import shlex
 from contextlib import suppress
 
-from ...backups.certificates import certificates
-from ...backups.open import store_of
+from ...backups.certificates import find_certificates
+from ...backups.open import open_backup_store
 from ...desired.inventory.model import ClusterSpec
 from ...desired.inventory.places import is_address
 from ...errors import Problem, Refused
@@ -42,10 +42,10 @@ def advise_restore(cluster: ClusterSpec) -> str:
 
 def require_certificates(session: Session) -> Generation:
     """Return the certificates on this computer; raises Refused if there are none."""
-    return required(session.cluster, session.certs.held())
+    return require_generation(session.cluster, session.certs.held())
 
 
-def required(cluster: ClusterSpec, generation: Generation | None) -> Generation:
+def require_generation(cluster: ClusterSpec, generation: Generation | None) -> Generation:
     """Return the loaded certificates; raises Refused, with advice, if there are none."""
     if generation is None:
         raise Refused(
@@ -125,7 +125,9 @@ def _restore_command(cluster: ClusterSpec) -> str:
     if archives := sorted(folder.glob(f"{cluster.name}-*T*Z.tar.age")):
         return f"`certs.restore --from {shlex.quote(str(archives[-1]))}`"
     with suppress(Problem):
-        stores = [store_of(place, cluster.source) for place in cluster.backup.to if not is_address(place)]
-        if copy := certificates(stores, cluster.name):
+        stores = [
+            open_backup_store(place, cluster.source) for place in cluster.backup.to if not is_address(place)
+        ]
+        if copy := find_certificates(stores, cluster.name):
             return copy.command
     return ""

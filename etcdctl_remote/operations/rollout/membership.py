@@ -8,7 +8,7 @@ from ...desired.inventory.model import ClusterSpec, NodeSpec
 from ...errors import Failed, Refused
 from ...observed.diagnosis import data_loss
 from ...observed.health import MemberView
-from ...observed.member.matching import at, member_of
+from ...observed.member.matching import member_at_url, member_of
 from ...observed.member.member_state import Member
 from ...observed.state import ClusterState, Data, HostState, quorum
 from ...plan.permit import risks
@@ -76,7 +76,7 @@ def refuse_no_quorum(cluster: ClusterSpec, state: ClusterState) -> None:
 # -- what a majority confirms ------------------------------------------------------------------
 
 
-def confirmed(
+def why_unconfirmed(
     state: ClusterState, check: Callable[[Sequence[Member]], str | None], but: str = ""
 ) -> str | None:
     """Return why a majority of the voters does not confirm a check, or None. Each makes its own linearizable read."""
@@ -97,28 +97,28 @@ def absent(member: Member, name: str) -> Gate:
         listed = any(entry.id == member.id for entry in members)
         return f"{name} ({member.id:x}) is still in the member list" if listed else None
 
-    return lambda state: confirmed(state, check, but=name)
+    return lambda state: why_unconfirmed(state, check, but=name)
 
 
 def voter_at(url: str, name: str) -> Gate:
     """A majority lists a voter at a peer URL."""
 
     def check(members: Sequence[Member]) -> str | None:
-        member = at(members, url)
+        member = member_at_url(members, url)
         if member is None:
             return f"{name} is not in the member list at {url}"
         return f"{name} is still a learner" if member.learner else None
 
-    return lambda state: confirmed(state, check)
+    return lambda state: why_unconfirmed(state, check)
 
 
 def listed_at(url: str, name: str, state: ClusterState) -> Gate:
     """A majority, of the others where there are any, lists a member at a peer URL."""
 
     def check(members: Sequence[Member]) -> str | None:
-        return None if at(members, url) else f"{name} is not yet in the member list at {url}"
+        return None if member_at_url(members, url) else f"{name} is not yet in the member list at {url}"
 
-    return lambda later: confirmed(later, check, but=name if len(state.voters) > 1 else "")
+    return lambda later: why_unconfirmed(later, check, but=name if len(state.voters) > 1 else "")
 
 
 def not_leading(name: str, member: int | None) -> Gate:

@@ -9,8 +9,8 @@ from ..session.ownership import refuse_other_store
 from ..session.session import Session
 from .lost_certificates import require_certificates
 from .membership import refuse_no_quorum
-from .stability import settled
-from .uninstall import installed
+from .stability import observe_stable
+from .uninstall import installed_paths
 
 
 def observe_members(session: Session, held: Generation | None = None) -> ClusterState:
@@ -22,7 +22,7 @@ def observe_members(session: Session, held: Generation | None = None) -> Cluster
     dials = tuple(session.fleet.hosts)
     if has_store(cluster):
         held = held or require_certificates(session)
-    state = session.observer.examined(settled(session, installed(cluster), dials))
+    state = session.observer.examine(observe_stable(session, installed_paths(cluster), dials))
     if held:
         refuse_other_store(cluster, held, state)
     refuse_no_quorum(cluster, state)

@@ -13,11 +13,11 @@ The first deploy is in `first_start`, and a change to a working cluster in `roll
 
 from __future__ import annotations
 
-from ...observed.diagnosis.advice import downgrade_notes
 from ...observed.diagnosis.data_loss import majority_readdressed
+from ...observed.diagnosis.status_advice import downgrade_notes
 from ...observed.state import ClusterState, Data
 from ...plan import conditions
-from ...plan.permit import over
+from ...plan.permit import permit_for_steps
 from ...plan.step import Plan, Stage
 from ...plan.steps.node import RestartEtcd, StopEtcd
 from .checks.data_stayed import data_stayed
@@ -72,13 +72,13 @@ def repair_without_quorum(desired: DesiredState, state: ClusterState) -> Plan:
         Stage(
             "Stop the members that keep restarting with a wrong unit",
             stop,
-            gate=over(stop, also=data_stayed(desired, observed, stopping, conditions.no_quorum)),
+            gate=permit_for_steps(stop, also=data_stayed(desired, observed, stopping, conditions.no_quorum)),
         ),
         Stage("Write files", tuple(install)),
         Stage(
             "Start the members",
             tuple(start),
-            gate=over(
+            gate=permit_for_steps(
                 start, also=data_stayed(desired, state, specs, conditions.no_quorum if outdated else None)
             ),
             until=conditions.all_serve(list(specs)),

@@ -8,13 +8,13 @@ from dataclasses import replace
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused, unchanged
 from ...observed.certificates import wire
-from ...observed.diagnosis.obstacles import obstacles
 from ...observed.diagnosis.remedies import by_hand, runner_on
+from ...observed.diagnosis.start_obstacles import obstacles
 from ...observed.state import ClusterState, HostState
 from ...pki.generation import Generation
 from ...pki.profiles import Kind
 from ...plan import conditions
-from ...plan.permit import permit, planned, stopping
+from ...plan.permit import permit, permit_to_stop_all, planned_permit
 from ...plan.quorum_gate import Act, Intent
 from ...plan.quorum_view import quorum_view
 from ...plan.step import Gate, Stage, Step
@@ -55,7 +55,7 @@ def start_steps(
         StartEtcd(
             name,
             after=tuple(peers[:index]),
-            own=wire.own(held, (name, Kind.PEER)),
+            own=wire.credential_to_present(held, (name, Kind.PEER)),
             runner=runner_of(state.hosts[name]),
         )
         for index, name in enumerate(nodes)
@@ -81,7 +81,7 @@ def restart_stages(
     prepare = tuple(prepare)
     refuse_obstacles(state, [name] if state.hosts[name].health.ok else [], rewritten=bool(prepare))
     restart = Intent(Act.RESTART, name)
-    gate = planned(restart, state=state, repaired=repaired, also=stayed)
+    gate = planned_permit(restart, state=state, repaired=repaired, also=stayed)
     move = move_leader_steps(name, state)
     moves = [Intent(Act.MOVE_LEADER, name)] if move else []
     return [
@@ -92,11 +92,11 @@ def restart_stages(
             gate=replace(
                 gate,
                 intents=(restart, *moves),
-                also=conditions.every(
+                also=conditions.all_gates(
                     stayed, conditions.would_start(name, gets_data=isinstance(step, RestartAsUser))
                 ),
             ),
-            until=conditions.every(back, conditions.linked(name)),
+            until=conditions.all_gates(back, conditions.linked(name)),
             deadline=RESTART_DEADLINE,
             dials=(name,),
         ),
@@ -135,7 +135,9 @@ def stop_all_stages(
         for name in up
     )
     if steps:
-        yield Stage("Stop all members", steps, gate=stopping(state), until=conditions.none_runs(tuple(up)))
+        yield Stage(
+            "Stop all members", steps, gate=permit_to_stop_all(state), until=conditions.none_runs(tuple(up))
+        )
 
 
 def move_leader_steps(name: str, state: ClusterState, *, stops: bool = True) -> tuple[MoveLeader, ...]:
@@ -157,7 +159,7 @@ def move_leader_steps(name: str, state: ClusterState, *, stops: bool = True) -> 
 
 
 def once_handed_over(name: str, state: ClusterState) -> ClusterState:
-    """Return the observation with the leader that `led_by_another` leaves, for planning later requests.
+    """Return the observation with the leader that `hand_over_stages` leaves, for planning later requests.
 
     With auth on, a follower cannot promote a learner before 3.5.28 and 3.6.6 (etcd-io/etcd#20757).
     """
@@ -170,7 +172,7 @@ def once_handed_over(name: str, state: ClusterState) -> ClusterState:
     return replace(state, hosts={**state.hosts, **hosts})
 
 
-def led_by_another(name: str, state: ClusterState, happens: str) -> Iterator[Stage]:
+def hand_over_stages(name: str, state: ClusterState, happens: str) -> Iterator[Stage]:
     """Transfer leadership before a member leaves or moves. `happens` completes the stage's title."""
     if name in state.serving and (transfer := move_leader_steps(name, state, stops=False)):
         yield Stage(
@@ -188,11 +190,11 @@ def peer_url_stages(step: MoveMember, state: ClusterState, repaired: Collection[
     Until that restart the others cannot reach it.
     """
     name = step.target
-    yield from led_by_another(name, state, "moves")
+    yield from hand_over_stages(name, state, "moves")
     yield Stage(
         f"Update the peer URL of {name} in the member list",
         (step,),
-        gate=planned(Intent(Act.RESTART, name), state=state, repaired=repaired),
+        gate=planned_permit(Intent(Act.RESTART, name), state=state, repaired=repaired),
         until=membership.listed_at(step.peer_url, name, state),
         deadline=membership.CONFIRMED,
     )

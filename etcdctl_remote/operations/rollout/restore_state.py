@@ -149,13 +149,13 @@ def _words(text: str) -> list[str]:
     """Split a note into words. An invalid stamp voids the note."""
     words = text.split()
     try:
-        checked_stamp(words[0])
+        check_stamp(words[0])
     except (IndexError, ValueError):
         return []
     return words
 
 
-def checked_stamp(text: str) -> str:
+def check_stamp(text: str) -> str:
     """Raise ValueError unless a host's text is a stamp: it becomes part of a path."""
     if text != stamp_of(datetime.strptime(text, _STAMP).replace(tzinfo=UTC)):
         raise ValueError(text)

@@ -1,7 +1,7 @@
 """Look again, for a bounded time, before a task gives up or changes its mind.
 
 One late answer from a busy host, an election, or a start left by an earlier run must not be mistaken for a lost quorum,
-another cluster's data, or a hung member. So a task that judges members observes with `settled`.
+another cluster's data, or a hung member. So a task that judges members observes with `observe_stable`.
 """
 
 from __future__ import annotations
@@ -43,7 +43,7 @@ def look_again(look: Callable[[], T], doubtful: Callable[[T], object], within: f
     return answer
 
 
-def settled(
+def observe_stable(
     session: Session,
     paths: Mapping[str, Sequence[str]] | None = None,
     dials: Collection[str] = (),
@@ -57,7 +57,7 @@ def settled(
     )
 
 
-def awaited(look: Callable[[], ClusterState], gate: Gate, deadline: float, what: str) -> ClusterState:
+def wait_for_gate(look: Callable[[], ClusterState], gate: Gate, deadline: float, what: str) -> ClusterState:
     """Observe until a gate holds. After `deadline` seconds, raise TimedOut with the gate's last reason."""
     state = look_again(look, gate, deadline)
     if reason := gate(state):

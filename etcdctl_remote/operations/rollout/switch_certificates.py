@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator
 from dataclasses import replace
 
-from ...desired.host.hostspec import LISTS
+from ...desired.host.build_host_spec import LISTS
 from ...desired.host.spec import DirSpec, FileSpec, HostSpec, LinkSpec
 from ...desired.inventory.model import ClusterSpec, NodeSpec
 from ...errors import Refused
@@ -64,7 +64,7 @@ def switch(
         f"Switch {node.name} to its new certificates",
         steps,
         gate=conditions.all_serve(serve),
-        until=conditions.every(shows(desired, node.name), conditions.all_serve([node.name])),
+        until=conditions.all_gates(shows(desired, node.name), conditions.all_serve([node.name])),
         deadline=DEADLINE,
         dials=(node.name,),
         kind=StageKind.SWITCH_CERTIFICATES,
@@ -238,7 +238,9 @@ def _refuse_older(desired: DesiredState, state: ClusterState) -> None:
     for name, host in state.hosts.items():
         lines = []
         for port, file in crl.FILES.items():
-            if serials := desired.generation.revocations.forgotten(port, refused(desired, host, file)):
+            if serials := desired.generation.revocations.forgotten(
+                port, revoked_on_host(desired, host, file)
+            ):
                 lines.append(f"{file} revokes {', '.join(sorted(serials))}")
         if lines:
             reasons[name] = "; ".join(lines)
@@ -254,7 +256,9 @@ def _refuse_older(desired: DesiredState, state: ClusterState) -> None:
 def _import_advice(desired: DesiredState, state: ClusterState) -> str:
     """Advise how to import the nodes' revocation lists into the store, all in one run."""
     revoked = {
-        file: frozenset(serial for host in state.hosts.values() for serial in refused(desired, host, file))
+        file: frozenset(
+            serial for host in state.hosts.values() for serial in revoked_on_host(desired, host, file)
+        )
         for file in crl.FILES.values()
     }
     lost = [
@@ -271,7 +275,7 @@ def _import_advice(desired: DesiredState, state: ClusterState) -> str:
     )
 
 
-def refused(desired: DesiredState, host: HostState, file: str) -> frozenset[str]:
+def revoked_on_host(desired: DesiredState, host: HostState, file: str) -> frozenset[str]:
     """Return the serials of a host's list; none where there is no list, or none that can be read."""
     present = host.paths.get(list_path(desired, file))
     try:

@@ -21,7 +21,7 @@ OURS = (Data.MEMBER, Data.NO_LOG, Data.EMPTY)
 """What deploy and etcd put into a data directory; anything else stays where it is."""
 
 
-def installed(cluster: ClusterSpec) -> dict[str, tuple[str, ...]]:
+def installed_paths(cluster: ClusterSpec) -> dict[str, tuple[str, ...]]:
     """Name what we put on a host, besides the release."""
     paths = cluster.paths
     our_paths = (
@@ -57,7 +57,7 @@ def uninstall_steps(
     handled_separately = (Layout.UNIT, *schedule.installed(cluster), *_directories(cluster))
     files = tuple(
         path
-        for path in installed(cluster)[host.node]
+        for path in installed_paths(cluster)[host.node]
         if path in host.paths and path not in handled_separately
     )
     if files or releases:

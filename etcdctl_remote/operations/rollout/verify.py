@@ -4,17 +4,17 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from ...desired.host.hostspec import LISTS
+from ...desired.host.build_host_spec import LISTS
 from ...desired.layout import Layout
 from ...errors import Failed, Refused
-from ...observed.diagnosis.member import describe_unhealthy
+from ...observed.diagnosis.member_cause import describe_unhealthy
 from ...observed.state import ClusterState, HostState
 from ...plan.step import Plan
 from ...values.codes import Coded
 from ..session.session import Session
 from .desired_state import DesiredState
 from .planner import plan
-from .stability import look_again, settled
+from .stability import look_again, observe_stable
 from .switch_certificates import bundle_paths, list_path
 
 
@@ -34,7 +34,7 @@ def paths(desired: DesiredState) -> dict[str, tuple[str, ...]]:
     }
 
 
-def converged(desired: DesiredState, session: Session) -> ClusterState:
+def verify_converged(desired: DesiredState, session: Session) -> ClusterState:
     """Observe again and return the observation. Success is reported only when nothing is left to do.
 
     Events during the run may leave work behind, for example if someone stopped a member. Nobody has confirmed that
@@ -55,7 +55,7 @@ def converged(desired: DesiredState, session: Session) -> ClusterState:
 
 def refuse_stalled(session: Session, state: ClusterState) -> None:
     """Fail if a member is running but unhealthy."""
-    state = session.observer.examined(state)
+    state = session.observer.examine(state)
     if reasons := {name: describe_unhealthy(session.cluster, state, name) for name in state.stalled}:
         raise Failed(
             "the deploy ran, but not every member is healthy", "follow the advice for each host", reasons
@@ -69,7 +69,7 @@ def _has_steps(outcome: tuple[ClusterState, Plan]) -> bool:
 
 def _observe_and_plan(desired: DesiredState, session: Session) -> tuple[ClusterState, Plan]:
     """Observe, and plan what is left; a refusal says that the deploy ran."""
-    state = settled(session, paths(desired))
+    state = observe_stable(session, paths(desired))
     try:
         return state, plan(desired, state)
     except Refused as refusal:

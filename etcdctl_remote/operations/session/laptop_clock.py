@@ -22,11 +22,11 @@ CERTIFICATES = "this clock decides which certificates have expired and dates new
 
 def refuse_wrong_clock(state: ClusterState, why: str = CERTIFICATES) -> None:
     """Refuse if most nodes' clocks differ from this one by more than new certificates are backdated."""
-    if offsets := denied(state):
+    if offsets := disagreeing_clocks(state):
         raise _clock_refusal(offsets, why)
 
 
-def denied(state: ClusterState) -> Mapping[str, timedelta]:
+def disagreeing_clocks(state: ClusterState) -> Mapping[str, timedelta]:
     """Return the offsets of the nodes whose clocks disagree with this computer's, if they are a majority."""
     offsets = {name: offset for name, offset in _ahead(state.hosts).items() if abs(offset) > BACKDATE}
     return offsets if 2 * len(offsets) > len(state.hosts) else {}

@@ -66,10 +66,10 @@ class LocalCertificates:
         moving = moving or self.access.proven
         return self.store().prepare(self.cluster, now, due or EXPIRED, replacing=replacing, moving=moving)
 
-    def signed(self, generation: Generation) -> Generation:
+    def sign(self, generation: Generation) -> Generation:
         """Replace placeholders with signed certificates. Raise Refused while requests wait in a folder."""
         self._refuse_undated(generation)
-        return self.store().signed(generation, self.cluster, datetime.now(UTC))
+        return self.store().sign_pending(generation, self.cluster, datetime.now(UTC))
 
     def held(self) -> Generation | None:
         """Read the certificates this laptop holds, as they are; None if there are none."""
@@ -110,9 +110,9 @@ class LocalCertificates:
         if generation.issued:
             refuse_undated(generation, self.hosts)
 
-    def issued(self, generation: Generation) -> Generation:
+    def issue(self, generation: Generation) -> Generation:
         """Sign prepared certificates and make them the current ones, which hosts get from then on."""
-        generation = self.signed(generation)
+        generation = self.sign(generation)
         self.save(generation)
         return generation
 

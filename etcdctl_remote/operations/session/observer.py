@@ -8,10 +8,10 @@ from ssl import SSLContext
 
 from ...desired.inventory.model import ClusterSpec
 from ...desired.layout import Layout
-from ...errors import HostKeyRefused, LoginFailed, NotOurs, Problem, answered, bare
-from ...local.background import result_within, started
+from ...errors import HostKeyRefused, LoginFailed, NotOurs, Problem, bare, split_answers
+from ...local.background import result_within, start_in_background
 from ...observed.certificates.on_node import NodeCertificates, read
-from ...observed.certificates.unusable import with_unusable
+from ...observed.certificates.unloadable_files import with_unusable
 from ...observed.certificates.wire import LINK_SECONDS, active_peers, links, look
 from ...observed.diagnosis.copied_data import without_copies
 from ...observed.diagnosis.examine import examine
@@ -89,14 +89,14 @@ class Observer:
             shown = dials.shown if isinstance(dials, AllLinks) else dials
             dial = look if host.name in shown else links
             running = self.running(host.name)
-            wire = started(dial, running, generation, host)
+            wire = start_in_background(dial, running, generation, host)
             host_state = look_at(host)
             moved = self.running(host.name) != running
             return replace(
                 host_state, wire=dial(self.running(host.name), generation, host) if moved else wire.result()
             )
 
-        hosts, failed = answered(self.fleet.spread(self.fleet.hosts, ask), "observe")
+        hosts, failed = split_answers(self.fleet.spread(self.fleet.hosts, ask), "observe")
         silent = {**self.unreachable, **failed}
         lost = {name: bare(name, problem) for name, problem in silent.items()}
         not_ours = frozenset(
@@ -114,7 +114,7 @@ class Observer:
         """Each host as this task last observed it."""
         return ClusterState(dict(self.contact.listening))
 
-    def refreshed(self, seen: ClusterState) -> ClusterState | None:
+    def refresh(self, seen: ClusterState) -> ClusterState | None:
         """Ask the members again through etcd's API, and keep what was seen of their hosts' files and disks.
 
         None if the hosts must be read again: something happened there, a member has stopped or begun to answer, or it
@@ -123,7 +123,7 @@ class Observer:
         if not self._same_activity(seen):
             return None
         began = clock()
-        asked, _ = answered(self.fleet.spread(seen.hosts, self._ask_again), "observe")
+        asked, _ = split_answers(self.fleet.spread(seen.hosts, self._ask_again), "observe")
         hosts = {name: host for name, host in asked.items() if host}
         if hosts.keys() != seen.hosts.keys():
             return None
@@ -131,7 +131,7 @@ class Observer:
         generation = self.certs.readable()
         return state if generation is None else self._links_tried(generation, state)
 
-    def examined(self, state: ClusterState) -> ClusterState:
+    def examine(self, state: ClusterState) -> ClusterState:
         """Look deeper at the members that are unhealthy, unless they were stopped in order: see `examine`."""
         unhealthy = (host for host in state.hosts.values() if host.installed and not host.health.ok)
         names = [
@@ -146,13 +146,13 @@ class Observer:
         results = self.fleet.spread(
             hosts, lambda host: examine(self.running(host.name), generation, state, host)
         )
-        examined_hosts, _ = answered(results, "examine")
+        examined_hosts, _ = split_answers(results, "examine")
         return case_matched(self.cluster, replace(state, hosts={**state.hosts, **examined_hosts}))
 
     def certificates(self) -> dict[str, NodeCertificates]:
         """Read the certificates on every host that answers."""
         results = self.fleet.spread(self.fleet.hosts, self.certificates_of)
-        by_host, _ = answered(results, "read certificates")
+        by_host, _ = split_answers(results, "read certificates")
         return by_host
 
     def certificates_of(self, host: Host) -> NodeCertificates:
@@ -177,7 +177,7 @@ class Observer:
 
     def explain(self, state: ClusterState, reason: str) -> Problem:
         """Say why the members that are unhealthy did not become healthy."""
-        return explain(self.cluster, self.examined(state), reason)
+        return explain(self.cluster, self.examine(state), reason)
 
     def running(self, node: str) -> ClusterSpec:
         """Return the cluster with this member at the address it listens on now; only a restart moves it."""
@@ -217,7 +217,7 @@ class Observer:
         running = self.running(host.name)
         by_etcdctl = connections.needs_etcdctl(host.name)
         address = running.node(host.name).bind
-        answers = started(connections.ask, host, address, running.ports.client)
+        answers = start_in_background(connections.ask, host, address, running.ports.client)
         host_state = observe(self.cluster, replace(question, etcdctl=by_etcdctl), host)
         if host_state.unit.active != "active":
             return host_state
@@ -241,7 +241,7 @@ class Observer:
             if not host.health.ok or clock() - min(earlier.taken_at, host.read_at) > FRESH
         }
         results = self.fleet.spread(due, lambda host: same_activity(host, self.fleet.hosts[host.node]))
-        same, silent = answered(results, "observe")
+        same, silent = split_answers(results, "observe")
         return not silent and all(same.values())
 
     def _ask_again(self, host_state: HostState) -> HostState | None:
@@ -251,12 +251,12 @@ class Observer:
         if connections is None:
             return None
         place = self.fleet.hosts[host_state.node], running.node(host_state.node).bind, running.ports.client
-        answers = started(connections.ask, *place)
+        answers = start_in_background(connections.ask, *place)
         if not host_state.health.ok:
             answer = result_within(SECONDS, answers)
             return None if answer and answer.of(host_state).health.ok else host_state
         if host_state.wire:
-            metrics = result_within(LINK_SECONDS, started(connections.metrics, *place))
+            metrics = result_within(LINK_SECONDS, start_in_background(connections.metrics, *place))
             peers = active_peers(metrics or "")
             if peers is not None:
                 host_state = replace(host_state, wire=replace(host_state.wire, links=peers))

@@ -20,7 +20,7 @@ Sample = tuple[str, Mapping[str, str], float]
 """The name without its prefix, the labels, the value."""
 
 
-def writable(path: Path) -> None:
+def require_writable(path: Path) -> None:
     """Refuse a file that cannot be written, before any work is done."""
     if path.is_dir():
         raise _unwritable(path, "it is a directory")

@@ -129,7 +129,7 @@ class Session:
             self.observer.explain,
             self.guards.still_ours,
             before_stage=self.guards.before_stage,
-            refresh=self.observer.refreshed,
+            refresh=self.observer.refresh,
         )
         return executor.execute(plan, seen)
 
@@ -170,7 +170,7 @@ class Session:
         return replace(self, cluster=cluster, fleet=replace(self.fleet, hosts=hosts))
 
 
-def resolved(cluster: ClusterSpec) -> ClusterSpec:
+def require_addresses(cluster: ClusterSpec) -> ClusterSpec:
     """Return the cluster if every address is known; Failed names those that are not."""
     if missing := [node.name for node in cluster.nodes if node.address is None]:
         raise Failed(f"the addresses of {', '.join(missing)} are not known", "make those hosts reachable")

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from ...observed.member.alarms import Alarm, standing
+from ...observed.member.alarms import Alarm, active_alarms
 from ...observed.rows import rows
-from ..rollout.stability import SHORT_SETTLE, settled
+from ..rollout.stability import SHORT_SETTLE, observe_stable
 from ..session.session import Session
 
 
@@ -23,6 +23,6 @@ class Alarms:
 def alarms(session: Session) -> Alarms:
     """Ask all members. Each one knows the alarms of the whole cluster."""
     session.require_a_host()
-    state = settled(session, within=SHORT_SETTLE)
-    active = tuple(standing(state, rows(session.cluster, state, {})))
+    state = observe_stable(session, within=SHORT_SETTLE)
+    active = tuple(active_alarms(state, rows(session.cluster, state, {})))
     return Alarms(session.cluster.name, active, bool(state.endpoints))

@@ -9,7 +9,7 @@ from typing import BinaryIO
 
 from ... import scripts
 from ...desired.layout import Layout
-from ...errors import UsageError, none_reached, on
+from ...errors import UsageError, none_reached, set_host
 from ...observed.member.etcdctl import argv
 from ...remote.host import Command
 from ..session.session import Session
@@ -128,7 +128,7 @@ def choose(session: Session, node: str) -> str:
             f"there is no node {node} in {session.cluster.source}", f"choose one of {', '.join(names)}"
         )
     if node in session.unreachable:
-        raise on(node, session.unreachable[node])
+        raise set_host(node, session.unreachable[node])
     reachable = [name for name in names if name in session.fleet.hosts]
     if not reachable:
         raise none_reached(session.unreachable)

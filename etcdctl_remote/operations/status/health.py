@@ -11,7 +11,7 @@ from functools import partial
 from ... import scripts
 from ...desired.inventory.abilities import has_programs
 from ...desired.inventory.model import NodeSpec
-from ...errors import Problem, Unreachable, answered, bare, in_full, none_reached
+from ...errors import Problem, Unreachable, bare, in_full, none_reached, split_answers
 from ...etcd_api.gateway import ERRORS
 from ...observed.health import EndpointHealth, HealthAnswer, HealthReport
 from ...observed.member import answers, etcdctl
@@ -35,7 +35,9 @@ def health(session: Session) -> HealthReport:
     baselines = local_baselines(session.cluster)
     by_etcdctl = has_programs(session.cluster)
     ask = _ask if by_etcdctl else _ask_directly
-    replies, silent = answered(session.fleet.spread(session.fleet.hosts, partial(ask, session)), "health")
+    replies, silent = split_answers(
+        session.fleet.spread(session.fleet.hosts, partial(ask, session)), "health"
+    )
     lost = {**session.unreachable, **silent}
     if not replies:
         problem = none_reached(lost)
@@ -125,7 +127,7 @@ def _ask_directly(session: Session, host: Host) -> HealthAnswer:
     began = time.monotonic()
     try:
         with closing(connections.connect(host, address, port, TIMEOUT)) as etcd:
-            reply = answers.asked(etcd)
+            reply = answers.ask_status_and_members(etcd)
     except Unreachable:
         raise
     except ERRORS as error:
@@ -148,7 +150,7 @@ def _parse_health(session: Session, node: NodeSpec, answer: str, stderr: str) ->
     endpoint = session.cluster.client_url(node)
     try:
         healthy, took, error = etcdctl.health(answer)
-        asked_url = etcdctl.asked(answer)
+        asked_url = etcdctl.asked_endpoint(answer)
     except ValueError:
         why = Coded("unhealthy", etcdctl.error_line(stderr) or "no answer")
         return EndpointHealth(node.name, endpoint, False, None, why)

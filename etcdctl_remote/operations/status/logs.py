@@ -8,7 +8,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 
 from ...desired.etcd.logs import only_files
-from ...errors import at
+from ...errors import attribute_to_host
 from ...observed.member.log_entry import LogEntry
 from ...remote.host import Host
 from ...remote.runners import OUR_UNIT, Runner
@@ -46,7 +46,7 @@ def streams(session: Session, wanted: LogFilter, node: str = "") -> Mapping[str,
     }
 
 
-def elsewhere(session: Session, names: Iterable[str]) -> Iterator[str]:
+def log_file_notes(session: Session, names: Iterable[str]) -> Iterator[str]:
     """Name the nodes whose etcd logs only to files, and those files."""
     for name in names:
         if files := only_files(session.cluster.node(name).settings):
@@ -57,7 +57,7 @@ def entries(host: Host, wanted: LogFilter, runner: Runner = OUR_UNIT) -> Iterato
     """Read one node's journal, oldest first."""
     searching = bool(wanted.level) and not wanted.follow
     lines = max(wanted.lines, SEARCHED) if searching else wanted.lines
-    with at(host.name):
+    with attribute_to_host(host.name):
         log = runner.log(host, lines, follow=wanted.follow, since=wanted.since)
         matching = (entry for line in log if (entry := _entry(host.name, line)))
         if wanted.level:

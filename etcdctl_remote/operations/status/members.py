@@ -15,7 +15,7 @@ from ...observed.member.member_state import Member
 from ...observed.rows import rows
 from ...observed.state import ClusterState
 from ..rollout import pending_change
-from ..rollout.stability import SHORT_SETTLE, settled
+from ..rollout.stability import SHORT_SETTLE, observe_stable
 from ..session.session import Session
 
 Role = Literal["leader", "voter", "learner", "unstarted", "ghost", "not a member"]
@@ -51,7 +51,7 @@ def members(session: Session) -> Members:
     """Ask all nodes, and compare."""
     session.require_a_host()
     paths = dict.fromkeys(session.fleet.hosts, (Layout.PENDING_CHANGE,))
-    state = session.observer.examined(settled(session, paths, within=SHORT_SETTLE))
+    state = session.observer.examine(observe_stable(session, paths, within=SHORT_SETTLE))
     list_rows = _pending_first if state.members else _unconfirmed
     member_rows = tuple(list_rows(session.cluster, state))
     return Members(session.cluster.name, member_rows, bool(state.members), tuple(sorted(state.unreachable)))

@@ -9,12 +9,12 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
 
-from ...backups.open import opened
+from ...backups.open import open_backup_stores
 from ...desired.inventory.examples import example_host
 from ...desired.inventory.reader import load
 from ...errors import Problem, Unreachable, UsageError
 from ...observed.report import Status
-from ..backups.list import Listings, listed
+from ..backups.list import Listings, read_listings
 from ..session.session import Session
 from .status import status
 
@@ -43,7 +43,7 @@ def summary(session: Session, inventory: Path) -> Summary:
     cluster_status = status(session)
     backups = None
     with suppress(Problem):
-        backups = listed(session.cluster, opened(session.cluster), datetime.now(UTC))
+        backups = read_listings(session.cluster, open_backup_stores(session.cluster), datetime.now(UTC))
     return Summary(inventory, cluster_status, backups)
 
 

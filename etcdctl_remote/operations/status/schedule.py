@@ -5,16 +5,18 @@ from __future__ import annotations
 from collections.abc import Iterator
 from datetime import UTC, datetime
 
-from ...backups.on_nodes import OnNode, look
+from ...backups.on_nodes import OnNode, read_node_schedule
 from ...observed.state import ClusterState
 from ...values.codes import Coded
-from ..backups.schedule import LATE, is_late, usual
+from ..backups.schedule import LATE, is_late, most_common_schedule
 from ..session.session import Session
 
 
 def schedule_faults(session: Session, state: ClusterState) -> Iterator[Coded]:
     """Warn of serving members that take no backups. A member that does not serve needs its repair first."""
-    answers = session.fleet.spread(session.fleet.hosts, lambda host: look(session.cluster, host))
+    answers = session.fleet.spread(
+        session.fleet.hosts, lambda host: read_node_schedule(session.cluster, host)
+    )
     on_nodes = {name: node for name, node in answers.items() if isinstance(node, OnNode)}
     serving = [
         on_nodes[name] for name, host in state.hosts.items() if name in on_nodes and host.health.serves_reads
@@ -24,9 +26,9 @@ def schedule_faults(session: Session, state: ClusterState) -> Iterator[Coded]:
         yield Coded("schedule-incomplete", f"{message}: run `backup.schedule`")
     failed = [node for node in serving if node.failed]
     for node in failed:
-        message = f"{node.node}: its last scheduled backup failed ({node.said or node.result})"
+        message = f"{node.node}: its last scheduled backup failed ({node.last_line or node.result})"
         yield Coded("schedule-failed", f"{message}. Once the cause is gone, run `backup.schedule`")
-    schedule = usual(on_nodes)
+    schedule = most_common_schedule(on_nodes)
     all_answered = len(on_nodes) == len(session.cluster.nodes)
     if (
         schedule

@@ -10,12 +10,12 @@ from ...desired.inventory.abilities import has_store
 from ...desired.inventory.model import ClusterSpec, TlsSpec
 from ...desired.layout import Layout
 from ...errors import NotOurs
-from ...local.background import started
+from ...local.background import start_in_background
 from ...observed.certificates import attached
-from ...observed.certificates.fitness import bundle
+from ...observed.certificates.leaf_checks import parse_bundle
 from ...observed.certificates.on_node import NodeCertificates
-from ...observed.certificates.unusable import with_unusable
-from ...observed.certificates.verdicts import Survey
+from ...observed.certificates.report_model import Survey
+from ...observed.certificates.unloadable_files import with_unusable
 from ...observed.diagnosis.data_loss import never_deployed
 from ...observed.diagnosis.failed_writes import WriteFault
 from ...observed.diagnosis.other_clusters import describe_clone
@@ -26,17 +26,17 @@ from ...observed.report import status as report
 from ...observed.state import ClusterState, Data
 from ...pki.generation import Generation, State
 from ...pki.profiles import Kind
-from ...pki.rotation import waits
+from ...pki.rotation import unfinished_ca_notes
 from ...plan import fault_tolerance
 from ...preflight import client_port
 from ...values.codes import Coded, coded
 from ..backups.baselines import local_baselines, observed_fall
-from ..deploy.destroyed import destroyed_note
 from ..deploy.former_backups import backups_note
+from ..deploy.past_destroys import destroyed_note
 from ..rollout import lost_certificates, pending_change
 from ..rollout.checks.host_setup import unguarded
 from ..rollout.checks.member_list import misnamed
-from ..rollout.stability import SHORT_SETTLE, settled
+from ..rollout.stability import SHORT_SETTLE, observe_stable
 from ..rollout.trials.connection_faults import connection_faults
 from ..session.session import Session
 from ..team import inventory_check, store_check
@@ -57,13 +57,13 @@ def status(session: Session) -> Status:
     paths = dict.fromkeys(session.fleet.hosts, trace_paths(cluster))
     generation = session.certs.readable()
     dials = tuple(session.fleet.hosts) if generation or session.access.ignored else ()
-    on_disk = started(session.observer.certificates)
-    paused = started(has_our_pause, session)
-    baselines = started(local_baselines, cluster)
-    suspects = started(client_port.suspects, cluster, session.fleet)
-    state = session.observer.examined(settled(session, paths, dials, within=SHORT_SETTLE))
-    faults = started(write_faults, session, state)
-    logs = started(read_recent_logs, session, state)
+    on_disk = start_in_background(session.observer.certificates)
+    paused = start_in_background(has_our_pause, session)
+    baselines = start_in_background(local_baselines, cluster)
+    suspects = start_in_background(client_port.find_suspect_ports, cluster, session.fleet)
+    state = session.observer.examine(observe_stable(session, paths, dials, within=SHORT_SETTLE))
+    faults = start_in_background(write_faults, session, state)
+    logs = start_in_background(read_recent_logs, session, state)
     certificates = on_disk.result()
     state = with_unusable(state, generation, certificates)
     days = {
@@ -82,12 +82,12 @@ def status(session: Session) -> Status:
         explained=network.explained,
     )
     if result.tolerates is not None:
-        cut = (name for link in fault_tolerance.broken_links(state) for name in (link.one, link.other))
+        cut = (name for link in fault_tolerance.broken_links(state) for name in (link.first, link.second))
         unhealthy = tuple(dict.fromkeys((*result.unhealthy, *cut, *network.explained)))
         result = replace(result, tolerates=fault_tolerance.tolerates(state), unhealthy=unhealthy)
     _mention_slow_work(session, state, logs.result())
     closed = coded(
-        "client-port-closed", client_port.unreached(cluster, session.fleet, state, suspects.result())
+        "client-port-closed", client_port.check_client_ports(cluster, session.fleet, state, suspects.result())
     )
     causes = (*network.advice, *dict.fromkeys(pending.values()))
     urgent = _urgent_changes(session, state, paused=state.has_quorum and paused.result())
@@ -165,7 +165,7 @@ def _folder_advice(session: Session) -> Iterator[Coded]:
         yield Coded(
             "store-not-shared", "`pki.shared.at` lacks the newest certificate store: `deploy` writes it"
         )
-    yield from coded("inventory-outdated", map(str, inventory_check.unseen(session)))
+    yield from coded("inventory-outdated", map(str, inventory_check.unseen_changes(session)))
 
 
 def _mention_slow_work(session: Session, state: ClusterState, logs: Mapping[str, Log]) -> None:
@@ -204,7 +204,7 @@ def _without_tls(cluster: ClusterSpec) -> Iterator[Coded]:
 def _rotation_reminders(generation: Generation | None) -> tuple[str, ...]:
     """Remind the user that the new CAs do not sign yet. Once they do, the old ones may be kept on purpose."""
     return (
-        waits(generation)
+        unfinished_ca_notes(generation)
         if generation and generation.rotation and generation.rotation.state is State.TRUST_BOTH
         else ()
     )
@@ -247,7 +247,9 @@ def _formed_record(generation: Generation | None, state: ClusterState) -> str:
 def days_left(on_node: NodeCertificates, tls: TlsSpec) -> int | None:
     """Return the days until the first certificate on the node's disk expires. Those of a port without TLS are unused."""
     used = {f"{kind.stem}.crt" for kind in Kind if (tls.peers if kind is Kind.PEER else tls.clients) != "off"}
-    leaves = [leaf for name, file in on_node.files.items() if name in used for leaf in bundle(file.pem)[:1]]
+    leaves = [
+        leaf for name, file in on_node.files.items() if name in used for leaf in parse_bundle(file.pem)[:1]
+    ]
     ends = [leaf.not_after for leaf in leaves]
     ends += [each.leaf.not_after for each in on_node.owners if each.leaf]
     return (min(ends) - datetime.now(UTC)).days if ends else None

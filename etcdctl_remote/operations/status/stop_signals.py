@@ -8,7 +8,7 @@ from dataclasses import replace
 
 from ... import scripts
 from ...desired.layout import Layout
-from ...errors import answered
+from ...errors import split_answers
 from ...observed.diagnosis.stop_signals import WINDOW, Kubelet, StopEvidence, ToldToStop, told_to_stop
 from ...observed.member import log_events
 from ...observed.member.log_events import Log
@@ -33,7 +33,7 @@ def read_recent_logs(session: Session, state: ClusterState) -> dict[str, Log]:
             session.fleet.hosts[observed.node], seconds, session.observer.placement(observed.node).runner
         )
 
-    logs, _ = answered(session.fleet.spread(state.hosts, read), "read etcd's log")
+    logs, _ = split_answers(session.fleet.spread(state.hosts, read), "read etcd's log")
     return logs
 
 
@@ -43,7 +43,7 @@ def find_told_to_stop(
     """Return, by node, the members that something keeps stopping. A host whose etcd has run for long is not asked."""
     suspects = {name: state.hosts[name] for name in logs if _stopped_lately(state.hosts[name])}
     examined = session.fleet.spread(suspects, lambda host: _examine(session, host, logs[host.node]))
-    findings, _ = answered(examined, "look for stop signals")
+    findings, _ = split_answers(examined, "look for stop signals")
     return {name: told for name, told in findings.items() if told}
 
 

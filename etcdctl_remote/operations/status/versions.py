@@ -9,14 +9,14 @@ from ...desired.etcd import advisories, upgrade_path, versions
 from ...desired.etcd.advisories import Hit
 from ...desired.inventory.abilities import allows
 from ...desired.inventory.model import ClusterSpec, Version
-from ...errors import Refused, answered
-from ...observed.diagnosis.advice import advise_one_version, downgrade_notes
+from ...errors import Refused, split_answers
+from ...observed.diagnosis.status_advice import advise_one_version, downgrade_notes
 from ...observed.state import ClusterState
 from ...releases.distribution import Offer, offer
 from ...values.codes import Coded, coded
 from ..rollout.checks.release import release_of, unreleased_advice, version_of
 from ..rollout.checks.safety import refuse_unreachable
-from ..rollout.stability import SHORT_SETTLE, settled
+from ..rollout.stability import SHORT_SETTLE, observe_stable
 from ..session.session import Session
 
 
@@ -57,12 +57,12 @@ class Versions:
         return {node.name: node.runs for node in self.nodes if node.runs}
 
 
-def looked_up(session: Session) -> Versions:
+def look_up_versions(session: Session) -> Versions:
     """Look at every reachable node. Nothing is claimed about the others."""
     session.require_a_host()
     cluster = session.cluster
     link = cluster.paths.etcd
-    state = settled(session, {node.name: (link,) for node in cluster.nodes}, within=SHORT_SETTLE)
+    state = observe_stable(session, {node.name: (link,) for node in cluster.nodes}, within=SHORT_SETTLE)
     if not state.hosts:
         refuse_unreachable(state)
     offers = _offers(session, state) if cluster.release.distribution else {}
@@ -110,7 +110,7 @@ def _offers(session: Session, state: ClusterState) -> dict[str, Offer]:
     results = session.fleet.spread(
         hosts, lambda host: offer(host, state.hosts[host.name].builds.get(version, ""))
     )
-    offers, _ = answered(results, "look for etcd packages")
+    offers, _ = split_answers(results, "look for etcd packages")
     return offers
 
 
@@ -197,7 +197,7 @@ def _command_for(running: dict[str, Version], target: Version) -> str:
         same_minor = target.line == max(running.values()).line
         return f"`downgrade --to {target if same_minor else target.line}`"
     try:
-        stops = upgrade_path.upward(running, target)
+        stops = upgrade_path.find_upgrade_path(running, target)
     except Refused as refusal:
         return f"{command} would refuse: {refusal.message}"
     over = ", ".join(map(str, stops[:-1]))

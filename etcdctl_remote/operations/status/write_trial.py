@@ -13,7 +13,7 @@ from contextlib import suppress
 
 from ... import scripts
 from ...errors import CommandFailed, Problem
-from ...local.background import result_within, started
+from ...local.background import result_within, start_in_background
 from ...observed.diagnosis import failed_writes
 from ...observed.diagnosis.failed_writes import WAIT, WriteFault, WriteTimeouts
 from ...observed.state import ClusterState
@@ -34,7 +34,7 @@ def write_faults(session: Session, state: ClusterState) -> list[WriteFault]:
     if not state.has_quorum:
         return _of_only_member(session, state)
     names = [name for name in session.fleet.hosts if name in state.serving and name in state.installed]
-    trials = {name: started(_times_out, session, state, name) for name in names}
+    trials = {name: start_in_background(_times_out, session, state, name) for name in names}
     if not wait(trials.values(), LOOK_AFTER).not_done:
         return []
     during = session.observe()
@@ -49,7 +49,7 @@ def _of_only_member(session: Session, state: ClusterState) -> list[WriteFault]:
         return []
     (name,) = state.stalled
     cut_log = _cut_log_of(session, name)
-    if cut_log and failed_writes.waits_for_own_write(session.observer.examined(state).hosts[name]):
+    if cut_log and failed_writes.waits_for_own_write(session.observer.examine(state).hosts[name]):
         return [failed_writes.silent_fault(session.cluster, name, cut_log)]
     return []
 
@@ -70,7 +70,7 @@ def find_cut_log(host: Host, directory: str) -> str:
 def _times_out(session: Session, state: ClusterState, name: str) -> bool:
     """Whether no test write is answered in time. A refusal by etcd's auth or a lost host proves nothing."""
     host = session.fleet.hosts[name]
-    direct = started(_answers_directly, session, host)
+    direct = start_in_background(_answers_directly, session, host)
     if result_within(QUICK, direct):
         return False
     began = time.monotonic()

@@ -8,7 +8,7 @@ from dataclasses import replace
 from itertools import combinations
 
 from ... import scripts
-from ...desired.host.hostspec import generation
+from ...desired.host.build_host_spec import generation
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused, UsageError
 from ...pki import crl, reading
@@ -36,7 +36,7 @@ def own_directories(store: Store, stored: Generation, node: str) -> Iterator[str
     """Name the directories that this store has made for a node, the likeliest first."""
     yield directory(stored, node)
     with suppress(UsageError):
-        for _, earlier in reading.with_leaves(store.root, store.keys.open):
+        for _, earlier in reading.generations_with_leaves(store.root, store.keys.open):
             secrets = (*earlier.shared.items(), *earlier.former_shared)
             for count in range(len(earlier.shared) + 1):  # a generation does not record its secrets
                 for subset in combinations(secrets, count):

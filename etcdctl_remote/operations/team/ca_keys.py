@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from ...errors import Refused, answered
+from ...errors import Refused, split_answers
 from ...observed.host.change_record import Record
 from ...pki import history
 from ...pki.authority import Authority
@@ -40,7 +40,7 @@ def has_new_key(session: Session, duties: Duties, generation: Generation, record
     """Whether the store has the key of a CA that no host trusts yet. On blank hosts, a CA used before is not new."""
     fleet = session.fleet
     answers = fleet.spread(fleet.hosts, lambda host: by_certificates.public_files(session.cluster, host))
-    files_by_host, _ = answered(answers, "read certificates")
+    files_by_host, _ = split_answers(answers, "read certificates")
     bundles = b"".join(files.get(name, b"") for files in files_by_host.values() for name in BUNDLES)
     used_before = record.shared or (generation.formed and not duties.adopts)
     if used_before and not bundles:

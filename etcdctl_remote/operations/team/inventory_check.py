@@ -72,7 +72,7 @@ def applies(duties: Duties, key: str) -> bool:
     return duties.installs if section == "pki" else duties.writes_units
 
 
-def unseen(session: Session) -> list[Revert]:
+def unseen_changes(session: Session) -> list[Revert]:
     """List all keys in which this inventory differs from a change that it never saw, or names a removed recipient."""
     ours = summary(session.cluster)
     last = session.records.last
@@ -93,7 +93,7 @@ def unseen(session: Session) -> list[Revert]:
     ]
 
 
-def reverted(duties: Duties, reverts: Sequence[Revert]) -> list[Revert]:
+def reverted_by_task(duties: Duties, reverts: Sequence[Revert]) -> list[Revert]:
     """Keep what this task would revert. New CAs or endpoints never reach a client that the inventory lacks."""
 
     def misses_client(revert: Revert) -> bool:

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ...errors import answered
+from ...errors import split_answers
 from ...pki import chain, history
 from ...pki.authority import plain_name
-from ...pki.clients.issued import issued
+from ...pki.clients.issued import read_register
 from ...pki.from_nodes import BUNDLES
 from ...plan.step import Plan
 from ...values.codes import coded
@@ -36,8 +36,10 @@ def _details(session: Session) -> Iterator[str]:
     generation = require_certificates(session)
     fleet = session.fleet
     answers = fleet.spread(fleet.hosts, lambda host: by_certificates.public_files(session.cluster, host))
-    files_by_host, _ = answered(answers, "read certificates")
-    names = {certificate.leaf.serial: certificate.name for certificate in issued(session.certs.store().root)}
+    files_by_host, _ = split_answers(answers, "read certificates")
+    names = {
+        certificate.leaf.serial: certificate.name for certificate in read_register(session.certs.store().root)
+    }
     serials: set[str] = set()
     for files in files_by_host.values():
         serials |= by_certificates.lost_revocations(generation, files)

@@ -15,7 +15,7 @@ from ... import scripts
 from ...desired.inventory import reader
 from ...desired.inventory.summary import RECIPIENT, summary
 from ...desired.layout import Layout
-from ...errors import Failed, Problem, UsageError, answered, unchanged
+from ...errors import Failed, Problem, UsageError, split_answers, unchanged
 from ...observed.host.change_record import Author, Entry, Record, SharedCopy, StoreState
 from ...pki import history
 from ...pki.generation import Generation
@@ -51,7 +51,7 @@ class Recorder:
         self._admitted: tuple[str, ...] = ()
         self._started = False
         self._summary = summary(session.cluster)
-        self._unseen = {revert.key for revert in inventory_check.unseen(session)}
+        self._unseen = {revert.key for revert in inventory_check.unseen_changes(session)}
         generation = session.certs.readable()
         root = session.certs.store().root
         self._first_parts = history.parts(root, generation) if generation and duties.installs else {}
@@ -230,7 +230,9 @@ class Recorder:
             for name in names
             if name not in self._failed and self._written.get(name) != self._record_for(name)
         ]
-        written, failed = answered(fleet.spread({name: fleet.hosts[name] for name in due}, write), "record")
+        written, failed = split_answers(
+            fleet.spread({name: fleet.hosts[name] for name in due}, write), "record"
+        )
         self._written |= written
         self._failed |= failed.keys()
         for problem in failed.values():

@@ -22,7 +22,7 @@ from ...backups import spool
 from ...backups.certificates import Certificates
 from ...backups.folder import Folder
 from ...backups.manifest import STAMP
-from ...backups.open import store_of
+from ...backups.open import open_backup_store
 from ...backups.store import BackupStore, at_most
 from ...desired.inventory.model import SharedSpec
 from ...desired.inventory.summary import recipient_key
@@ -238,7 +238,7 @@ def _location(session: Session) -> tuple[SharedSpec, BackupStore]:
     spec = session.cluster.pki.shared
     if spec is None:
         raise UsageError("the inventory has no `pki.shared`", "add it, or give --from FILE")
-    location = store_of(spec.at, session.cluster.source, session.ui.password)
+    location = open_backup_store(spec.at, session.cluster.source, session.ui.password)
     if isinstance(location, Folder):
         if location.path.is_relative_to(session.certs.store().root.absolute()):
             raise UsageError("`pki.shared.at` is inside the certificate store", "choose another folder")

@@ -12,7 +12,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 
-from ...errors import Refused, UsageError, answered, gather, unchanged
+from ...errors import Refused, UsageError, gather, split_answers, unchanged
 from ...observed.host import change_record
 from ...observed.host.change_record import Author, HostRecord, Record, StoreState
 from ...observed.state import quorum
@@ -35,7 +35,7 @@ def read_records(session: Session, duties: Duties) -> Records:
     cluster = session.cluster
     fleet = session.fleet
     answers = fleet.spread(fleet.hosts, lambda host: change_record.read(cluster, host, SECONDS[duties.mode]))
-    hosts, failed = answered(answers, "read the record of the last change")
+    hosts, failed = split_answers(answers, "read the record of the last change")
     if duties.installs and failed and len(failed) >= len(hosts):
         raise gather(failed, "read the record of the last change")
     records = Records(hosts, len(cluster.nodes) - len(hosts))
@@ -48,7 +48,7 @@ def read_records(session: Session, duties: Duties) -> Records:
     return records
 
 
-def judged(session: Session, duties: Duties, records: Records) -> Session:
+def check_store(session: Session, duties: Duties, records: Records) -> Session:
     """Return the session with the hosts' records and the verdict. Refused if the task must not use this store."""
     generation = session.certs.readable()
     session = replace(session, records=records)
@@ -131,7 +131,7 @@ def _behind(session: Session, generation: Generation, records: Records) -> Behin
         if voters[name].directory not in by_certificates.own_directories(store, generation, name)
     }
     answers = session.fleet.spread(unknown, lambda host: by_certificates.public_files(session.cluster, host))
-    files, failed = answered(answers, "read certificates")
+    files, failed = split_answers(answers, "read certificates")
     votes |= {
         name: dict.fromkeys(by_certificates.newer_parts(generation, name, host_files))
         for name, host_files in files.items()

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 
 from ...errors import Problem
-from ...local.background import result_within, started
+from ...local.background import result_within, start_in_background
 from ...values.codes import Coded
 from ..session.session import Session
 from .in_etcd import has_trace_in_etcd
@@ -24,7 +24,7 @@ def reporting_unfinished(session: Session) -> Iterator[None]:
     if report is None:
         yield
         return
-    trace_in_etcd = started(has_trace_in_etcd, session)
+    trace_in_etcd = start_in_background(has_trace_in_etcd, session)
 
     def report_changes(*, failed_half_way: bool) -> None:
         if failed_half_way or _saw_traces(session) or result_within(ETCD_SECONDS, trace_in_etcd):
@@ -58,8 +58,10 @@ def _unfinished_in_time(session: Session) -> list[Coded]:
 
     paths = dict.fromkeys(session.fleet.hosts, trace_paths(session.cluster))
     with suppress(Problem):
-        state = result_within(SECONDS, started(session.observe, paths)) or session.observer.last_seen
-        changes = result_within(SECONDS, started(unfinished_changes, session, state))
+        state = (
+            result_within(SECONDS, start_in_background(session.observe, paths)) or session.observer.last_seen
+        )
+        changes = result_within(SECONDS, start_in_background(unfinished_changes, session, state))
         if changes is not None:
             return changes
     session.ui.warn("the hosts could not be checked for unfinished changes: see `status`")

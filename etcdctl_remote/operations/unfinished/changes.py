@@ -8,8 +8,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from ...desired.inventory.abilities import allows, has_store
-from ...observed.diagnosis.advice import advise_one_version, downgrade_notes
 from ...observed.diagnosis.remedies import Remedy, wording_of
+from ...observed.diagnosis.status_advice import advise_one_version, downgrade_notes
 from ...observed.member.matching import member_of
 from ...observed.state import ClusterState
 from ...values.codes import Coded, coded

@@ -8,7 +8,7 @@ from contextlib import suppress
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Problem
 from ...pki.generation import Generation, State
-from ...pki.rotation import title, waits
+from ...pki.rotation import title, unfinished_ca_notes
 from ...pki.store import Store
 from ...values.codes import Coded, coded
 from ..session.user_interface import UserInterface
@@ -22,7 +22,7 @@ def ca_replacement(generation: Generation | None) -> Iterator[Coded]:
             "client has a certificate from the new CA, run `rotate-certs --ca`",
         )
     else:
-        yield from coded("ca-replacement-unfinished", waits(generation))
+        yield from coded("ca-replacement-unfinished", unfinished_ca_notes(generation))
 
 
 def report_from_store(cluster: ClusterSpec, ui: UserInterface) -> None:

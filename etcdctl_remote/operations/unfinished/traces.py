@@ -8,7 +8,7 @@ from __future__ import annotations
 from ...desired.inventory.model import ClusterSpec
 from ...desired.layout import Layout
 from ...observed.state import ClusterState
-from ...plan.version_conditions import going_back
+from ...plan.version_conditions import downgrade_target
 from ..rollout import restore_state
 from ..rollout.checks.release import member_versions
 
@@ -24,5 +24,5 @@ def has_traces(cluster: ClusterSpec, state: ClusterState) -> bool:
         or any(host.old_unit or Layout.PENDING_CHANGE in host.paths for host in state.hosts.values())
         or any(member.learner for member in state.members)
         or len(set(member_versions(cluster, state).values())) > 1
-        or going_back(state)
+        or downgrade_target(state)
     )

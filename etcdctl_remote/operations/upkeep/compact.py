@@ -27,7 +27,7 @@ from ..carry_out import carry_out
 from ..rollout import membership
 from ..rollout.observe_members import observe_members
 from ..session.consent import Consent
-from ..session.laptop_clock import denied, refuse_wrong_clock
+from ..session.laptop_clock import disagreeing_clocks, refuse_wrong_clock
 from ..session.session import Session
 from . import revision_times
 
@@ -50,26 +50,26 @@ def compact(session: Session, consent: Consent, wanted: CompactRequest) -> Plan:
     state = observe_members(session)
     current, revision, source = _choose_revision(session, state, wanted)
     plan = Plan(f"compact {session.cluster.name} to revision {revision}{source}")
-    if compacted(session, state, revision):
+    if is_compacted(session, state, revision):
         return plan.with_notes([Fact(f"the history before revision {revision} is already compacted")])
-    plan = replace(plan, stages=(stage(state, revision),)).with_dangers(apiserver(session, state))
-    plan = plan.with_notes([lost(revision, current), *_unchecked_notes(state)])
+    plan = replace(plan, stages=(stage(state, revision),)).with_dangers(find_apiserver(session, state))
+    plan = plan.with_notes([describe_discarded(revision, current), *_unchecked_notes(state)])
     carried_out = carry_out(session, consent, plan, state)
-    if carried_out and not compacted(session, observe_members(session), revision):
+    if carried_out and not is_compacted(session, observe_members(session), revision):
         raise Failed(f"the history before revision {revision} still exists", "run the task again")
     return plan
 
 
 def _choose_revision(session: Session, state: ClusterState, wanted: CompactRequest) -> tuple[int, int, str]:
     """Record the current revision for later runs. Return that revision, the target, and the source of the target."""
-    current, cluster_id = reached(state)
+    current, cluster_id = require_revision(state)
     if wanted.older_than is not None:
         refuse_wrong_clock(state, "this clock decides which history is old enough; nothing was discarded")
-    if not denied(state):
+    if not disagreeing_clocks(state):
         session.announce(AtRevision(cluster_id, current))
     if wanted.older_than is not None:
-        marks = revision_times.known(session.cluster, cluster_id, session.past(), current)
-        mark = revision_times.before(marks, wanted.older_than, datetime.now(UTC))
+        marks = revision_times.read_marks(session.cluster, cluster_id, session.past(), current)
+        mark = revision_times.choose_mark(marks, wanted.older_than, datetime.now(UTC))
         return current, mark.revision, f", reached by {mark.at:%Y-%m-%d %H:%M} UTC according to {mark.by}"
     if wanted.revision > current:
         raise UsageError(
@@ -79,7 +79,7 @@ def _choose_revision(session: Session, state: ClusterState, wanted: CompactReque
     return current, wanted.revision, ""
 
 
-def reached(state: ClusterState) -> tuple[int, int]:
+def require_revision(state: ClusterState) -> tuple[int, int]:
     """Return the cluster's revision and id. The revision is the median, because one member could report anything."""
     endpoints = [host.endpoint for host in state.serving.values() if host.endpoint]
     if not endpoints:
@@ -97,7 +97,7 @@ def stage(state: ClusterState, revision: int) -> Stage:
     return Stage(f"Discard history before revision {revision}", steps)
 
 
-def lost(revision: int, current: int) -> str:
+def describe_discarded(revision: int, current: int) -> str:
     """Describe what a compaction discards."""
     later_history = "" if revision == current else f" The later history, up to revision {current}, is kept."
     return Loss(
@@ -119,7 +119,7 @@ def _unchecked_notes(state: ClusterState) -> Iterator[str]:
 # -- what members tell ---------------------------------------------------------------------------
 
 
-def apiserver(session: Session, state: ClusterState) -> tuple[Coded, ...]:
+def find_apiserver(session: Session, state: ClusterState) -> tuple[Coded, ...]:
     """Warn that a kube-apiserver compacts this cluster, or will; empty if there are no Kubernetes keys."""
     for key in (KUBERNETES, REGISTRY):
         if _voter(session, state, key).count(key, prefix=key == REGISTRY):
@@ -128,7 +128,7 @@ def apiserver(session: Session, state: ClusterState) -> tuple[Coded, ...]:
     return ()
 
 
-def compacted(session: Session, state: ClusterState, revision: int) -> bool:
+def is_compacted(session: Session, state: ClusterState, revision: int) -> bool:
     """Whether the history before a revision is gone, which makes a read at the previous revision fail."""
     if revision == 1:
         return True

@@ -72,7 +72,7 @@ def defrag(
         if tidy := Plan(defrag_plan.title, tuple(defrag_steps.remove_leftover_copies(databases))):
             session.execute(tidy)
         names = [step.host for step in due]
-        defrag_steps.one_by_one(
+        defrag_steps.run_turns(
             session, lambda: observe_members(session), names, databases.limits, risks(defrag_plan)
         )
 
@@ -86,7 +86,7 @@ def plan(
 ) -> Plan:
     """Plan a turn for each member that is worth it, and explain why the others are skipped."""
     due = _due(cluster, databases, thresholds)
-    bases = dict.fromkeys(defrag_time.estimate(name, 0, databases.limits.seen).by for name in due)
+    bases = dict.fromkeys(defrag_time.estimate(name, 0, databases.limits.measurements).by for name in due)
     unavailable = {name: why for name in asked if (why := _why_unavailable(databases.state, name))}
     return Plan(
         f"defragment {', '.join(due) or 'no member'} of {cluster.name}",

@@ -20,15 +20,15 @@ from ...observed.diagnosis.remedies import Remedy, wording_on
 from ...observed.state import ClusterState, HostState
 from ...plan import conditions
 from ...plan.events import Defragmented, Event, StepDone, broadcast
-from ...plan.permit import planned, within
+from ...plan.permit import limit_risks, planned_permit
 from ...plan.quorum_gate import Act, Intent, Risk
 from ...plan.step import Plan, Stage
 from ...plan.steps.upkeep import Defragment, RemoveCopies
 from ...remote.runners import StaticPod
 from ...values.quantities import seconds, size
 from ..rollout import membership
-from ..rollout.restart_member import led_by_another, order
-from ..rollout.stability import settled
+from ..rollout.restart_member import hand_over_stages, order
+from ..rollout.stability import observe_stable
 from ..session.session import Session
 from . import defrag_time
 from .defrag_time import Measurement
@@ -41,14 +41,14 @@ CAUGHT_UP = 120.0
 class DefragLimits:
     """The measurements from which a member's downtime is estimated, and the longest downtime that is allowed."""
 
-    seen: tuple[Measurement, ...]
+    measurements: tuple[Measurement, ...]
     budget: float | None = None
     """Seconds that one member may be unavailable; None for no limit."""
 
     @classmethod
     def of(cls, session: Session, budget: float | None = None) -> DefragLimits:
         """Read the measurements of earlier runs."""
-        return cls(defrag_time.seen(session.past()), budget)
+        return cls(defrag_time.read_measurements(session.past()), budget)
 
 
 @dataclass(frozen=True)
@@ -107,14 +107,16 @@ def turns(state: ClusterState, nodes: Collection[str], limits: DefragLimits) -> 
 def turn(name: str, state: ClusterState, limits: DefragLimits) -> Iterator[Stage]:
     """Transfer leadership, defragment, and wait until the member has caught up and has its links."""
     if name == state.leader:
-        yield from led_by_another(name, state, "is defragmented")
+        yield from hand_over_stages(name, state, "is defragmented")
     follows = [membership.not_leading(name, state.hosts[name].member_id)] if len(state.voters) > 1 else []
     caught_up = conditions.caught_up([name])
     yield Stage(
         f"Defragment {name}",
         (step(state.hosts[name], limits),),
-        gate=planned(Intent(Act.DEFRAGMENT, name), state=state, also=conditions.every(caught_up, *follows)),
-        until=conditions.every(caught_up, conditions.linked(name)),
+        gate=planned_permit(
+            Intent(Act.DEFRAGMENT, name), state=state, also=conditions.all_gates(caught_up, *follows)
+        ),
+        until=conditions.all_gates(caught_up, conditions.linked(name)),
         deadline=CAUGHT_UP,
         dials=(name,),
     )
@@ -126,7 +128,7 @@ def step(host: HostState, limits: DefragLimits) -> Defragment:
         raise Failed(f"{host.node} does not report the size of its database", "see `status`")
     size = host.endpoint.db_size
     used = host.endpoint.db_in_use
-    stalls = defrag_time.estimate(host.node, used, limits.seen).seconds
+    stalls = defrag_time.estimate(host.node, used, limits.measurements).seconds
     version = host.endpoint.version
     sync = not version or advisories.has(advisory_table.UNSYNCED, Version.leading(version))
     return Defragment(
@@ -175,7 +177,9 @@ def refuse_long(steps: Sequence[Defragment], limits: DefragLimits) -> None:
     budget = limits.budget
     if too_long := [step for step in steps if budget is not None and step.stall > budget]:
         longest = math.ceil(max(step.stall for step in too_long))
-        bases = dict.fromkeys(defrag_time.estimate(step.host, step.used, limits.seen).by for step in too_long)
+        bases = dict.fromkeys(
+            defrag_time.estimate(step.host, step.used, limits.measurements).by for step in too_long
+        )
         raise Refused(
             f"a member would be unavailable for longer than the allowed {budget:g} s, so it was not defragmented",
             f"this is estimated from {'; '.join(bases)}. At a quiet time, run `defrag --budget {longest}`. Start with one "
@@ -210,7 +214,7 @@ def api_server_notes(state: ClusterState, nodes: Collection[str]) -> Iterator[st
     yield note
 
 
-def one_by_one(
+def run_turns(
     session: Session,
     observe: Callable[[], ClusterState],
     nodes: Collection[str],
@@ -231,8 +235,8 @@ def one_by_one(
         plan = Plan(f"defragment {name}", tuple(turn(name, state, limits)))
         refuse_beyond_probe(steps(plan), state)
         refuse_long(steps(plan), limits)
-        measurement = _run_turn(session, within(plan, accepted_risks), state, name)
-        limits = replace(limits, seen=(*limits.seen, measurement))
+        measurement = _run_turn(session, limit_risks(plan, accepted_risks), state, name)
+        limits = replace(limits, measurements=(*limits.measurements, measurement))
 
 
 def _run_turn(session: Session, plan: Plan, state: ClusterState, name: str) -> Measurement:
@@ -244,7 +248,7 @@ def _run_turn(session: Session, plan: Plan, state: ClusterState, name: str) -> M
             step_seconds.append(event.seconds)
 
     ui = replace(session.ui, listen=broadcast(session.ui.listen, measure))
-    state_after = replace(session, ui=ui).execute(plan, state) or settled(session)
+    state_after = replace(session, ui=ui).execute(plan, state) or observe_stable(session)
     before = state.hosts[name].endpoint
     after = state_after.hosts[name].endpoint
     if before is None or after is None:

@@ -59,7 +59,7 @@ def estimate(node: str, used: int, measurements: Sequence[Measurement]) -> Estim
     return Estimate(START + MARGIN * used / measurement.speed, basis)
 
 
-def seen(past: Iterable[Entry]) -> tuple[Measurement, ...]:
+def read_measurements(past: Iterable[Entry]) -> tuple[Measurement, ...]:
     """Read the measurements from a journal, oldest first."""
     return tuple(
         Measurement(str(entry["host"]), int(entry["after"]), float(entry["seconds"]))

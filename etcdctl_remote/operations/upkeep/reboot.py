@@ -23,7 +23,7 @@ from ...errors import Problem, Refused, unchanged
 from ...observed.host.boot import Boot, read_boot
 from ...observed.state import ClusterState
 from ...plan import conditions
-from ...plan.permit import planned
+from ...plan.permit import planned_permit
 from ...plan.quorum_gate import Act, Intent
 from ...plan.step import Fact, PlainLines, Plan, Stage
 from ...plan.steps.node import StartEtcd
@@ -38,7 +38,7 @@ from ..rollout.desired_state import DesiredState
 from ..rollout.lost_certificates import require_certificates
 from ..rollout.restart_member import order, refuse_obstacles, restart_stages
 from ..session.consent import Consent
-from ..session.session import Session, resolved
+from ..session.session import Session, require_addresses
 
 _AFTERWARDS = (
     "a member that was stopped starts by itself, once your command or the reboot has ended. A new run takes every host "
@@ -58,7 +58,7 @@ class RebootRequest:
 
 def reboot(session: Session, consent: Consent, request: RebootRequest) -> Plan:
     """Reboot all hosts, or those named; return the plan that was carried out."""
-    desired = DesiredState(resolved(session.cluster), require_certificates(session))
+    desired = DesiredState(require_addresses(session.cluster), require_certificates(session))
     names = [name for name in session.fleet.hosts if not request.nodes or name in request.nodes]
     boots = session.fleet.each(lambda host: read_boot(host, desired.cluster.paths.directories), names)
     state = session.observer.with_unusable(apply.observe(session, desired, links=True))
@@ -145,8 +145,8 @@ def _turn(
     needs_reboot = cache(lambda: read_boot(host, directories).needs_reboot)
     only_if = needs_reboot if request.if_needed and request.command else None
     step = Reboot(name, request.within, session.fleet.reconnect, session.guards.lock_again, only_if)
-    also = conditions.every(stayed, _has_quorum) if len(state.voters) > 2 else stayed
-    gate = planned(Intent(Act.RESTART, name), state=state, repaired=due, also=also)
+    also = conditions.all_gates(stayed, _has_quorum) if len(state.voters) > 2 else stayed
+    gate = planned_permit(Intent(Act.RESTART, name), state=state, repaired=due, also=also)
     yield replace(restart, title=f"Reboot {name}", steps=(step, StartEtcd(name)), gate=gate)
 
 

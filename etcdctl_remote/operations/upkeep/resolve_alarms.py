@@ -60,7 +60,7 @@ def resolve(session: Session, consent: Consent) -> Plan:
     """Resolve every active alarm; return what was planned."""
     observe = partial(observe_members, session)
     state = observe()
-    case = judged(session.cluster, state)
+    case = find_alarm_case(session.cluster, state)
     if not case.kinds:
         return Plan(
             _title(session.cluster, case),
@@ -68,7 +68,7 @@ def resolve(session: Session, consent: Consent) -> Plan:
         )
     not_compared = refuse_different(session, consent, state) if CORRUPT in case.kinds else ""
     databases = defrag_steps.observe_databases(session, _disarmed(state), case.full, DefragLimits.of(session))
-    apiserver_dangers = compact.apiserver(session, state) if case.full else ()
+    apiserver_dangers = compact.find_apiserver(session, state) if case.full else ()
     resolve_plan = plan(
         session.cluster,
         databases,
@@ -76,7 +76,7 @@ def resolve(session: Session, consent: Consent) -> Plan:
         *coded("not-compared", filter(None, [not_compared])),
         *apiserver_dangers,
     )
-    refuse_short(session.cluster, state, resolve_plan)
+    refuse_missing_voters(session.cluster, state, resolve_plan)
     resolve_plan = membership.with_risks(resolve_plan)
     if case.full:
         defrag_steps.refuse_risky_release(state)
@@ -87,7 +87,7 @@ def resolve(session: Session, consent: Consent) -> Plan:
         # The first member shows whether shrinking is enough. If not, the others are spared the downtime.
         nodes = order(case.full, state)
         for group in filter(None, (nodes[:1], nodes[1:])):
-            defrag_steps.one_by_one(session, observe, group, databases.limits, risks(resolve_plan))
+            defrag_steps.run_turns(session, observe, group, databases.limits, risks(resolve_plan))
             refuse_full(session.cluster, observe(), group)
         session.execute(Plan(resolve_plan.title, tuple(disarm_stage(observe(), case))))
         if not_compared:
@@ -97,7 +97,7 @@ def resolve(session: Session, consent: Consent) -> Plan:
     return resolve_plan
 
 
-def judged(cluster: ClusterSpec, state: ClusterState) -> Case:
+def find_alarm_case(cluster: ClusterSpec, state: ClusterState) -> Case:
     """Find the active alarms, and the members whose databases must shrink."""
     kinds = frozenset(kind for each in raised(state).values() for kind in each)
     full = [
@@ -119,10 +119,10 @@ def _disarmed(state: ClusterState) -> ClusterState:
 
 def plan(cluster: ClusterSpec, databases: DefragState, case: Case, *dangers: Coded) -> Plan:
     """Plan all steps, assuming that the compaction does not make the databases smaller."""
-    current, _ = compact.reached(databases.state)
+    current, _ = compact.require_revision(databases.state)
     notes: list[str] = list(dangers)
     if case.full:
-        notes.append(compact.lost(current, current))
+        notes.append(compact.describe_discarded(current, current))
     notes += defrag_steps.api_server_notes(databases.state, case.full)
     stages = (
         *_preparing_stages(databases, case),
@@ -142,7 +142,7 @@ def _preparing_stages(databases: DefragState, case: Case) -> Iterator[Stage]:
         yield _disarming(databases.state, agreed=True)
     yield from defrag_steps.remove_leftover_copies(databases)
     if case.full:
-        current, _ = compact.reached(databases.state)
+        current, _ = compact.require_revision(databases.state)
         yield compact.stage(databases.state, current)
 
 
@@ -167,7 +167,7 @@ def _no_alarm(state: ClusterState) -> str | None:
     return f"the alarm {' and '.join(left)} is still active" if left else None
 
 
-def refuse_short(cluster: ClusterSpec, state: ClusterState, plan: Plan) -> None:
+def refuse_missing_voters(cluster: ClusterSpec, state: ClusterState, plan: Plan) -> None:
     """Refuse if a voter is down, so that no other can be defragmented. Advise bringing it back or removing it."""
     gate_closed = any(isinstance(stage.gate, Permit) and stage.gate.lasting_refusals for stage in plan.stages)
     away = [voter.name for voter in quorum_view(state).voters if not voter.live]

@@ -12,8 +12,8 @@ from dataclasses import dataclass, replace
 from datetime import UTC, datetime, timedelta
 from itertools import accumulate
 
-from ...backups.listing import look
-from ...backups.open import store_of
+from ...backups.listing import read_listing
+from ...backups.open import open_backup_store
 from ...backups.provenance import read_provenance
 from ...backups.store import BackupStore
 from ...desired.inventory.durations import duration
@@ -34,7 +34,7 @@ class Mark:
     """The backup or run that recorded it."""
 
 
-def known(
+def read_marks(
     cluster: ClusterSpec, cluster_id: int, past: Iterable[Entry] = (), current: int = SIGNED
 ) -> tuple[Mark, ...]:
     """List the marks of a cluster id, oldest first. Marks of another id are ignored, even with this cluster's name.
@@ -42,8 +42,10 @@ def known(
     A higher revision cannot be older than a lower one: such a mark came from a slow clock. A mark above the `current`
     revision is from before a manual restore, so it is dropped with all earlier marks.
     """
-    folders = [store_of(place, cluster.source) for place in cluster.backup.to if not is_address(place)]
-    marks = (*_backup_marks(cluster, folders, cluster_id), *_noted(past, cluster_id))
+    folders = [
+        open_backup_store(place, cluster.source) for place in cluster.backup.to if not is_address(place)
+    ]
+    marks = (*_backup_marks(cluster, folders, cluster_id), *_journal_marks(past, cluster_id))
     dropped_until = max(
         (mark.at for mark in marks if mark.revision > current), default=datetime.min.replace(tzinfo=UTC)
     )
@@ -58,7 +60,7 @@ def _backup_marks(cluster: ClusterSpec, folders: Iterable[BackupStore], cluster_
     provenance = read_provenance(cluster)
     for folder in folders:
         with suppress(Problem):
-            listing = look(folder, cluster.name, provenance)
+            listing = read_listing(folder, cluster.name, provenance)
             trusted = [
                 each for each in listing.manifests if each.name not in provenance.unproven(listing.doubts)
             ]
@@ -68,14 +70,14 @@ def _backup_marks(cluster: ClusterSpec, folders: Iterable[BackupStore], cluster_
                     yield Mark(taken, manifest.content.revision, f"the backup {manifest.name}")
 
 
-def _noted(past: Iterable[Entry], cluster_id: int) -> Iterator[Mark]:
+def _journal_marks(past: Iterable[Entry], cluster_id: int) -> Iterator[Mark]:
     for entry in past:
         if entry.get("event") == "revision" and entry.get("cluster_id") == f"{cluster_id:x}":
             at = datetime.fromisoformat(str(entry["at"]))
             yield Mark(at, int(entry["revision"]), f"the run {entry['run']}")
 
 
-def before(marks: Iterable[Mark], age: timedelta, now: datetime) -> Mark:
+def choose_mark(marks: Iterable[Mark], age: timedelta, now: datetime) -> Mark:
     """Return the newest mark of at least this age. If there is none, Refused says when there will be one."""
     candidates = list(marks)
     if old := [mark for mark in candidates if mark.at <= now - age]:

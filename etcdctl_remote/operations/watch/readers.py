@@ -109,7 +109,7 @@ class NodeReader:
             while not self._stop.is_set():
                 if counters is None or time.monotonic() - counters.at >= METRICS - PERIOD / 2:
                     counters = Counters.read(pages.get("/metrics"), time.monotonic())
-                answer = answers.asked(member, quorum=False)
+                answer = answers.ask_status_and_members(member, quorum=False)
                 self.latest = MemberReading(time.monotonic(), answer.endpoint, answer.members or (), counters)
                 if time.monotonic() - self._certificates_at > CERTIFICATES:
                     self._certificates_at = time.monotonic()

@@ -101,7 +101,7 @@ class ClusterNow:
 class Timeline:
     """Turns the latest readings into a view, each second. Its size is bounded."""
 
-    now: ClusterNow = field(default_factory=ClusterNow)
+    view: ClusterNow = field(default_factory=ClusterNow)
     events: deque[tuple[datetime, str]] = field(default_factory=lambda: deque(maxlen=EVENTS))
     _listed: tuple[Member, ...] = ()
     _past: dict[str, deque[Counters]] = field(default_factory=dict)
@@ -121,9 +121,9 @@ class Timeline:
         rows += [
             MemberNow(member.name or f"{member.id:x}", None, "not in the inventory") for member in others
         ]
-        before = self.now
-        self.now = ClusterNow(self._state(fresh, alarms), self._leader(statuses), alarms, tuple(rows))
-        changes = list(_changes(before, self.now))
+        before = self.view
+        self.view = ClusterNow(self._state(fresh, alarms), self._leader(statuses), alarms, tuple(rows))
+        changes = list(_changes(before, self.view))
         self.events.extend((when, change) for change in changes)
         return changes
 

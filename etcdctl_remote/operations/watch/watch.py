@@ -9,12 +9,12 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
 
-from ...backups.open import opened
+from ...backups.open import open_backup_stores
 from ...backups.store import BackupStore
 from ...errors import Failed, Problem
 from ...local.background import start_thread
 from ...values.secret import Secret
-from ..backups.list import Listings, StoreListing, listed
+from ..backups.list import Listings, StoreListing, read_listings
 from ..session.session import Session
 from .readers import NodeReader
 from .timeline import STALE, MemberReading, Timeline
@@ -83,8 +83,8 @@ def watching(session: Session, password: Callable[[str], Secret]) -> Iterator[Wa
         stores: Sequence[BackupStore] = ()
         while not stop.is_set():
             try:
-                stores = stores or opened(cluster, password)  # once: each keeps its connection
-                watch.backups = listed(cluster, stores, datetime.now(UTC))
+                stores = stores or open_backup_stores(cluster, password)  # once: each keeps its connection
+                watch.backups = read_listings(cluster, stores, datetime.now(UTC))
             except Problem as problem:
                 unread = (StoreListing("", problem=problem),)
                 watch.backups = Listings(cluster.name, datetime.now(UTC), cluster.backup.max_age, unread)

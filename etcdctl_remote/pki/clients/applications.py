@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from urllib.parse import quote
 
 from ...desired.inventory.model import ClusterSpec
-from ...desired.inventory.suggest import meant
+from ...desired.inventory.suggest import did_you_mean
 from ...errors import UsageError
 from ..authority import USAGES
 from ..profiles import Profile, Usage, split_names
@@ -84,13 +84,13 @@ def stem(name: str, kind: str) -> str:
     return KINDS[kind].stem or name
 
 
-def application(cluster: ClusterSpec, options: IssueOptions) -> Application:
+def parse_application(cluster: ClusterSpec, options: IssueOptions) -> Application:
     """Validate the flags; UsageError lists every mistake."""
     kind = options.kind
     mistakes = []
     if kind not in KINDS:
         known = [word for word in KINDS if word]
-        mistakes.append(f"--kind {kind}: {meant(kind, known, ', '.join(known))}")
+        mistakes.append(f"--kind {kind}: {did_you_mean(kind, known, ', '.join(known))}")
         kind = ""
     name = options.name or kind
     if not NAME.fullmatch(name):

@@ -15,12 +15,12 @@ from pathlib import Path
 from cryptography import x509
 
 from ...errors import Refused, UsageError
-from ...local import gitignore, safe_write
+from ...local import gitignore, shared_files
 from ...local.disk import writing
-from ...local.safe_write import ExistingFile
+from ...local.shared_files import ExistingFile
 from .. import chain
 from .applications import Application, stem
-from .issued import Issued, issued, named
+from .issued import Issued, named, read_register
 
 CA = "ca.crt"
 
@@ -58,13 +58,13 @@ class Bundle:
             before = self._require_replaceable(folder)
             if any(name.endswith(".key") for name in files):
                 gitignore.ignore(self.folder, ("*.key",))
-            safe_write.put(folder, files, before)
+            shared_files.put(folder, files, before)
         return before
 
     @contextmanager
     def _opened(self, *, make: bool = False) -> Iterator[int]:
         try:
-            with safe_write.opened(self.folder, make=make) as folder:
+            with shared_files.open_folder(self.folder, make=make) as folder:
                 yield folder
         except NotADirectoryError as error:
             raise UsageError(
@@ -78,7 +78,7 @@ class Bundle:
         files = {}
         for name in self.former:
             try:
-                file = safe_write.existing(folder, name)
+                file = shared_files.read_existing(folder, name)
             except PermissionError:
                 of_other_users.append(name)
                 continue
@@ -120,10 +120,10 @@ class Bundle:
             return False
 
 
-def bundle(folder: str, root: Path, application: Application | Issued, *, with_key: bool) -> Bundle:
+def prepare_bundle(folder: str, root: Path, application: Application | Issued, *, with_key: bool) -> Bundle:
     """Describe an application's files in a folder; Refused if unrelated files are there. `root` is the store."""
     name = stem(application.name, application.kind)
-    entries = named(issued(root), application.name)
+    entries = named(read_register(root), application.name)
     former = (
         {f"{name}.key": frozenset(one.key_pem.reveal for one in entries if one.key_pem)} if with_key else {}
     )

@@ -23,7 +23,7 @@ def carry_over(old: Path, new: Store, now: datetime) -> list[str]:
     generation = new.load()
     if generation is None:
         return []
-    serials = {entry.leaf.serial for entry in issued.issued(new.root)}
+    serials = {entry.leaf.serial for entry in issued.read_register(new.root)}
     notes = []
     for root in (old, *moved_aside(old)):
         for entry in _readable_entries(root, serials):

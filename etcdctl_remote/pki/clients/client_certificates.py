@@ -13,13 +13,15 @@ from ..outgoing_csr import Request
 from ..reasons import why_renew
 from ..store import Store
 from . import issued
-from .applications import KINDS, Application, IssueOptions, application
+from .applications import KINDS, Application, IssueOptions, parse_application
 from .issued import Issued
 
 
 def newest(store: Store) -> dict[str, Issued]:
     """Return the newest certificate of each client that was ever in the inventory."""
-    return {one.name: one for one in issued.issued(store.root) if one.declared and not one.carried_over}
+    return {
+        one.name: one for one in issued.read_register(store.root) if one.declared and not one.carried_over
+    }
 
 
 def signers(generation: Generation) -> Authorities:
@@ -61,7 +63,7 @@ def issue(
     signer = signers(generation).client
     applications = [_application(cluster, client) for client in clients]
     requests = [Request(app.name, "application", app.profile, signer) for app in applications]
-    answers = store.requested(cluster, requests, now) if signer.outside and requests else {}
+    answers = store.request_signatures(cluster, requests, now) if signer.outside and requests else {}
     for app, request in zip(applications, requests, strict=True):
         credential = answers.get(request.label) or signer.issue(app.profile, now)
         pem = credential.certificate_pem
@@ -102,6 +104,8 @@ def _application(cluster: ClusterSpec, client: ClientSpec) -> Application:
 
     The common name is the client's name, also for an API server, because etcd takes it as the user name.
     """
-    default = application(cluster, IssueOptions(client.name, client.kind if client.kind in KINDS else ""))
+    default = parse_application(
+        cluster, IssueOptions(client.name, client.kind if client.kind in KINDS else "")
+    )
     common_name = "" if client.uses_gateway else client.name
     return replace(default, profile=replace(default.profile, common_name=common_name))

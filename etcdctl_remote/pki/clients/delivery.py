@@ -18,12 +18,12 @@ from pathlib import Path
 from cryptography.hazmat.primitives import hashes
 
 from ...errors import UsageError
-from ...local import safe_write
+from ...local import shared_files
 from .. import chain, reading
 from ..generation import Generation
 from ..store import Store
 from .applications import stem
-from .issued import Issued, issued
+from .issued import Issued, read_register
 
 FORMAT = 1
 FOLDER = "given"
@@ -62,7 +62,7 @@ class Holder:
     def unwritable(self) -> bool:
         """Whether its folder exists but cannot be updated, for example because another user owns it now."""
         name = stem(self.entry.name, self.entry.kind)
-        return self.folder_exists and not safe_write.replaceable(
+        return self.folder_exists and not shared_files.replaceable(
             Path(self.folder), (f"{name}.crt", f"{name}.key", "ca.crt")
         )
 
@@ -94,7 +94,7 @@ def holders(root: Path, generation: Generation, now: datetime) -> tuple[Holder, 
     applications may share a name. A folder that another user took over counts until newer files are written
     elsewhere, because that user copies them from there.
     """
-    register = [entry for entry in issued(root) if entry.accepted(generation, now)]
+    register = [entry for entry in read_register(root) if entry.accepted(generation, now)]
     position = {entry.leaf.serial: number for number, entry in enumerate(register)}
     candidates = _all_holders(register, deliveries(root))
     oldest_first = sorted(candidates, key=lambda holder: position[holder.entry.leaf.serial])

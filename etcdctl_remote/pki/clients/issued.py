@@ -82,7 +82,7 @@ class Issued:
         return shlex.join(words)
 
 
-def issued(root: Path) -> tuple[Issued, ...]:
+def read_register(root: Path) -> tuple[Issued, ...]:
     """Read the register of a store, oldest first; UsageError names what is damaged."""
     try:
         return tuple(_read_entry(root / FOLDER / number) for number in reading.numbered(root / FOLDER))
@@ -97,7 +97,7 @@ def other_than(root: Path, serials: Collection[str]) -> Iterator[Issued]:
     """Read the entries with other serials, oldest first. Damaged ones are skipped."""
     for number in reading.numbered(root / FOLDER):
         folder = root / FOLDER / number
-        with suppress(UsageError, OSError), reading.record(folder / META) as fields:
+        with suppress(UsageError, OSError), reading.open_record(folder / META) as fields:
             if fields["serial"] not in serials:
                 yield _read_entry(folder)
 
@@ -131,7 +131,7 @@ def entry_files(entry: Issued) -> Mapping[str, bytes]:
 
 def for_listing(root: Path, revoked: Collection[str], now: datetime) -> tuple[Issued, ...]:
     """Return each application's newest unrevoked certificate, and revoked ones until they expire; by name."""
-    register = issued(root)
+    register = read_register(root)
     in_use = [entry for entry in register if not (entry.declared and entry.carried_over)]
     newest = {entry.name: entry for entry in in_use if entry.leaf.serial not in revoked}
     revoked_entries = [entry for entry in register if entry.leaf.serial in revoked and entry.valid(now)]
@@ -144,7 +144,7 @@ def named(register: Iterable[Issued], name: str) -> tuple[Issued, ...]:
 
 
 def _read_entry(folder: Path) -> Issued:
-    with reading.record(folder / META) as fields:
+    with reading.open_record(folder / META) as fields:
         name = str(fields["name"])
         kind = str(fields["kind"])
         authority = str(fields["authority"])
@@ -160,7 +160,7 @@ def _read_entry(folder: Path) -> Issued:
             "use the version of etcdctl-remote that wrote it, or a newer one",
         )
     path = folder / f"{name}.crt"
-    pem = reading.required(path)
+    pem = reading.read_required(path)
     key = reading.private_key(folder / f"{name}.key", folder.parents[1])
     try:
         leaf = read_leaf(pem, key)

@@ -8,7 +8,7 @@ from contextlib import closing, contextmanager, suppress
 from dataclasses import dataclass
 
 from ... import scripts
-from ...errors import CommandFailed, Problem, worded
+from ...errors import CommandFailed, Problem, describe_error
 from ...etcd_api import protobuf
 from ...etcd_api.gateway import ALARM, ERRORS, STATUS, Denied, encoded
 from ...etcd_api.grpc import Grpc
@@ -41,7 +41,7 @@ class ByApi:
 
     def members(self) -> tuple[Member, ...]:
         with self._reading() as etcd:
-            return answers.asked(etcd).members or ()
+            return answers.ask_status_and_members(etcd).members or ()
 
     def count(self, key: str, *, prefix: bool = False, revision: int = 0, wait: int = 5) -> int:
         request = {"key": encoded(key or "\0"), "limit": 1, "keys_only": True, "revision": revision}
@@ -143,7 +143,7 @@ class ByApi:
             hint = (
                 auth.GIVE_PASSWORD if isinstance(error, Denied) else "see `status`, then run the task again"
             )
-            raise CommandFailed(self.host.name, self.about, 1, worded(error), hint) from error
+            raise CommandFailed(self.host.name, self.about, 1, describe_error(error), hint) from error
 
     @contextmanager
     def _changing(self, wait: float = WAIT) -> Iterator[Grpc]:

@@ -8,7 +8,7 @@ from pathlib import Path
 
 from ... import scripts
 from ...desired.client_files import CURRENT, LOADED, ClientFiles
-from ...desired.inventory.clients import STATIC_POD
+from ...desired.inventory.client_checks import STATIC_POD
 from ...desired.inventory.model import ClientSpec
 from ...errors import CommandFailed
 from ...local import disk, gitignore
@@ -52,7 +52,7 @@ class WriteFolder:
         place = self.folder / self.files.name
         links = [self.folder / name for name in self.links]
         with disk.writing("the client's files", self.folder, "choose a folder that you can write to"):
-            disk.directory(place)
+            disk.make_directory(place)
             gitignore.ignore(self.folder, gitignore.CLIENT_FILES)
             for file in self.files.files:
                 disk.put(Path(file.path), file.data)

@@ -14,7 +14,7 @@ from ...remote.host import Command, Host
 from ...values.secret import Login
 from ..step import Progress, adding_up
 from .restore import MARGIN, restore_timeout
-from .snapshot import received
+from .snapshot import receive_snapshot
 
 
 def request(verb: str, *words: bytes) -> str:
@@ -60,5 +60,5 @@ class EditSnapshot:
             payload.write(f"\n{lines}\n".encode())
             shutil.copyfileobj(snapshot, payload)
             payload.seek(0)
-            received(host, command, self.into, adding_up(progress, size), size=size, stdin=payload)
+            receive_snapshot(host, command, self.into, adding_up(progress, size), size=size, stdin=payload)
         return None

@@ -79,7 +79,7 @@ class InstallRelease:
             f"{self.archive} is not a release archive of etcd {self.version} for this host: check `release` in the "
             "inventory, and that `release.sha256` is the checksum of the right archive"
             if error.exit_status == BAD_ARCHIVE
-            else files.explained(error).hint
+            else files.with_write_hint(error).hint
         )
         return error.with_hint(hint)
 
@@ -121,5 +121,5 @@ class UnpackPackage:
             host.run(Command(scripts.load("install/package"), words, about=str(self), timeout=900))
         except CommandFailed as error:
             hint = f"check that `apt-get download etcd-server={self.build} etcd-client={self.build}` works on that host"
-            error.hint = files.explained(error).hint if error.exit_status == files.NO_SPACE else hint
+            error.hint = files.with_write_hint(error).hint if error.exit_status == files.NO_SPACE else hint
             raise

@@ -54,7 +54,7 @@ class AddLearner:
         )
 
     def _entry(self, host: Host) -> Member | None:
-        return _member_at(listed(host, self.client), self.peer_urls[0])
+        return _member_at(read_member_list(host, self.client), self.peer_urls[0])
 
 
 @dataclass(frozen=True)
@@ -117,7 +117,7 @@ class PromoteMember:
         return f"promote {self.target} to a voter"
 
     def run(self, host: Host, progress: Progress) -> None:
-        entry = _member_at(listed(host, self.client), self.peer_url)
+        entry = _member_at(read_member_list(host, self.client), self.peer_url)
         if entry is None:
             raise Failed(f"{self.target}: {self.peer_url} is no longer in the member list", "see `members`")
         if not entry.learner:
@@ -125,7 +125,7 @@ class PromoteMember:
         try:
             member_on(host, self.client, str(self)).promote_member(entry.id)
         except CommandFailed as error:
-            entry_afterwards = _member_at(listed(host, self.client), self.peer_url)
+            entry_afterwards = _member_at(read_member_list(host, self.client), self.peer_url)
             if entry_afterwards is None or entry_afterwards.learner:
                 raise _with_hint(error, _WHY_NOT_PROMOTED) from error
 
@@ -152,12 +152,12 @@ class RemoveMember:
         return f"remove {self.target}{named} from the member list"
 
     def run(self, host: Host, progress: Progress) -> None:
-        if not _is_listed(listed(host, self.client), self.member_id):
+        if not _is_listed(read_member_list(host, self.client), self.member_id):
             return
         try:
             member_on(host, self.client, str(self)).remove_member(self.member_id)
         except CommandFailed as error:
-            if _is_listed(listed(host, self.client), self.member_id):
+            if _is_listed(read_member_list(host, self.client), self.member_id):
                 raise _with_hint(error, _WHY_NOT_REMOVED) from error
 
 
@@ -184,7 +184,7 @@ class MoveMember:
         return f"change the peer URL of {self.target} ({self.member_id:x}) to {self.peer_url}"
 
     def run(self, host: Host, progress: Progress) -> None:
-        members = listed(host, self.etcdctl)
+        members = read_member_list(host, self.etcdctl)
         entry = next((member for member in members if member.id == self.member_id), None)
         if entry is None or entry.learner:
             what = "a learner" if entry else "no longer a member"
@@ -200,7 +200,7 @@ class MoveMember:
             ) from error
 
 
-def listed(host: Host, client: Client) -> tuple[Member, ...]:
+def read_member_list(host: Host, client: Client) -> tuple[Member, ...]:
     """Ask for the member list."""
     return member_on(host, client, "read the member list").members()
 

@@ -21,7 +21,7 @@ from ...remote import files
 from ...remote.host import Command, Host
 from ...values import untrusted
 from ..step import Progress
-from .snapshot import said
+from .snapshot import main_error_line
 from .trial_start import NO_OTHER_COMMANDS, TRIAL_SERVICE, UNIT
 
 NOT_TRIED = 84
@@ -61,7 +61,9 @@ class TryNextStart:
         values = (Layout.TRIAL, UNIT, self.unit, self.data)
         trial = Command(scripts.load("attach/trial"), values, timeout=90.0)
         folder = DirSpec(Layout.TRIAL, 0o711)
-        command, payload = files.written(self._files(), (folder,), (), secrets.token_hex(6), trial)
+        command, payload = files.build_write_command(
+            self._files(), (folder,), (), secrets.token_hex(6), trial
+        )
         result = host.run(replace(command, about=str(self)), payload, check=False)
         if result.exit == 0:
             return None
@@ -95,5 +97,5 @@ class TryNextStart:
 def _cause(output: str) -> str:
     """Quote etcd. It names a conflicting variable in a field of its own."""
     with suppress(ValueError, LookupError, TypeError, RecursionError):
-        return f"{json.loads(output)['environment-variable']}: {said(output)}"
-    return said(output)
+        return f"{json.loads(output)['environment-variable']}: {main_error_line(output)}"
+    return main_error_line(output)

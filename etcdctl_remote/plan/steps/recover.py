@@ -15,7 +15,7 @@ from ...pki.temporary_root import temporary_root
 from ...remote.host import Command, Host
 from ..step import Progress, adding_up
 from .restore import PREPARED
-from .snapshot import Incomplete, received
+from .snapshot import Incomplete, receive_snapshot
 
 _UNDECODABLE = r"proto:\s"
 """etcd's error for a record that is not valid protobuf. The copy has no peers, so the record came from the log."""
@@ -51,7 +51,9 @@ class SnapshotFromData:
         self.into.unlink(missing_ok=True)
         values = (*places, self.last, str(self.tail.end), record, self.copy)
         try:
-            received(host, Command(scripts.load("restore/revive"), values, about=str(self)), self.into, sent)
+            receive_snapshot(
+                host, Command(scripts.load("restore/revive"), values, about=str(self)), self.into, sent
+            )
         except Incomplete as error:
             if not re.search(f"{DAMAGED}|{_UNDECODABLE}", error.why):
                 raise

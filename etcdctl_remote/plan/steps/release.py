@@ -11,8 +11,8 @@ from ...errors import CommandFailed, Failed, Refused
 from ...local import durable, gitignore
 from ...remote.host import Command, Host
 from ..step import Progress
-from .membership import listed
-from .snapshot import received, said
+from .membership import read_member_list
+from .snapshot import main_error_line, receive_snapshot
 
 REMOVE_V2_ACCOUNTS = (
     "if the v2 API has users or roles, set `enable-v2: true`, run `deploy`, "
@@ -49,7 +49,7 @@ class CheckV2Store:
             if "unknown flag" in error.stderr or "unknown command" in error.stderr:
                 return  # after `adopt`, etcdctl may stand in for etcdutl; `v2_store` has read the same files
             raise Refused(
-                f"{self.host}: etcd 3.6 would not start with the data in {self.data}: {said(error.stderr)}",
+                f"{self.host}: etcd 3.6 would not start with the data in {self.data}: {main_error_line(error.stderr)}",
                 REMOVE_V2_ACCOUNTS,
             ) from error
 
@@ -91,7 +91,7 @@ class SaveSnapshot:
         values = (Layout.OWN, str(self.size + self.size // ROOM), *self.etcdctl)
         command = Command(scripts.load("releases/save_checked"), values, about=str(self))
         try:
-            received(host, command, part, lambda size: None, self.size)
+            receive_snapshot(host, command, part, lambda size: None, self.size)
             with part.open("r+b") as file:
                 durable.sync(file.fileno())
             part.replace(self.into)
@@ -154,7 +154,7 @@ class RewriteMembers:
         return "refresh the member list in every member's database: etcd 3.6 reads it from there"
 
     def run(self, host: Host, progress: Progress) -> None:
-        for member in listed(host, self.etcdctl):
+        for member in read_member_list(host, self.etcdctl):
             if member.learner or member.odd or not member.peer_urls:
                 continue
             urls = f"--peer-urls={','.join(member.peer_urls)}"

@@ -122,7 +122,7 @@ def fetch_file(host: Host, data: str, into: Path, sent: Callable[[int], None]) -
 
     def read_once() -> Sums:
         into.unlink(missing_ok=True)
-        return received(host, command, into, sent)
+        return receive_snapshot(host, command, into, sent)
 
     for _ in range(REREADS):
         with suppress(Incomplete):
@@ -130,7 +130,7 @@ def fetch_file(host: Host, data: str, into: Path, sent: Callable[[int], None]) -
     return read_once()
 
 
-def received(
+def receive_snapshot(
     host: Host,
     command: Command,
     into: Path,
@@ -181,7 +181,7 @@ def _write(download: SnapshotSource, into: Path, sent: Callable[[int], None], li
         with suppress(zlib.error):  # the snapshot's own checksum decides
             errors = download.run(take)
     if not check.sound:
-        why = said(errors) if check.size < _LEAST else "the download is incomplete or damaged"
+        why = main_error_line(errors) if check.size < _LEAST else "the download is incomplete or damaged"
         raise Incomplete(download.host, download.about, why, check.size)
     return Sums(check.size, check.whole)
 
@@ -230,7 +230,7 @@ _PREFIX = re.compile(r"^(?:Error: |[-\d]+ [:.\d]+ C \| )")
 """The prefix of an error from etcdctl, or from etcd 3.4."""
 
 
-def said(text: str) -> str:
+def main_error_line(text: str) -> str:
     """Return the most useful line of etcd's or etcdutl's output: a logged error, or else the first plain line.
 
     Errors at level info are skipped: etcd uses it for harmless ones, such as a host without a default route.

@@ -20,7 +20,7 @@ from ...observed.diagnosis.log_reader import find_failure
 from ...remote import files
 from ...remote.host import Command, Host
 from ..step import Progress
-from .snapshot import said
+from .snapshot import main_error_line
 
 PKI = f"{Layout.TRIAL}/pki"
 """The directory for certificates that are not installed on the host yet."""
@@ -114,7 +114,9 @@ class TrialStart:
             (Layout.TRIAL, UNIT, "" if self.adopting else Layout.UNIT),
             timeout=90.0,
         )
-        command, payload = files.written(self._files(), self._dirs(), (), secrets.token_hex(6), trial)
+        command, payload = files.build_write_command(
+            self._files(), self._dirs(), (), secrets.token_hex(6), trial
+        )
         try:
             host.run(replace(command, about=str(self)), payload)
         except CommandFailed as error:
@@ -159,7 +161,7 @@ class TrialStart:
                 "and the new one, then with the new one"
             )
         return Refused(
-            f"{self.host}: etcd {self.version} {why}: {said(error.stderr)}; {done}",
+            f"{self.host}: etcd {self.version} {why}: {main_error_line(error.stderr)}; {done}",
             hint
             or "fix that under `settings` or `service` in the inventory, or on the host, then run the task again",
         )

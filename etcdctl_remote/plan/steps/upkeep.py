@@ -7,7 +7,7 @@ from contextlib import closing
 from dataclasses import dataclass
 
 from ... import scripts
-from ...errors import CommandFailed, Failed, Refused, worded
+from ...errors import CommandFailed, Failed, Refused, describe_error
 from ...etcd_api.gateway import ALARM, ERRORS, MemberApi
 from ...observed.data import database_copies
 from ...observed.host.unit_state import Client
@@ -147,7 +147,7 @@ class RaiseCorruptAlarm:
                 member.ask(ALARM, {"action": _ACTIVATE, "memberID": str(self.member_id), "alarm": _CORRUPT})
         except ERRORS as error:
             raise Failed(
-                f"{self.host}: {self}: {worded(error)}",
+                f"{self.host}: {self}: {describe_error(error)}",
                 f"do it by hand: run `sudo systemctl disable --now etcd` on {self.target}, then `alarms.resolve`, then "
                 f"immediately `replace-node --name {self.target}`",
             ) from error

@@ -15,7 +15,7 @@ from pathlib import Path
 from ...desired.inventory import reader
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Problem, Refused
-from ...local.background import started
+from ...local.background import start_in_background
 from ...observed.member.answers import MemberConnections
 from ...operations.connect.ownership_checks import refuse_others
 from ...operations.session.duties import Duties, Mode, StoreUse
@@ -27,7 +27,7 @@ from ...remote.fleet import Fleet
 
 
 @contextmanager
-def checked(session: Session, path: Path, duties: Duties) -> Iterator[Session]:
+def prepare_session(session: Session, path: Path, duties: Duties) -> Iterator[Session]:
     """Make a connected session ready for its task."""
     cluster = session.cluster
     session = replace(session, guards=replace(session.guards, unedited=lambda: _refuse_edited(path, cluster)))
@@ -65,7 +65,7 @@ def _prepare_managed(session: Session, duties: Duties) -> Iterator[Session]:
     if session.unreachable and duties.needs_all_hosts:
         from ...operations.connect import unreachable_hosts
 
-        raise unreachable_hosts.problem(session)
+        raise unreachable_hosts.explain_unreachable(session)
     _guard_secrets(session, duties)
     records = _start_reading_records(session, duties)
     session = refuse_others(session, duties)
@@ -85,9 +85,9 @@ def _prepare_managed(session: Session, duties: Duties) -> Iterator[Session]:
 
             session = with_addresses(session, duties)
         if duties.store is not StoreUse.UNCHECKED:
-            from ...operations.team.store_check import judged, read_records
+            from ...operations.team.store_check import check_store, read_records
 
-            session = judged(session, duties, read_records(session, duties) if changes else records())
+            session = check_store(session, duties, read_records(session, duties) if changes else records())
         if changes and session.journal:
             from ...operations.team.recorder import Recorder
 
@@ -113,7 +113,7 @@ def _start_reading_records(session: Session, duties: Duties) -> Callable[[], Rec
     from ...operations.team.store_check import read_records
 
     if not catches_up:
-        return started(read_records, session, duties).result
+        return start_in_background(read_records, session, duties).result
     from ...operations.team.shared_store import catch_up
 
     records = read_records(session, duties)

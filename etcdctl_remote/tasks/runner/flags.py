@@ -85,7 +85,7 @@ class ShortFlagTask(Task):  # type: ignore[type-arg]
 
 
 @contextmanager
-def reported(output: str, *, changes: bool = False) -> Iterator[None]:
+def report_problems(output: str, *, changes: bool = False) -> Iterator[None]:
     """Show a problem in the chosen output format, and exit with its exit code."""
     try:
         yield
@@ -168,7 +168,7 @@ def command(body: Body) -> ShortFlagTask:
             terminable(),
             naming(arguments.get("inventory", "")),
             ending_with_unfinished(),
-            reported(output, changes=changes),
+            report_problems(output, changes=changes),
         ):
             refuse_flags(arguments)
             choose_output(output)

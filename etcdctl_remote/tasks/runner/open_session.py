@@ -23,9 +23,9 @@ if TYPE_CHECKING:
 
 @Deferred
 def _checked() -> Callable[[Session, Path, Duties], AbstractContextManager[Session]]:
-    from .checked_session import checked
+    from .checked_session import prepare_session
 
-    return checked
+    return prepare_session
 
 
 @contextmanager
@@ -107,7 +107,7 @@ def offline(
     from ...operations.connect import git_secrets
     from ...operations.unfinished.in_store import report_from_store
 
-    with recorded(path, task, arguments, ui) as (cluster, _):
+    with open_journal(path, task, arguments, ui) as (cluster, _):
         if not arguments.get("dry_run"):
             git_secrets.guard(cluster, ui)
         yield cluster, Keyring(cluster.pki.ca_key, ui.password)
@@ -146,7 +146,7 @@ def catch_up(path: Path, ui: UserInterface) -> None:
 
 
 @contextmanager
-def recorded(
+def open_journal(
     path: Path, task: str, arguments: Mapping[str, object], ui: UserInterface
 ) -> Iterator[tuple[ClusterSpec, Journal]]:
     """Load an inventory and open its journal. Contacts no host."""
@@ -156,7 +156,7 @@ def recorded(
         yield cluster, journal
 
 
-def addressed(cluster: ClusterSpec, path: Path, ui: UserInterface) -> ClusterSpec:
+def fill_in_addresses(cluster: ClusterSpec, path: Path, ui: UserInterface) -> ClusterSpec:
     """Fill in the addresses that only the hosts know. Contacts no host if all are known."""
     if all(node.address or node.dns_name for node in cluster.nodes):
         return cluster

@@ -12,14 +12,14 @@ from itertools import count
 import pytest
 
 from etcdctl_remote.backups.differences import History, differences
-from etcdctl_remote.backups.raw import complete
+from etcdctl_remote.backups.raw_database import append_checksum
 from etcdctl_remote.etcd_files.stored_cluster import stored_cluster
 from etcdctl_remote.lab.releases import FOR_TESTS
 from etcdctl_remote.observed.data.keys import Selection
 from etcdctl_remote.operations.backups.fetch import FetchedBackup
-from etcdctl_remote.operations.diagnose.usage import usage
 from etcdctl_remote.operations.patroni import old_keys
 from etcdctl_remote.operations.recovery.restore_keys import keys_in_backup
+from etcdctl_remote.operations.status.usage import usage
 from etcdctl_remote.plan.step import silently
 from etcdctl_remote.plan.steps.edit_snapshot import EditSnapshot
 from etcdctl_remote.values.secret import Login, Secret
@@ -162,7 +162,7 @@ def test_a_database_is_read_with_an_alarm_with_auth_and_as_a_members_file(member
     answer = member.everything()
     member.stop()
     raw = shutil.copy(member.data / "member/snap/db", tmp_path / "raw.db")
-    complete(raw)
+    append_checksum(raw)
     assert_holds(raw, answer)
     member.restore(version, raw)
     stored = stored_cluster(member.assert_read())

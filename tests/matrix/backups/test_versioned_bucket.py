@@ -11,11 +11,11 @@ from datetime import timedelta
 import boto3
 import pytest
 
-from etcdctl_remote.backups.listing import note
-from etcdctl_remote.backups.open import store_of
+from etcdctl_remote.backups.listing import store_manifest
+from etcdctl_remote.backups.open import open_backup_store
 from etcdctl_remote.backups.provenance import Provenance
 from etcdctl_remote.errors import Refused, UsageError
-from etcdctl_remote.operations.backups.copies import latest, named
+from etcdctl_remote.operations.backups.copies import find_latest, find_named
 from tests.contract.object_stores import KEYS, moto
 from tests.contract.s3_server import LOCKED
 from tests.unit import program
@@ -56,11 +56,11 @@ def filled(s3, endpoint, tmp_path):
     def fill(bucket):
         url = f"s3://{bucket}/{tmp_path.name}/a%20b?endpoint={endpoint}"
         (tmp_path / "inventory.yaml").write_text(INVENTORY % url)
-        store = store_of(url, tmp_path)
+        store = open_backup_store(url, tmp_path)
         for each in BACKUPS:
             (tmp_path / "content").write_text(each.name)
             store.put(each.name, tmp_path / "content", lambda count: None)
-            note(store, each)
+            store_manifest(store, each)
         return store
 
     return fill
@@ -118,9 +118,9 @@ def test_advice_recovers_a_backup_behind_two_delete_markers(s3, filled):
     delete(store, OLDEST, MIDDLE)
     store.remove(OLDEST)
     with pytest.raises(UsageError, match="still stored behind a delete marker") as caught:
-        named([store], OLDEST, Provenance())
+        find_named([store], OLDEST, Provenance())
     obey(s3, caught.value.hint)
-    assert named([store], OLDEST, Provenance()).found[0].manifest == BACKUPS[0]
+    assert find_named([store], OLDEST, Provenance()).best_first[0].manifest == BACKUPS[0]
     assert MIDDLE not in store.sizes()
 
 
@@ -128,11 +128,11 @@ def test_advice_recovers_a_backup_behind_two_delete_markers(s3, filled):
 def test_latest_warns_of_a_newer_hidden_backup(s3, filled, file, tmp_path):
     store = filled(LOCKED)
     store.remove(file)
-    copies = latest([store], "demo", NOW, Provenance())
-    assert copies.found[0].name == MIDDLE
+    copies = find_latest([store], "demo", NOW, Provenance())
+    assert copies.best_first[0].name == MIDDLE
     assert re.search("`aws.*`", said(tmp_path, "backup.list"))[0] in copies.passed[0]
     obey(s3, copies.passed[0])
-    assert latest([store], "demo", NOW, Provenance()).found[0].name == NEWEST
+    assert find_latest([store], "demo", NOW, Provenance()).best_first[0].name == NEWEST
 
 
 def test_an_emptied_bucket_gives_its_newest_backup_back(s3, filled):
@@ -140,6 +140,6 @@ def test_an_emptied_bucket_gives_its_newest_backup_back(s3, filled):
     store = filled(LOCKED)
     delete(store, "demo")
     with pytest.raises(Refused, match="behind a delete marker") as caught:
-        latest([store], "demo", NOW, Provenance())
+        find_latest([store], "demo", NOW, Provenance())
     obey(s3, str(caught.value))
-    assert latest([store], "demo", NOW, Provenance()).found[0].name == NEWEST
+    assert find_latest([store], "demo", NOW, Provenance()).best_first[0].name == NEWEST

@@ -13,7 +13,7 @@ from etcdctl_remote.desired.inventory.model import ClusterSpec
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab
 from etcdctl_remote.pki.generation import Due
-from etcdctl_remote.pki.renewal import renewed
+from etcdctl_remote.pki.renewal import renew_leaves
 from etcdctl_remote.pki.store import Store
 from tests.cluster import drive, saved_cluster
 from tests.lab import faults
@@ -59,7 +59,7 @@ def test_expired_leaves_are_renewed_without_restarting_running_members(lab3: Lab
     held = store.load()
     assert held is not None
     short = replace(cluster, pki=replace(cluster.pki, leaf_days=1))
-    store.save(renewed(held, short, datetime.now(UTC) - timedelta(days=5), Due(force=True)))
+    store.save(renew_leaves(held, short, datetime.now(UTC) - timedelta(days=5), Due(force=True)))
     install_by_hand(lab3, store)
     fallen = lab3.nodes[1]
     execute(fallen, "systemctl stop etcd.service")

@@ -8,7 +8,7 @@ from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 from etcdctl_remote.backups.folder import Folder
-from etcdctl_remote.backups.listing import note
+from etcdctl_remote.backups.listing import store_manifest
 from etcdctl_remote.backups.manifest import Content, Drill, Manifest, name_of
 from etcdctl_remote.pki import backup_key
 from etcdctl_remote.pki.backup_key import Signer
@@ -49,7 +49,7 @@ def store(folder: Folder, found: Manifest) -> None:
     """Store a backup whose content is its name, and its manifest."""
     folder.path.mkdir(exist_ok=True)
     (folder.path / found.name).write_text(found.name)
-    note(folder, found)
+    store_manifest(folder, found)
 
 
 def holding(keys, revision, *, hours_ago, **more):

@@ -17,8 +17,8 @@ from types import MappingProxyType
 import pytest
 
 from etcdctl_remote.backups.cloud import Bucket
-from etcdctl_remote.backups.credentials import S3_ENDPOINT, options
-from etcdctl_remote.backups.old_versions import hidden_backups, keeps_deleted
+from etcdctl_remote.backups.cloud_credentials import S3_ENDPOINT, read_store_options
+from etcdctl_remote.backups.versioned_buckets import hidden_backups, keeps_deleted
 from etcdctl_remote.desired.inventory.places import parse
 from etcdctl_remote.errors import Failed, Problem, Refused, Unreachable, UsageError
 from tests.unit.pki import openssl
@@ -51,7 +51,7 @@ def test_missing_credentials_are_a_usage_error_before_any_request(
 
 def test_azure_needs_an_account() -> None:
     with pytest.raises(UsageError, match="the storage account is not set"):
-        options(parse("az://b1/x"))
+        read_store_options(parse("az://b1/x"))
 
 
 def test_aws_profile_is_read_and_overridden_by_environment_and_url(tmp_path: Path) -> None:
@@ -65,17 +65,19 @@ def test_aws_profile_is_read_and_overridden_by_environment_and_url(tmp_path: Pat
     )
     home = {"HOME": str(tmp_path)}
     first = {"access_key_id": "A", "secret_access_key": "B%"}
-    assert options(S3, home) == {"region": "one", **first}
-    assert options(S3, {**home, "AWS_REGION": "three"}) == first
-    assert options(S3, {**home, "AWS_ACCESS_KEY_ID": "F", "AWS_SECRET_ACCESS_KEY": "G"}) == {"region": "one"}
+    assert read_store_options(S3, home) == {"region": "one", **first}
+    assert read_store_options(S3, {**home, "AWS_REGION": "three"}) == first
+    assert read_store_options(S3, {**home, "AWS_ACCESS_KEY_ID": "F", "AWS_SECRET_ACCESS_KEY": "G"}) == {
+        "region": "one"
+    }
     chosen = {**home, "AWS_PROFILE": "nas"}
     second = {"access_key_id": "C", "secret_access_key": "D", "session_token": "E"}
-    assert options(S3, chosen) == {"region": "two", S3_ENDPOINT: "https://nas:9000", **second}
+    assert read_store_options(S3, chosen) == {"region": "two", S3_ENDPOINT: "https://nas:9000", **second}
     addressed = parse("s3://backups?endpoint=https://other&region=four")
-    assert options(addressed, chosen) == {"region": "four", S3_ENDPOINT: "https://other", **second}
+    assert read_store_options(addressed, chosen) == {"region": "four", S3_ENDPOINT: "https://other", **second}
     (tmp_path / ".aws/config").write_text("region = one\n")
     with pytest.raises(UsageError, match="config cannot be read"):
-        options(S3, home)
+        read_store_options(S3, home)
 
 
 KEYS = "aws_access_key_id = A\naws_secret_access_key = B\n"
@@ -121,7 +123,9 @@ def test_unusable_credentials_are_refused_by_name(kind, variables, file, expecte
         for name, value in (each.split("=") for each in variables.split())
     }
     with pytest.raises(UsageError, match=expected):
-        options(parse(f"{kind}://b1/x"), {"HOME": str(tmp_path), "AWS_CONFIG_FILE": str(path), **environ})
+        read_store_options(
+            parse(f"{kind}://b1/x"), {"HOME": str(tmp_path), "AWS_CONFIG_FILE": str(path), **environ}
+        )
 
 
 def test_a_services_section_that_does_not_matter_is_accepted(tmp_path: Path) -> None:
@@ -133,9 +137,12 @@ def test_a_services_section_that_does_not_matter_is_accepted(tmp_path: Path) -> 
         "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI": "/x",
     }
     path.write_text(SERVICES % "dynamodb")
-    assert options(S3, environ) == {"access_key_id": "A", "secret_access_key": "B"}
+    assert read_store_options(S3, environ) == {"access_key_id": "A", "secret_access_key": "B"}
     path.write_text(SERVICES % "s3")
-    assert options(S3, {**environ, "AWS_ENDPOINT_URL_S3": "https://nas"})[S3_ENDPOINT] == "https://nas"
+    assert (
+        read_store_options(S3, {**environ, "AWS_ENDPOINT_URL_S3": "https://nas"})[S3_ENDPOINT]
+        == "https://nas"
+    )
 
 
 def test_missing_obstore_library_gives_the_install_command(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -13,7 +13,7 @@ import pytest
 
 from etcdctl_remote import scripts
 from etcdctl_remote.backups.drill import (
-    BAD,
+    EXIT_UNRESTORABLE,
     NO_ROOM,
     ROOM,
     NoRoom,
@@ -194,7 +194,9 @@ esac
     assert host.asked[0].timeout > 600
 
 
-@pytest.mark.parametrize(("code", "kind"), [(BAD, Unrestorable), (NO_ROOM, NoRoom), (1, Failed)])
+@pytest.mark.parametrize(
+    ("code", "kind"), [(EXIT_UNRESTORABLE, Unrestorable), (NO_ROOM, NoRoom), (1, Failed)]
+)
 def test_exit_code_of_the_drill_selects_the_error_type(tmp_path: Path, code: int, kind: type[Failed]) -> None:
     with pytest.raises(Failed, match=r"n1.*x\.db|x\.db.*n1") as caught:
         drilled(tmp_path, errors="Error: so it is\n", exit=code)

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.backups.folder import Folder
-from etcdctl_remote.backups.listing import look, note
+from etcdctl_remote.backups.listing import read_listing, store_manifest
 from etcdctl_remote.backups.manifest import Drill
 from etcdctl_remote.backups.store import Sent
 from etcdctl_remote.errors import Failed, Refused
@@ -29,11 +29,11 @@ def test_listing_has_only_this_clusters_backups_newest_first(folder: Folder) -> 
     for each in (old, new, manifest(cluster="demo-2"), manifest(cluster="other")):
         store(folder, each)
     (folder.path / "film.db").write_text("film")
-    found = look(folder, "demo")
+    found = read_listing(folder, "demo")
     assert found.manifests == (new, old)
     assert found.manifest_files == {each.name: (f"{each.name}.json",) for each in (old, new)}
     assert found.unknown == {}
-    assert look(Folder(folder.path / "none"), "demo").manifests == ()
+    assert read_listing(Folder(folder.path / "none"), "demo").manifests == ()
 
 
 def test_file_with_missing_damaged_or_wrong_manifest_is_listed_as_unknown(folder: Folder) -> None:
@@ -43,7 +43,7 @@ def test_file_with_missing_damaged_or_wrong_manifest_is_listed_as_unknown(folder
     (folder.path / f"{bare.name}.json").unlink()
     (folder.path / f"{damaged.name}.json").write_text("{")
     (folder.path / f"{lying.name}.json").write_bytes(manifest().encode())
-    found = look(folder, "demo")
+    found = read_listing(folder, "demo")
     assert found.manifests == ()
     assert found.unknown[bare.name] == "it has no manifest"
     assert "is not a backup manifest" in found.unknown[damaged.name]
@@ -55,9 +55,9 @@ def test_updated_manifest_replaces_the_previous_manifest(folder: Folder) -> None
     store(folder, first)
     for number in range(2, 12):
         first = first.after(Drill(NOW + number * HOUR, "laptop", number % 2 == 0, 1.0))
-        note(folder, first)
-        assert look(folder, "demo").manifests == (first,)
-        assert look(folder, "demo").manifest_files == {first.name: (f"{first.name}.{number}.json",)}
+        store_manifest(folder, first)
+        assert read_listing(folder, "demo").manifests == (first,)
+        assert read_listing(folder, "demo").manifest_files == {first.name: (f"{first.name}.{number}.json",)}
 
 
 class Locked(Folder):
@@ -73,9 +73,9 @@ def test_highest_manifest_number_counts_in_a_store_without_delete(folder: Folder
     store(locked, found)
     for number in range(2, 12):
         found = found.after(Drill(NOW + number * HOUR, "laptop", True, 1.0))
-        note(locked, found)
-    assert look(locked, "demo").manifests == (found,)
-    assert len(look(locked, "demo").manifest_files[found.name]) == 11
+        store_manifest(locked, found)
+    assert read_listing(locked, "demo").manifests == (found,)
+    assert len(read_listing(locked, "demo").manifest_files[found.name]) == 11
 
 
 class Busy(Folder):
@@ -83,7 +83,7 @@ class Busy(Folder):
 
     def get(self, name: str, into: Path, sent: Sent, check=None) -> None:
         if name == f"{manifest().name}.json":
-            note(Folder(self.path), manifest(drilled=False))
+            store_manifest(Folder(self.path), manifest(drilled=False))
         super().get(name, into, sent)
 
 
@@ -98,23 +98,23 @@ def test_backup_whose_manifest_changes_during_listing_is_skipped(folder: Folder)
     older = manifest(NOW - HOUR)
     for each in (older, manifest()):
         store(folder, each)
-    found = look(Busy(folder.path), "demo")
+    found = read_listing(Busy(folder.path), "demo")
     assert found.manifests == (older,)
     assert "cannot be read" in found.unknown[manifest().name]
-    assert look(folder, "demo").manifests == (manifest(drilled=False), older)
+    assert read_listing(folder, "demo").manifests == (manifest(drilled=False), older)
     with pytest.raises(Failed, match="cannot be fetched"):
-        look(Silent(folder.path), "demo")
+        read_listing(Silent(folder.path), "demo")
 
 
 def test_manifest_without_its_backup_is_ignored(folder: Folder) -> None:
     """A run died between the two: there is nothing to restore."""
     store(folder, manifest())
     (folder.path / manifest().name).unlink()
-    found = look(folder, "demo")
+    found = read_listing(folder, "demo")
     assert (found.manifests, found.unknown) == ((), {})
 
 
 def test_unreadable_store_fails_instead_of_listing_nothing(tmp_path: Path) -> None:
     (tmp_path / "file").touch()
     with pytest.raises(Failed):
-        look(Folder(tmp_path / "file"), "demo")
+        read_listing(Folder(tmp_path / "file"), "demo")

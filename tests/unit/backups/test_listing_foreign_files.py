@@ -14,10 +14,10 @@ from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
 from etcdctl_remote.backups.folder import Folder
-from etcdctl_remote.backups.listing import TRIED, look, manifest_files, note
+from etcdctl_remote.backups.listing import MANIFESTS_TRIED, manifest_files, read_listing, store_manifest
 from etcdctl_remote.backups.manifest import LARGEST, Drill, Manifest
 from etcdctl_remote.backups.provenance import Provenance, signed
-from etcdctl_remote.backups.store import Sent, at_most, listed
+from etcdctl_remote.backups.store import Sent, at_most, visible_files
 from etcdctl_remote.errors import Damaged, Problem, Refused, Unreachable
 
 from .manifests import NOW, manifest, store, with_signing_key
@@ -43,17 +43,17 @@ def test_forged_manifest_with_a_higher_number_does_not_hide_the_signed_manifest(
     ours = signed(manifest(), by.signer)
     for each in (other, ours):
         store(folder, each)
-    note(folder, again := signed(ours.after(FAILED), by.signer))
+    store_manifest(folder, again := signed(ours.after(FAILED), by.signer))
     for number, lie in ((7, manifest().encode()), (8, b"{"), (9, other.encode()), (10, b"x" * (LARGEST + 1))):
         (folder.path / f"{ours.name}.{number}.json").write_bytes(lie)
-    found = look(folder, "demo", by)
+    found = read_listing(folder, "demo", by)
     assert found.manifests == (again, other)
     assert (found.doubts, found.unknown) == ({}, {})
-    note(folder, last := signed(again.after(FAILED), by.signer))
-    assert look(folder, "demo", by).manifest_files[ours.name] == (f"{ours.name}.11.json",), (
+    store_manifest(folder, last := signed(again.after(FAILED), by.signer))
+    assert read_listing(folder, "demo", by).manifest_files[ours.name] == (f"{ours.name}.11.json",), (
         "theirs went with the old ones"
     )
-    assert look(folder, "demo", by).manifests == (last, other)
+    assert read_listing(folder, "demo", by).manifests == (last, other)
 
 
 class Counting(Folder):
@@ -72,18 +72,18 @@ def test_hundreds_of_forged_manifests_cost_a_bounded_number_of_reads(folder: Fol
     for number in range(2, 400):
         (folder.path / f"{ours.name}.{number}.json").write_bytes(manifest().encode())
     counting = Counting(folder.path)
-    assert look(counting, "demo", by).manifests == (ours,)
-    assert counting.got == TRIED + 1
-    assert look(counting, "demo").manifests == (manifest(),)
-    assert counting.got == TRIED + 2
+    assert read_listing(counting, "demo", by).manifests == (ours,)
+    assert counting.got == MANIFESTS_TRIED + 1
+    assert read_listing(counting, "demo").manifests == (manifest(),)
+    assert counting.got == MANIFESTS_TRIED + 2
     noted = Provenance(noted=frozenset({ours.sum}))
-    assert look(counting, "demo", noted).doubts == {}
+    assert read_listing(counting, "demo", noted).doubts == {}
 
 
 def test_last_manifest_counts_when_none_is_signed(folder: Folder, by: Provenance) -> None:
     store(folder, manifest())
     (folder.path / f"{manifest().name}.4.json").write_bytes(manifest(drilled=False).encode())
-    found = look(folder, "demo", by)
+    found = read_listing(folder, "demo", by)
     assert found.manifests == (manifest(drilled=False),)
     assert found.doubts == {manifest().name: "it is not signed"}
 
@@ -92,7 +92,7 @@ def test_manifest_whose_date_differs_from_the_name_is_rejected(folder: Folder) -
     store(folder, manifest())
     lie = replace(manifest(), taken_at=NOW - 9000 * HOUR)
     (folder.path / f"{manifest().name}.2.json").write_bytes(lie.encode())
-    found = look(folder, "demo")
+    found = read_listing(folder, "demo")
     assert found.manifests == ()
     assert found.unknown == {manifest().name: "its manifest says that it was taken at 20251210T101500Z"}
 
@@ -102,8 +102,8 @@ def test_manifest_update_is_refused_at_the_highest_number(folder: Folder, by: Pr
     store(folder, ours)
     (folder.path / f"{ours.name}.999999999.json").write_bytes(b"{}")
     with pytest.raises(Refused, match=r"\.999999999\.json already has the highest possible manifest number"):
-        note(folder, signed(ours.after(FAILED), by.signer))
-    assert look(folder, "demo", by).manifests == (ours,)
+        store_manifest(folder, signed(ours.after(FAILED), by.signer))
+    assert read_listing(folder, "demo", by).manifests == (ours,)
 
 
 class Grudging(Folder):
@@ -122,11 +122,13 @@ def test_unreadable_foreign_file_does_not_hide_other_backups(folder: Folder, by:
     for each in (ours, manifest(NOW + HOUR)):
         store(folder, each)
     scripted_store = Grudging(folder.path)
-    assert look(scripted_store, "demo", by).manifests == (ours,)
-    assert look(scripted_store, "demo", by).unknown == {manifest(NOW + HOUR).name: "Permission denied"}
+    assert read_listing(scripted_store, "demo", by).manifests == (ours,)
+    assert read_listing(scripted_store, "demo", by).unknown == {
+        manifest(NOW + HOUR).name: "Permission denied"
+    }
     scripted_store.kind = Unreachable
     with pytest.raises(Unreachable):
-        look(scripted_store, "demo", by)
+        read_listing(scripted_store, "demo", by)
 
 
 def test_symlinks_are_not_followed_and_pipes_do_not_block(folder: Folder, tmp_path: Path) -> None:
@@ -166,7 +168,7 @@ CLOSE = "demo-20261220T101500Z.db"
 @example({f"../{CLOSE}": 1, f"{CLOSE}\n": 1, f"{CLOSE}/x.json": 1, ".": 0, "..": 0, "": 0})
 @example({CLOSE: 1, f"{CLOSE}.{'9' * 5000}.json": 1, f"{CLOSE}.٣.json": 1})
 def test_unsafe_file_names_are_dropped_from_the_listing(names: Mapping[str, int]) -> None:
-    there = listed(names)
+    there = visible_files(names)
     assert there.items() <= names.items()
     for name in there:
         assert Path("/x", name).parent == Path("/x")
@@ -179,7 +181,7 @@ def test_unsafe_file_names_are_dropped_from_the_listing(names: Mapping[str, int]
             return there
 
     with tempfile.TemporaryDirectory() as empty:
-        found = look(Listing(Path(empty)), "demo")
+        found = read_listing(Listing(Path(empty)), "demo")
     assert (found.manifests, set(found.unknown)) == ((), {CLOSE} & set(names))
 
 
@@ -188,5 +190,7 @@ def test_signed_manifest_of_another_cluster_is_rejected(folder: Folder, by: Prov
     store(folder, theirs)
     (folder.path / manifest().name).write_text("x")
     (folder.path / f"{manifest().name}.json").write_bytes(theirs.encode())
-    assert look(folder, "demo", by).unknown == {manifest().name: f"its manifest belongs to {theirs.name}"}
-    assert isinstance(look(folder, "staging", by).manifests[0], Manifest)
+    assert read_listing(folder, "demo", by).unknown == {
+        manifest().name: f"its manifest belongs to {theirs.name}"
+    }
+    assert isinstance(read_listing(folder, "staging", by).manifests[0], Manifest)

@@ -14,7 +14,7 @@ from etcdctl_remote.backups.manifest import KeyCount, Manifest
 from etcdctl_remote.backups.provenance import Provenance
 from etcdctl_remote.backups.retention import judge
 from etcdctl_remote.desired.inventory.model import KeepSpec
-from etcdctl_remote.operations.backups.copies import latest
+from etcdctl_remote.operations.backups.copies import find_latest
 
 from .manifests import NOW, holding, store
 
@@ -76,8 +76,8 @@ def test_latest_names_the_fuller_backup_while_most_of_its_keys_are_missing(tmp_p
     newest = holding(keys, 500, hours_ago=1)
     for backup in (full, holding(0, 289, hours_ago=2), newest):
         store(folder, backup)
-    copies = latest([folder], "demo", NOW, Provenance())
-    assert copies.found[0].name == newest.name
+    copies = find_latest([folder], "demo", NOW, Provenance())
+    assert copies.best_first[0].name == newest.name
     assert any(f"`--from {full.name}`" in note for note in copies.passed) is named
 
 

@@ -11,8 +11,8 @@ import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
-from etcdctl_remote.backups.fields import SAID
 from etcdctl_remote.backups.manifest import DRILLS, FORMAT, LARGEST, Content, Drill, Manifest, name_of, pki_of
+from etcdctl_remote.backups.manifest_fields import MESSAGE_LENGTH
 from etcdctl_remote.desired.inventory.words import NAME
 from etcdctl_remote.errors import Failed
 from etcdctl_remote.values.untrusted import line
@@ -24,7 +24,7 @@ TIMES = st.datetimes(datetime(2020, 1, 1), datetime(2100, 1, 1), timezones=st.ju
 SECONDS = st.floats(0, 1e6)
 NAMES = st.from_regex(NAME, fullmatch=True)
 SUMS = st.from_regex("[0-9a-f]{64}", fullmatch=True)
-SAYINGS = st.text().map(lambda text: line(text, SAID))
+SAYINGS = st.text().map(lambda text: line(text, MESSAGE_LENGTH))
 TRIALS = st.builds(Drill, TIMES, NAMES, st.booleans(), SECONDS, SAYINGS)
 CONTENTS = st.builds(Content, COUNTS, COUNTS, COUNTS, st.integers(0, (1 << 32) - 1))
 MANIFESTS = st.builds(
@@ -121,7 +121,7 @@ def test_arbitrary_fields_give_a_valid_manifest_or_an_error(lies: dict[str, obje
     assert found.pki in ("", pki_of(found.name))
     assert min(found.size, found.stored_size, found.seconds) >= 0
     assert found.ahead(NOW) == "" or found.taken_at > NOW
-    assert all(each.said.isprintable() and len(each.said) <= SAID for each in found.drills)
+    assert all(each.said.isprintable() and len(each.said) <= MESSAGE_LENGTH for each in found.drills)
     assert Manifest.decode(found.encode(), "x.json") == found
 
 

@@ -16,7 +16,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from etcdctl_remote.backups.manifest import Manifest, name_of
-from etcdctl_remote.backups.on_nodes import OnNode, look, parse
+from etcdctl_remote.backups.on_nodes import OnNode, parse, read_node_schedule
 from etcdctl_remote.desired.host import schedule
 from etcdctl_remote.desired.host.schedule import Schedule
 from etcdctl_remote.errors import Failed
@@ -58,7 +58,7 @@ def test_node_response_gives_schedule_timer_state_and_sorted_backups() -> None:
     found = parsed(answer(manifest(), manifest(NOW - timedelta(hours=6))))
     assert found.schedule == HAS
     assert (found.waits, found.current, found.failed, found.invalid) == (True, True, False, 0)
-    assert found.next == found.said_at == datetime(2026, 11, 21, 0, 0, tzinfo=UTC)
+    assert found.next == found.last_line_at == datetime(2026, 11, 21, 0, 0, tzinfo=UTC)
     assert [each.taken_at for each in found.backups] == [NOW - timedelta(hours=6), NOW]
 
 
@@ -93,7 +93,7 @@ SECTIONS = st.sampled_from(["schedule", "timer", "next", "result", "said", "back
 @given(st.dictionaries(SECTIONS, VALUE | st.text(max_size=50)))
 def test_garbage_response_is_sanitised_and_hides_no_backup(sections: dict[str, str]) -> None:
     found = parsed(answer(manifest(), **sections))
-    assert not re.search("[\x00-\x1f\x7f-\x9f]", found.said + found.result)
+    assert not re.search("[\x00-\x1f\x7f-\x9f]", found.last_line + found.result)
     assert newest({"n1": found, "n2": parsed(answer(manifest()))}) == NOW
 
 
@@ -134,7 +134,7 @@ def looked(place: Path, folder: Path) -> OnNode:
     host = LocalHost(
         "n1", path=f"{place}:{LocalHost.path}", rename=lambda arg: str(folder) if "backups" in arg else arg
     )
-    return look(cluster_spec(), host)  # type: ignore[arg-type]
+    return read_node_schedule(cluster_spec(), host)  # type: ignore[arg-type]
 
 
 def test_only_regular_manifest_files_with_a_backup_are_read(place: Path) -> None:

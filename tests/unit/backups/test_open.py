@@ -9,7 +9,7 @@ import pytest
 
 from etcdctl_remote.backups.cloud import Bucket
 from etcdctl_remote.backups.folder import Folder
-from etcdctl_remote.backups.open import file_of, opened, store_of
+from etcdctl_remote.backups.open import open_backup_file, open_backup_store, open_backup_stores
 from etcdctl_remote.backups.sftp import SftpFolder
 from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.errors import UsageError
@@ -31,7 +31,7 @@ def test_each_destination_opens_the_matching_store_type(
     for name in ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"):
         monkeypatch.setenv(name, "test")
     cluster = reader.parse(HEAD % "b, sftp://nas/~/b, s3://b1/etcd", tmp_path / "inventory.yaml")
-    found = opened(cluster)
+    found = open_backup_stores(cluster)
     assert [type(each) for each in found] == [Folder, SftpFolder, Bucket]
     assert [each.url for each in found] == [str(tmp_path / "b"), "sftp://nas/~/b", "s3://b1/etcd"]
 
@@ -39,7 +39,7 @@ def test_each_destination_opens_the_matching_store_type(
 def test_missing_credentials_of_all_stores_are_reported_together(tmp_path: Path) -> None:
     cluster = reader.parse(HEAD % "b, s3://b1/etcd, gs://b2/etcd", tmp_path / "inventory.yaml")
     with pytest.raises(UsageError, match=r"s3://b1.*; gs://b2") as caught:
-        opened(cluster)
+        open_backup_stores(cluster)
     assert "AWS_ACCESS_KEY_ID" in caught.value.hint
     assert "gcloud" in caught.value.hint
 
@@ -59,13 +59,13 @@ def test_backup_url_is_split_into_store_and_file_name(
 ) -> None:
     for name in ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"):
         monkeypatch.setenv(name, "test")
-    store, name = file_of(text, tmp_path / "inventory.yaml")
+    store, name = open_backup_file(text, tmp_path / "inventory.yaml")
     assert name == "x.db"
     assert store.url == (where if "://" in where else str((tmp_path / where).resolve()))
     with pytest.raises(UsageError, match="has no file name"):
-        file_of("s3://b1/", tmp_path)
+        open_backup_file("s3://b1/", tmp_path)
 
 
 def test_unsupported_url_scheme_is_a_usage_error(tmp_path: Path) -> None:
     with pytest.raises(UsageError, match="ftp:// URLs are not supported"):
-        store_of("ftp://nas/x", tmp_path / "inventory.yaml")
+        open_backup_store("ftp://nas/x", tmp_path / "inventory.yaml")

@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.backups.programs import local
+from etcdctl_remote.backups.programs import unpack_local_programs
 from etcdctl_remote.desired.inventory.model import ReleaseSpec, Version
 
 NEW = Version(3, 6, 14)
@@ -37,12 +37,12 @@ def release(path: Path) -> ReleaseSpec:
 @pytest.mark.parametrize(("version", "names"), [(NEW, "etcd etcdctl etcdutl"), (OLD, "etcd etcdctl")])
 def test_drill_programs_are_unpacked_only_once(tmp_path: Path, version: Version, names: str) -> None:
     spec = release(tmp_path / "etcd.tar.gz")
-    folder = local(spec, version, tmp_path / "cache")
+    folder = unpack_local_programs(spec, version, tmp_path / "cache")
     assert folder
     assert sorted(path.name for path in folder.iterdir()) == names.split()
     assert all(path.read_text() == path.name and os.access(path, os.X_OK) for path in folder.iterdir())
     (folder / "etcd").write_text("the same")
-    assert local(spec, version, tmp_path / "cache") == folder
+    assert unpack_local_programs(spec, version, tmp_path / "cache") == folder
     assert (folder / "etcd").read_text() == "the same"
     assert [path.name for path in folder.parent.iterdir()] == [folder.name]
 
@@ -51,14 +51,14 @@ def test_unpacked_without_extraction_filters(tmp_path, monkeypatch):
     """Debian 12's Python 3.11.2 has none, and every backup and restore unpacks."""
     extract = tarfile.TarFile.extract
     monkeypatch.setattr(tarfile.TarFile, "extract", lambda tar, member, path="": extract(tar, member, path))
-    folder = local(release(tmp_path / "etcd.tar.gz"), NEW, tmp_path / "cache")
+    folder = unpack_local_programs(release(tmp_path / "etcd.tar.gz"), NEW, tmp_path / "cache")
     assert (folder / "etcdutl").read_text() == "etcdutl"
 
 
 def test_missing_archive_or_unknown_architecture_gives_no_programs(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    assert local(ReleaseSpec(archive=str(tmp_path / "none")), NEW, tmp_path) is None
+    assert unpack_local_programs(ReleaseSpec(archive=str(tmp_path / "none")), NEW, tmp_path) is None
     spec = release(tmp_path / "etcd.tar.gz")
     monkeypatch.setattr(platform, "machine", lambda: "riscv64")
-    assert local(spec, NEW, tmp_path) is None
+    assert unpack_local_programs(spec, NEW, tmp_path) is None

@@ -38,14 +38,14 @@ from etcdctl_remote.console.views import (
 from etcdctl_remote.console.views.health import health_table
 from etcdctl_remote.desired.host.schedule import Schedule
 from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, Version
-from etcdctl_remote.observed.certificates.verdicts import CertReport, Flaw, Row, Validity
+from etcdctl_remote.observed.certificates.report_model import CertReport, Flaw, Row, Validity
 from etcdctl_remote.observed.health import EndpointHealth, HealthReport, MemberView, StatusRow
 from etcdctl_remote.observed.host.findings import Finding, Grade
 from etcdctl_remote.observed.member.alarms import Alarm
 from etcdctl_remote.observed.member.member_state import Endpoint
 from etcdctl_remote.observed.report import Status
 from etcdctl_remote.observed.state import ClusterState
-from etcdctl_remote.operations.adoption.look import FoundCluster
+from etcdctl_remote.operations.adoption.write_inventory import FoundCluster
 from etcdctl_remote.operations.attach.attach import Attached
 from etcdctl_remote.operations.backups.list import Listings, StoreListing
 from etcdctl_remote.operations.backups.schedule import ScheduleReport
@@ -54,13 +54,13 @@ from etcdctl_remote.operations.compare.comparison import Comparison
 from etcdctl_remote.operations.diagnose.diagnose import Findings
 from etcdctl_remote.operations.diagnose.evidence import Evidence
 from etcdctl_remote.operations.diagnose.timeline import Moment
-from etcdctl_remote.operations.diagnose.usage import Share, Usage, tree
 from etcdctl_remote.operations.installation.discovery.found import FoundEtcd
 from etcdctl_remote.operations.installation.discovery.locate import Located
 from etcdctl_remote.operations.status.alarms import Alarms
-from etcdctl_remote.operations.status.gate import GateAnswer
+from etcdctl_remote.operations.status.may import GateAnswer
 from etcdctl_remote.operations.status.members import MemberRow, Members
 from etcdctl_remote.operations.status.overview import Summary
+from etcdctl_remote.operations.status.usage import Share, Usage, tree
 from etcdctl_remote.operations.status.versions import NodeVersion, Versions
 from etcdctl_remote.operations.watch.timeline import Counters, MemberReading
 from etcdctl_remote.operations.watch.watch import Watch

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from etcdctl_remote.desired.host.hostspec import Pki
+from etcdctl_remote.desired.host.build_host_spec import Pki
 from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.desired.inventory.model import ClusterSpec
 from etcdctl_remote.values.secret import Secret

@@ -27,7 +27,7 @@ def test_one_slow_handshake_does_not_inflate_the_timeout(
     monkeypatch.setattr(gateway, "time", SimpleNamespace(monotonic=lambda: clock[0]))
     monkeypatch.setattr(gateway, "stream_over", lambda *given: stream)
     monkeypatch.setattr(gateway, "Incoming", lambda stream: stream)
-    monkeypatch.setattr(gateway, "begun", lambda incoming: takes(answers, answer))
+    monkeypatch.setattr(gateway, "begin_response", lambda incoming: takes(answers, answer))
     tunnel: Any = SimpleNamespace(settimeout=given.append)
     made = gateway.Gateway(tunnel, Any, "10.0.0.1")  # type: ignore[arg-type]
     made.ask(gateway.STATUS, {})

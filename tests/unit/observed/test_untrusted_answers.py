@@ -15,8 +15,8 @@ from hypothesis import strategies as st
 from etcdctl_remote.desired.inventory import words
 from etcdctl_remote.etcd_api.gateway import Gateway
 from etcdctl_remote.observed.certificates import on_node
-from etcdctl_remote.observed.certificates.judging import judge
 from etcdctl_remote.observed.certificates.on_node import File
+from etcdctl_remote.observed.certificates.report_rows import judge
 from etcdctl_remote.observed.host.activity import read_activity
 from etcdctl_remote.observed.host.answer import parse
 from etcdctl_remote.observed.host.file_state import PathState
@@ -102,7 +102,7 @@ class Says:
 def test_damaged_gateway_json_gives_only_safe_values(status: str, members: str) -> None:
     """The same over etcd's JSON gateway, which writes numbers as texts."""
     try:
-        found = answers.asked(cast(Gateway, Says(status, members)))
+        found = answers.ask_status_and_members(cast(Gateway, Says(status, members)))
     except answers.ERRORS:
         return
     assert all(map(untrusted_input.is_one_line, untrusted_input.texts_in(found)))

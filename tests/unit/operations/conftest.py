@@ -45,7 +45,7 @@ def make_deployment(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable
         folder = tmp_path / f"deployment-{next(numbers)}"
         folder.mkdir()
         made = new_deployment(folder, size, **wishes)
-        monkeypatch.setattr(new_certificates, "shown", simulated_handshake(made.world))
+        monkeypatch.setattr(new_certificates, "request_port", simulated_handshake(made.world))
         return made
 
     return build

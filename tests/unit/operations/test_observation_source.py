@@ -133,7 +133,7 @@ def test_members_are_asked_again_without_reading_their_hosts(tmp_path, monkeypat
     seen = looked.session.observe()
     later = replace(looked.answers.endpoint, raft_index=777)
     looked.members.answers = replace(looked.answers, endpoint=later)
-    now = looked.session.observer.refreshed(seen)
+    now = looked.session.observer.refresh(seen)
     assert now.hosts["n1"] == replace(seen.hosts["n1"], endpoint=later)
     assert now.taken_at > seen.taken_at
     assert looked.ui == [False]
@@ -144,16 +144,16 @@ def test_hosts_must_be_read_again_if_a_member_falls_silent_or_is_another(tmp_pat
     seen = looked.session.observe()
     for answers in (None, replace(looked.answers, endpoint=replace(looked.answers.endpoint, member_id=99))):
         looked.members.answers = answers
-        assert looked.session.observer.refreshed(seen) is None
+        assert looked.session.observer.refresh(seen) is None
 
 
 def test_hosts_must_be_read_again_once_a_stopped_member_answers(tmp_path, monkeypatch):
     looked = Looked(tmp_path, monkeypatch, says=False)
     looked.seen = replace(looked.seen, unit=replace(looked.seen.unit, active="inactive", pid=0))
     seen = looked.session.observe()
-    assert looked.session.observer.refreshed(seen).hosts == seen.hosts
+    assert looked.session.observer.refresh(seen).hosts == seen.hosts
     looked.members.answers = looked.answers
-    assert looked.session.observer.refreshed(seen) is None
+    assert looked.session.observer.refresh(seen) is None
 
 
 @pytest.mark.parametrize(("page", "links"), [("etcd_server_id 1", set()), ("", {2})])
@@ -161,7 +161,7 @@ def test_links_are_asked_again_and_kept_without_metrics(tmp_path, monkeypatch, p
     looked = Looked(tmp_path, monkeypatch)
     looked.seen = replace(looked.seen, wire=Wire(Served(), Served(), frozenset({2})))
     looked.members.page = page
-    assert looked.session.observer.refreshed(looked.session.observe()).hosts["n1"].wire.links == links
+    assert looked.session.observer.refresh(looked.session.observe()).hosts["n1"].wire.links == links
 
 
 @pytest.mark.parametrize(
@@ -175,7 +175,7 @@ def test_activity_is_checked_on_a_host_that_was_read_earlier_or_has_no_healthy_m
     monkeypatch.setattr(observer, "clock", lambda: now)
     looked.seen = replace(looked.seen, read_at=now - age, unit=replace(looked.seen.unit, active=active))
     looked.unchanged = False
-    assert (looked.session.observer.refreshed(looked.session.observe()) is None) == checked
+    assert (looked.session.observer.refresh(looked.session.observe()) is None) == checked
 
 
 def test_activity_is_checked_on_a_host_whose_reading_was_slow_and_has_just_ended(tmp_path, monkeypatch):
@@ -185,4 +185,4 @@ def test_activity_is_checked_on_a_host_whose_reading_was_slow_and_has_just_ended
     looked.seen = replace(looked.seen, read_at=now)
     looked.unchanged = False
     seen = replace(looked.session.observe(), taken_at=now - 3)
-    assert looked.session.observer.refreshed(seen) is None
+    assert looked.session.observer.refresh(seen) is None

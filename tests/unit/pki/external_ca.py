@@ -33,7 +33,7 @@ def deploy(cluster: ClusterSpec, due: Due | None = None) -> Generation:
     """What a task does with certificates: plan, have signed, save, tidy."""
     store = Store.beside(cluster)
     now = datetime.now(UTC)
-    made = store.signed(store.prepare(cluster, now, due or Due()), cluster, now)
+    made = store.sign_pending(store.prepare(cluster, now, due or Due()), cluster, now)
     store.save(made)
     store.tidy(cluster, tuple(made.credentials.values()))
     found = store.load()

@@ -14,7 +14,7 @@ import pytest
 from cryptography import x509
 from cryptography.hazmat.primitives.serialization import Encoding
 
-from etcdctl_remote.desired.host.hostspec import Membership, flags, host_spec
+from etcdctl_remote.desired.host.build_host_spec import Membership, flags, host_spec
 from etcdctl_remote.desired.host.spec import Platform
 from etcdctl_remote.desired.inventory.model import ClusterSpec
 from etcdctl_remote.errors import Refused, UsageError
@@ -120,12 +120,12 @@ def test_later_generations_keep_the_list(store: Store, cluster: ClusterSpec) -> 
     assert renewed.revocations == found
     assert renewed.with_new_token().revocations == found
     store.save(renewed)
-    assert store.former().revocations == found
+    assert store.require_former().revocations == found
     serial = renewed.leaf("n1", Kind.CLIENT).serial
     store.save(store.prepare(cluster, NOW, Due(force=True)))
     revoked(store, Revoked(serial, "", NOW, None, ("client",)))
     store.save(store.prepare(cluster, NOW, Due(force=True)))
-    assert store.former().revocations.serials == {"abc123", serial}
+    assert store.require_former().revocations.serials == {"abc123", serial}
 
 
 def test_rollback_to_revoked_certificates_is_refused(store: Store, cluster: ClusterSpec) -> None:
@@ -136,14 +136,14 @@ def test_rollback_to_revoked_certificates_is_refused(store: Store, cluster: Clus
     lists = crl.revoke(fresh.revocations, (entry,), signers(fresh), NOW)
     store.save(replace(fresh, revocations=lists))
     with pytest.raises(Refused, match="are now revoked"):
-        store.former()
+        store.require_former()
 
 
 @pytest.mark.parametrize("encoding", [Encoding.PEM, Encoding.DER])
 def test_imported_crl_is_converted_to_der(store: Store, encoding: Encoding) -> None:
     lists = revoked(store, APP).revocations.files["ca.crl"]
     given = x509.load_der_x509_crl(lists).public_bytes(encoding)
-    assert crl.imported(given, "f", signers(held(store))) == (("client",), lists)
+    assert crl.import_list(given, "f", signers(held(store))) == (("client",), lists)
 
 
 def test_the_documented_crl_cnf_makes_a_list_that_is_taken(store: Store, tmp_path: Path) -> None:
@@ -163,7 +163,7 @@ def test_the_documented_crl_cnf_makes_a_list_that_is_taken(store: Store, tmp_pat
     (tmp_path / "crlnumber").write_text("01\n")
     for words in (["-revoke", "billing.crt"], ["-gencrl", "-out", "etcd.crl"]):
         subprocess.run([program, "ca", "-config", "crl.cnf", *words], cwd=tmp_path, check=True)
-    ports, der = crl.imported((tmp_path / "etcd.crl").read_bytes(), "etcd.crl", signers(held(store)))
+    ports, der = crl.import_list((tmp_path / "etcd.crl").read_bytes(), "etcd.crl", signers(held(store)))
     assert ports == ("client",)
     assert crl.serials(der) == {held(store).leaf("n1", Kind.SERVER).serial}
 
@@ -173,13 +173,13 @@ def test_foreign_version_1_and_garbage_crls_are_refused(store: Store, cluster: C
     stranger = Authority.create("another", "ecdsa-p256", 10, NOW)
     foreign = crl.revoke(Revocations(), (APP,), {"client": stranger}, NOW).files["ca.crl"]
     with pytest.raises(UsageError, match="f was not signed by"):
-        crl.imported(foreign, "f", ours)
+        crl.import_list(foreign, "f", ours)
     old = version_1(foreign)
     x509.load_der_x509_crl(old)
     with pytest.raises(UsageError, match="version 2"):
-        crl.imported(old, "f", ours)
+        crl.import_list(old, "f", ours)
     with pytest.raises(UsageError, match="f is not a revocation list"):
-        crl.imported(b"garbage", "f", ours)
+        crl.import_list(b"garbage", "f", ours)
 
 
 def test_crl_flag_is_set_only_when_a_crl_exists(store: Store, cluster: ClusterSpec) -> None:

@@ -15,7 +15,7 @@ from etcdctl_remote.observed.certificates.tls import contexts
 from etcdctl_remote.pki import external_roots, rotation
 from etcdctl_remote.pki.generation import Due
 from etcdctl_remote.pki.profiles import Kind
-from etcdctl_remote.pki.renewal import renewed
+from etcdctl_remote.pki.renewal import renew_leaves
 from etcdctl_remote.pki.store import Store
 from tests.unit.observed.certificates.tls_servers import connect_tls
 
@@ -197,13 +197,13 @@ def test_an_outside_ca_is_replaced_in_three_states(
         rotation.trust_both(before, commanded, now)
 
     both = rotation.trust_both(store.prepare(wish, now, replacing=True), wish, now, ["client"])
-    store.save(store.signed(both, wish, now))
+    store.save(store.sign_pending(both, wish, now))
     held = deploy(wish)
     assert held.ca_bundle.count(b"BEGIN CERT") == 2
     assert held.peer_ca_bundle == before.peer_ca_bundle
     assert held.leaf("n1", Kind.SERVER) == before.leaf("n1", Kind.SERVER)
     for issuer, roots in (("other", 2), ("other", 1), ("other", 1)):
-        store.save(store.signed(renewed(rotation.advanced(held), wish, now), wish, now))
+        store.save(store.sign_pending(renew_leaves(rotation.next_ca_state(held), wish, now), wish, now))
         held = deploy(wish)
         assert held.leaf("n1", Kind.SERVER).issuer == issuer
         assert held.ca_bundle.count(b"BEGIN CERT") == roots
@@ -220,7 +220,9 @@ def test_local_ca_is_replaced_by_an_external_ca(
     store.save(rotation.trust_both(store.prepare(commanded, now, replacing=True), commanded, now))
     held = deploy(commanded)
     for _ in range(3):
-        store.save(store.signed(renewed(rotation.advanced(held), commanded, now), commanded, now))
+        store.save(
+            store.sign_pending(renew_leaves(rotation.next_ca_state(held), commanded, now), commanded, now)
+        )
         held = deploy(commanded)
     assert held.leaf("n1", Kind.SERVER).issuer == "signer"
     assert planned_generation(commanded).issued == ()

@@ -10,7 +10,7 @@ import pytest
 
 from etcdctl_remote.pki import chain, formats
 from etcdctl_remote.pki.authority import Authority
-from etcdctl_remote.pki.outgoing_csr import KeyedCsr, Request, accepted
+from etcdctl_remote.pki.outgoing_csr import KeyedCsr, Request, accept_answer
 from etcdctl_remote.pki.profiles import Profile
 
 from . import openssl
@@ -66,7 +66,7 @@ def test_every_certificate_format_gives_the_same_pem_chain(
     leaf = openssl.sign(signer, asked.csr, tmp_path)
     sent = FORMS[form](leaf, signer.certificate.read_bytes(), root.certificate.read_bytes())
     certificates = formats.certificates(sent)
-    made = accepted(asked, trusting(root), certificates, datetime.now(UTC))
+    made = accept_answer(asked, trusting(root), certificates, datetime.now(UTC))
     assert made.certificate_pem == leaf + signer.certificate.read_bytes()
 
 
@@ -82,8 +82,8 @@ def test_a_missing_intermediate_is_named(asked: KeyedCsr, tmp_path: Path) -> Non
         with pytest.raises(
             ValueError, match=f"if 'root' signed that CA, append the certificate of '{lacks}'"
         ):
-            accepted(asked, request, sent, now)
-    made = accepted(asked, request, leaf + above[middle] + above[signer], now)
+            accept_answer(asked, request, sent, now)
+    made = accept_answer(asked, request, leaf + above[middle] + above[signer], now)
     assert made.carried == above[signer] + above[middle]
 
 
@@ -97,8 +97,8 @@ def test_of_two_issuers_the_first_is_followed(asked: KeyedCsr, tmp_path: Path) -
     leaf = chain.load(openssl.sign(signer, asked.csr, tmp_path))
     first = chain.load(signer.chain.read_bytes())
     with pytest.raises(ValueError, match="does not chain to 'new': it was signed by 'old'"):
-        accepted(asked, trusting(new), (*leaf, *first, *other), datetime.now(UTC))
-    made = accepted(asked, trusting(new), (*leaf, *other, *first), datetime.now(UTC))
+        accept_answer(asked, trusting(new), (*leaf, *first, *other), datetime.now(UTC))
+    made = accept_answer(asked, trusting(new), (*leaf, *other, *first), datetime.now(UTC))
     assert made.carried == other
 
 

@@ -13,7 +13,7 @@ import pytest
 from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, PkiSpec, Version
 from etcdctl_remote.pki.generation import Generation
 from etcdctl_remote.pki.profiles import Kind
-from etcdctl_remote.pki.renewal import begin, renewed
+from etcdctl_remote.pki.renewal import first_generation, renew_leaves
 
 from . import handshakes
 
@@ -25,7 +25,7 @@ def _generation(pki: PkiSpec | None = None) -> Generation:
     )
     cluster = ClusterSpec("demo", Version(3, 6, 14), nodes, Path("inventory.yaml"), pki=pki or PkiSpec())
     now = datetime.now(UTC)
-    return renewed(begin(cluster, now), cluster, now)
+    return renew_leaves(first_generation(cluster, now), cluster, now)
 
 
 @pytest.fixture(scope="module")

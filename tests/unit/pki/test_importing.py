@@ -13,7 +13,7 @@ from etcdctl_remote.desired.inventory.model import ClusterSpec, PkiSpec
 from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.operations.certificates.init import Imports, InitResult, certs_init
 from etcdctl_remote.pki.generation import Generation
-from etcdctl_remote.pki.importing import Use, candidate
+from etcdctl_remote.pki.importing import Use, read_candidate
 from etcdctl_remote.pki.keyring import Passphrase
 from etcdctl_remote.pki.profiles import Kind
 from etcdctl_remote.pki.store import Store
@@ -270,7 +270,7 @@ def test_an_expired_and_a_future_ca_are_refused(shared: ClusterSpec, tmp_path: P
     assert "'signer' expired on" in said
     assert "'root'" not in said
     early = Use((), datetime.now(UTC) - timedelta(days=400), Passphrase().get)
-    found = candidate(signer.chain, signer.key, early)
+    found = read_candidate(signer.chain, signer.key, early)
     assert [line.rpartition(": ")[2].rsplit(" ", 3)[0] for line in found.wrong] == [
         "'signer' is not valid before",
         "'root' is not valid before",

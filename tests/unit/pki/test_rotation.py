@@ -17,7 +17,7 @@ from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.pki import rotation
 from etcdctl_remote.pki.generation import Generation, State
 from etcdctl_remote.pki.profiles import Kind
-from etcdctl_remote.pki.renewal import renewed
+from etcdctl_remote.pki.renewal import renew_leaves
 from etcdctl_remote.pki.rotation import Which
 from etcdctl_remote.pki.store import Store
 
@@ -43,10 +43,10 @@ def trusted(generation: Generation, of: Generation) -> bool:
 def states(store: Store, cluster: ClusterSpec, which: frozenset[Which] = rotation.BOTH) -> list[Generation]:
     """Go the whole way on disk: before, trust both, leaves from the new, trust the new only."""
     found = [held(store)]
-    store.save(renewed(rotation.trust_both(found[0], cluster, NOW, which), cluster, NOW))
+    store.save(renew_leaves(rotation.trust_both(found[0], cluster, NOW, which), cluster, NOW))
     found.append(held(store))
     while found[-1].rotation:
-        store.save(renewed(rotation.advanced(found[-1]), cluster, NOW))
+        store.save(renew_leaves(rotation.next_ca_state(found[-1]), cluster, NOW))
         found.append(held(store))
     return found
 
@@ -113,18 +113,18 @@ def test_each_rotation_state_lists_its_changes(cluster: ClusterSpec, store: Stor
     assert (
         sum("(new, trusted in addition to the old one)" in line for line in both.news) == len(both.news) == 2
     )
-    new = renewed(rotation.advanced(replace(both, issued=())), cluster, NOW)
+    new = renew_leaves(rotation.next_ca_state(replace(both, issued=())), cluster, NOW)
     assert sum("(signs from now on)" in line for line in new.news) == 2
     assert sum("issuer changed: " in line for line in new.news) == 9
-    after = renewed(rotation.advanced(replace(new, issued=())), cluster, NOW)
+    after = renew_leaves(rotation.next_ca_state(replace(new, issued=())), cluster, NOW)
     assert all("(no longer trusted)" in line for line in after.news)
     assert len(after.news) == 2
-    assert rotation.advanced(replace(after, issued=())).news == ("the replacement of the CA is done",)
+    assert rotation.next_ca_state(replace(after, issued=())).news == ("the replacement of the CA is done",)
 
 
 def test_advancing_without_a_rotation_is_an_error(store: Store) -> None:
     with pytest.raises(ValueError, match="no CA is being replaced"):
-        rotation.advanced(held(store))
+        rotation.next_ca_state(held(store))
 
 
 @pytest.mark.parametrize(
@@ -138,13 +138,13 @@ def test_expired_cas_are_replaced_at_once(cluster: ClusterSpec, store: Store, pk
     late = NOW + timedelta(days=101)
     assert rotation.expired(before.authorities, late - timedelta(days=2)) == frozenset()
     assert rotation.expired(before.authorities, late) == rotation.BOTH
-    store.save(renewed(rotation.at_once(before, cluster, late), cluster, late))
+    store.save(renew_leaves(rotation.replace_at_once(before, cluster, late), cluster, late))
     after = held(store)
     assert not trusted(after, before)
     assert trusted(after, after)
     assert after.rotation is not None
     assert after.rotation.state is State.TRUST_NEW
-    assert rotation.advanced(after).rotation is None
+    assert rotation.next_ca_state(after).rotation is None
     assert after.token == before.token
     assert len(after.leaves) == 9
     assert rotation.expired(after.authorities, late) == frozenset()
@@ -157,7 +157,7 @@ def aging(cluster: ClusterSpec, store: Store, which: Which) -> tuple[ClusterSpec
     store.save(store.prepare(cluster, NOW))
     begun = NOW + timedelta(days=50)
     both = rotation.trust_both(held(store), cluster, begun, frozenset((which,)))
-    store.save(renewed(both, cluster, begun))
+    store.save(renew_leaves(both, cluster, begun))
     return cluster, store, NOW + timedelta(days=101)
 
 
@@ -168,7 +168,7 @@ def test_replacing_expired_cas_reuses_the_ca_of_a_started_rotation(
     cluster, store, late = aging(cluster, store, which)
     before = held(store)
     assert before.rotation is not None
-    store.save(renewed(rotation.at_once(before, cluster, late), cluster, late))
+    store.save(renew_leaves(rotation.replace_at_once(before, cluster, late), cluster, late))
     after = held(store)
     made = {"client": before.rotation.other.client, "peer": before.rotation.other.peer}[which]
     assert made in (after.authorities.client, after.authorities.peer)
@@ -183,11 +183,11 @@ def test_valid_ca_is_kept_when_the_other_ca_has_expired(
 ) -> None:
     cluster, store, late = aging(cluster, store, which)
     for _ in range(3):
-        store.save(renewed(rotation.advanced(held(store)), cluster, NOW + timedelta(days=51)))
+        store.save(renew_leaves(rotation.next_ca_state(held(store)), cluster, NOW + timedelta(days=51)))
     before = held(store)
     other: Which = "peer" if which == "client" else "client"
     assert rotation.expired(before.authorities, late) == {other}
-    after = rotation.at_once(before, cluster, late)
+    after = rotation.replace_at_once(before, cluster, late)
     assert (after.authorities.client == before.authorities.client) is (which == "client")
     assert (after.authorities.peer == before.authorities.peer) is (which == "peer")
     assert sum("(new, used immediately" in line for line in after.news) == 1
@@ -203,7 +203,7 @@ def test_rotation_state_round_trips_through_the_store(cluster: ClusterSpec, stor
     assert (again.ca_bundle, again.peer_ca_bundle) == (both.ca_bundle, both.peer_ca_bundle)
     meta = json.loads((store.root / "current" / "generation.json").read_text())
     assert (meta["signs"], meta["rotation"]) == ("0001", {"state": "trust-both", "other": "0002"})
-    store.save(renewed(rotation.advanced(again), cluster, NOW))
+    store.save(renew_leaves(rotation.next_ca_state(again), cluster, NOW))
     meta = json.loads((store.root / "current" / "generation.json").read_text())
     assert (meta["signs"], meta["rotation"]) == ("0002", {"state": "new-leaves", "other": "0001"})
     assert not store.prepare(cluster, NOW).news
@@ -242,30 +242,30 @@ def test_cas_of_a_rotation_that_are_gone_are_named(cluster: ClusterSpec, store: 
 
 def test_former_returns_the_previous_state_which_can_be_saved(cluster: ClusterSpec, store: Store) -> None:
     with pytest.raises(Refused, match="has no earlier certificates"):
-        store.former()
+        store.require_former()
     first, both, new, *_ = states(store, cluster)
-    back = store.former()
+    back = store.require_former()
     assert back.news == ("all certificates (back to generation 0003)",)
     assert (back.rotation, dict(back.leaves)) == (new.rotation, dict(new.leaves))
     store.save(back)
     assert (store.root / "current").readlink() == Path("generations/0006")
     assert held(store).rotation == new.rotation
-    assert store.former().rotation is None
+    assert store.require_former().rotation is None
     assert dict(first.leaves) == dict(both.leaves)
 
 
 def test_former_does_not_go_back_past_a_destroy(cluster: ClusterSpec, store: Store) -> None:
     store.save(held(store).with_new_token())
     with pytest.raises(Refused, match="generation 0001 belongs to a cluster that has been destroyed"):
-        store.former()
+        store.require_former()
     with pytest.raises(Refused, match="has no earlier certificates"):
-        Store(store.root.parent / "none").former()
+        Store(store.root.parent / "none").require_former()
 
 
 def test_rollback_is_refused_after_another_run_changed_the_store(cluster: ClusterSpec, store: Store) -> None:
-    store.save(renewed(rotation.trust_both(held(store), cluster, NOW), cluster, NOW))
-    back = store.former()
-    store.save(renewed(rotation.advanced(held(store)), cluster, NOW))
+    store.save(renew_leaves(rotation.trust_both(held(store), cluster, NOW), cluster, NOW))
+    back = store.require_former()
+    store.save(renew_leaves(rotation.next_ca_state(held(store)), cluster, NOW))
     with pytest.raises(Refused, match="was changed by another run"):
         store.save(back)
 
@@ -288,7 +288,7 @@ def test_killed_save_leaves_the_old_or_the_new_rotation_state(
         before = rotation.trust_both(held(store), cluster, NOW)
         for _ in range(begun):
             store.save(before)
-            before = renewed(rotation.advanced(held(store)), cluster, NOW)
+            before = renew_leaves(rotation.next_ca_state(held(store)), cluster, NOW)
         status = _save_dying(store, before, change)
         found = held(store)
         assert trusted(found, found)
@@ -298,7 +298,7 @@ def test_killed_save_leaves_the_old_or_the_new_rotation_state(
             found = rotation.trust_both(found, cluster, NOW)
             store.save(found)
         while held(store).rotation:
-            store.save(renewed(rotation.advanced(held(store)), cluster, NOW))
+            store.save(renew_leaves(rotation.next_ca_state(held(store)), cluster, NOW))
         assert not list(store.root.rglob(".partial-*"))
         if not os.WIFSIGNALED(status):
             break

@@ -40,7 +40,7 @@ def opened(cluster: ClusterSpec, person: Callable[[str], Secret] | None = None) 
 
 def save(store: Store, cluster: ClusterSpec, due: Due | None = None) -> None:
     """Issue what is due, as a task does after consent."""
-    store.save(store.signed(store.prepare(cluster, NOW, due or Due()), cluster, NOW))
+    store.save(store.sign_pending(store.prepare(cluster, NOW, due or Due()), cluster, NOW))
 
 
 ALL = Due(timedelta(days=10000), force=True)
@@ -81,7 +81,7 @@ def test_a_passphrase_is_asked_once_and_only_to_sign(cluster: ClusterSpec) -> No
     planned = nobody.prepare(sealed, NOW, ALL)
     assert len(planned.issued) == 9
     with pytest.raises(UsageError, match="there is no terminal to ask for it"):
-        nobody.signed(planned, sealed, NOW)
+        nobody.sign_pending(planned, sealed, NOW)
 
     written = contents(root)
     with pytest.raises(

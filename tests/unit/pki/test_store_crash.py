@@ -14,7 +14,7 @@ from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, PkiSpe
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.operations.certificates.issue import issue
 from etcdctl_remote.pki.clients.applications import IssueOptions
-from etcdctl_remote.pki.clients.issued import entry_files, issued
+from etcdctl_remote.pki.clients.issued import entry_files, read_register
 from etcdctl_remote.pki.store import Store
 from tests.unit.program import start_script
 from tests.waiting import PATIENCE
@@ -153,9 +153,9 @@ def test_killed_write_of_a_register_entry_is_all_or_nothing(cluster: ClusterSpec
     held = store.load()
     made = issue(cluster, IssueOptions("app"), NOW).certificate
     for change in itertools.count():
-        before = len(issued(store.root))
+        before = len(read_register(store.root))
         status = _enrol_dying(store, entry_files(made), change)
-        after = issued(store.root)
+        after = read_register(store.root)
         assert len(after) - before in (0, 1), change
         assert {one.leaf.serial for one in after} == {made.leaf.serial}
         assert store.load() == held

@@ -283,7 +283,7 @@ def test_every_stops_at_the_first_closed_gate() -> None:
 
         return ask
 
-    assert conditions.every()(now) is None
-    assert conditions.every(gate(None), gate(None))(now) is None
-    assert conditions.every(gate(None), gate("first"), gate("second"))(now) == "first"
+    assert conditions.all_gates()(now) is None
+    assert conditions.all_gates(gate(None), gate(None))(now) is None
+    assert conditions.all_gates(gate(None), gate("first"), gate("second"))(now) == "first"
     assert asked == [None, None, None, "first"]

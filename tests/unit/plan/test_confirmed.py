@@ -6,7 +6,7 @@ import pytest
 
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.plan.confirmed import ConfirmedPlan
-from etcdctl_remote.plan.permit import over, risks
+from etcdctl_remote.plan.permit import permit_for_steps, risks
 from etcdctl_remote.plan.quorum_gate import Risk
 from etcdctl_remote.plan.step import Plan, Stage
 from etcdctl_remote.plan.steps.adoption import GiveBack, TakeOver
@@ -17,7 +17,7 @@ from etcdctl_remote.plan.steps.release import RewriteMembers
 
 
 def plan(*steps, accepted=()):
-    return Plan("a task", (Stage("A stage", steps, gate=over(steps, accepted=accepted)),))
+    return Plan("a task", (Stage("A stage", steps, gate=permit_for_steps(steps, accepted=accepted)),))
 
 
 @pytest.mark.parametrize(

@@ -12,7 +12,7 @@ import pytest
 from etcdctl_remote.operations.session.user_interface import UserInterface
 from etcdctl_remote.operations.upkeep import defrag_time, revision_times
 from etcdctl_remote.plan import entries as module
-from etcdctl_remote.plan.entries import Entry, backwards, beside, entries, saved
+from etcdctl_remote.plan.entries import Entry, backwards, beside, entries, recorded_backups
 from tests.simulation.fake_hosts import cluster_spec, fake_session
 
 SOUND: list[Entry] = [
@@ -60,9 +60,9 @@ def test_journal_readers_survive_any_damaged_entry() -> None:
     sound = [json.dumps(entry) for entry in SOUND]
     for line in damaged():
         lines = [*sound, line, *sound]
-        measurements = defrag_time.seen(entries(lines))
-        marks = tuple(revision_times._noted(entries(lines), 0xC1))
-        names, checksums = saved(lines)
+        measurements = defrag_time.read_measurements(entries(lines))
+        marks = tuple(revision_times._journal_marks(entries(lines), 0xC1))
+        names, checksums = recorded_backups(lines)
         # A changed entry whose fields still have the right types is sound, and is read between the two.
         read = [entry["event"] for entry in entries([line])]
         assert len(measurements) == 2 + read.count("defragmented"), line[:200]

@@ -8,7 +8,7 @@ import pytest
 
 from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.plan.events import StepStarted
-from etcdctl_remote.plan.permit import planned
+from etcdctl_remote.plan.permit import planned_permit
 from etcdctl_remote.plan.quorum_gate import Act, Intent, Risk
 from etcdctl_remote.plan.step import Progress, Stage
 from etcdctl_remote.plan.steps.node import RestartEtcd
@@ -28,7 +28,7 @@ def with_host(now: ClusterState, name: str, **facts: object) -> ClusterState:
 @pytest.mark.parametrize("name", ["n1", "n2", "n3"])
 def test_plan_made_right_after_a_boot_proceeds_once_the_host_has_settled(name: str) -> None:
     young = with_host(THREE, name, booted=3.0)
-    gate = planned(RESTART, state=young)
+    gate = planned_permit(RESTART, state=young)
     assert gate.accepted == {Risk.SPARE}
     assert (gate(young) is None) == (name == "n2")
     assert gate(THREE) is None
@@ -37,8 +37,8 @@ def test_plan_made_right_after_a_boot_proceeds_once_the_host_has_settled(name: s
 def test_pending_shutdown_or_package_update_is_not_an_accepted_risk() -> None:
     for fact in ("halting", "packaging"):
         gone = with_host(THREE, "n1", **{fact: "something"})
-        assert planned(RESTART, state=gone).accepted == frozenset()
-        assert planned(RESTART, state=THREE)(gone)
+        assert planned_permit(RESTART, state=gone).accepted == frozenset()
+        assert planned_permit(RESTART, state=THREE)(gone)
 
 
 class Restart(RestartEtcd):
@@ -51,7 +51,7 @@ class Restart(RestartEtcd):
 def test_step_event_says_whether_the_step_stops_etcd() -> None:
     harness = ExecutorHarness()
     harness.run(
-        Stage("both", (FunctionStep("n2", "write"), Restart("n2")), gate=planned(RESTART, state=THREE))
+        Stage("both", (FunctionStep("n2", "write"), Restart("n2")), gate=planned_permit(RESTART, state=THREE))
     )
     began = [event for event in harness.events if isinstance(event, StepStarted)]
     assert [(event.step, event.stops) for event in began] == [("write", False), ("restart etcd", True)]

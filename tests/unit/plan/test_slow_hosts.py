@@ -6,8 +6,8 @@ import pytest
 
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.observed.state import FRESH
-from etcdctl_remote.plan.execute import BEGUN, HOSTS_FRESH, due
-from etcdctl_remote.plan.permit import ROUTINE, permit, stopping
+from etcdctl_remote.plan.execute import HOSTS_FRESH, START_WITHIN, with_start_deadline
+from etcdctl_remote.plan.permit import ROUTINE, permit, permit_to_stop_all
 from etcdctl_remote.plan.quorum_gate import Act, Intent, Risk
 from etcdctl_remote.plan.step import Stage
 from etcdctl_remote.remote.fence import StartBy
@@ -60,14 +60,14 @@ def test_hosts_are_read_again_after_files_were_written():
 
 def test_a_confirmed_outage_needs_no_quick_answers():
     harness = slow(lambda seen: None)
-    harness.run(Stage("Stop all", (FunctionStep("n1", "stop"),), gate=stopping(HEALTHY)))
+    harness.run(Stage("Stop all", (FunctionStep("n1", "stop"),), gate=permit_to_stop_all(HEALTHY)))
     assert harness.of("n1") == ["start stop", "done stop"]
 
 
 @pytest.mark.parametrize(("asked_at", "later"), [(99.0, 0), (120.0, 20)])
 def test_the_deadline_of_a_step_counts_from_the_last_question(asked_at, later):
     seen = replace(changed(HEALTHY, "n1", up=500.0, read_at=100.0), taken_at=asked_at)
-    assert due(NamedHost("n1"), seen).terms == StartBy(500 + later + BEGUN)
+    assert with_start_deadline(NamedHost("n1"), seen).terms == StartBy(500 + later + START_WITHIN)
 
 
 def test_restarting_one_of_two_members_needs_quick_answers_although_it_is_an_outage():

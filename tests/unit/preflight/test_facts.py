@@ -125,10 +125,10 @@ def test_data_dir_override_in_a_unit_or_drop_in_is_detected(tmp_path: Path) -> N
     dropin.parent.mkdir()
     unit.write_text("ExecStart=/usr/local/bin/etcd \\\n  --data-dir=/nowhere/a \\\n  --name=n1\n")
     dropin.write_text("#ExecStart=/usr/local/bin/etcd --data-dir=/else\n")
-    assert looked(tmp_path).sent == ()
+    assert looked(tmp_path).data_dir_overrides == ()
     unit.write_text(f"ExecStart=/usr/local/bin/etcd \\\n  --data-dir={tmp_path}/there \\\n  --name=n1\n")
     dropin.write_text('ExecStart=/usr/local/bin/etcd "--data-dir=/srv/etcd/" --name=n1\n')
-    assert looked(tmp_path).sent == (
+    assert looked(tmp_path).data_dir_overrides == (
         facts.DataDirOverride(str(unit), f"{tmp_path}/there", True),
         facts.DataDirOverride(str(dropin), "/srv/etcd", False),
     )

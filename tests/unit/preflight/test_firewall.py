@@ -2,7 +2,7 @@
 
 import pytest
 
-from etcdctl_remote.preflight.firewall import HostRules, opening, read
+from etcdctl_remote.preflight.firewall import HostRules, opening_commands, read
 
 N2 = "10.0.0.2"
 N3 = "10.0.0.3"
@@ -37,7 +37,11 @@ def said(*rules):
 )  # fmt: skip
 def test_blocking_chain_is_found_with_the_rule_that_opens_the_port(there, here, found):
     assert (
-        list(opening(HostRules("n2", N2, rules=said(*here)), HostRules("n3", N3, rules=said(*there)), 2380))
+        list(
+            opening_commands(
+                HostRules("n2", N2, rules=said(*here)), HostRules("n3", N3, rules=said(*there)), 2380
+            )
+        )
         == found
     )
 
@@ -47,8 +51,8 @@ def test_iptables_rule_is_suggested_only_for_drops_outside_ufw_chains():
     chains = (":INPUT DROP [0:0]", "-A INPUT -j ufw-before-input")
     behind = HostRules("n3", N3, frozenset({"ufw"}), said(*chains))
     before = HostRules("n3", N3, frozenset({"ufw"}), said("-A INPUT -p tcp --dport 2380 -j DROP", *chains))
-    assert list(opening(source, behind, 2380)) == []
-    assert list(opening(source, before, 2380)) == [("n3", IN)]
+    assert list(opening_commands(source, behind, 2380)) == []
+    assert list(opening_commands(source, before, 2380)) == [("n3", IN)]
 
 
 def test_nftables_and_ipv6_chains_get_matching_rules():
@@ -62,10 +66,10 @@ def test_nftables_and_ipv6_chains_get_matching_rules():
             "ip6tables :INPUT DROP [0:0]",
         ]
     )
-    six = list(opening(HostRules("n2", "fd00::2"), HostRules("n3", "fd00::3", rules=rules), 2380))
+    six = list(opening_commands(HostRules("n2", "fd00::2"), HostRules("n3", "fd00::3", rules=rules), 2380))
     accept = "ip6 saddr fd00::2 ip6 daddr fd00::3 tcp dport 2380 accept"
     assert six == [("n3", "sudo ip6tables -I INPUT -s fd00::2 -d fd00::3 -p tcp --dport 2380 -j ACCEPT")]
-    four = list(opening(HostRules("n2", N2), HostRules("n3", N3, rules=rules), 2380))
+    four = list(opening_commands(HostRules("n2", N2), HostRules("n3", N3, rules=rules), 2380))
     assert four == [
         ("n3", f"sudo nft insert rule inet filter input ip saddr {N2} ip daddr {N3} tcp dport 2380 accept")
     ]

@@ -321,7 +321,7 @@ def test_unit_with_another_data_directory_is_reported(
     data: Data, holds: bool, result: Grade, says: str
 ) -> None:
     sent = (DataDirOverride("/etc/systemd/system/etcd.service", "/srv/etcd", holds),)
-    found = only(replace(deployed_facts(), data=data, sent=sent), "data")
+    found = only(replace(deployed_facts(), data=data, data_dir_overrides=sent), "data")
     assert (found.result, says in found.message) == (result, True), found
 
 

@@ -83,7 +83,7 @@ def test_new_port_of_a_running_etcd_is_reported_as_not_listening() -> None:
 
 def test_ports_are_opened_on_the_new_address_of_a_moving_member() -> None:
     host: Any = Listening()
-    moving = replace(deployed_facts(), settled=True)
+    moving = replace(deployed_facts(), etcd_on_other_ports=True)
     assert open_listeners(host, "10.226.82.99", PORTS, moving, Contexts({}, {})).open == dict.fromkeys(
         PORTS, "plain"
     )

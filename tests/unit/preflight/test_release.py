@@ -9,7 +9,7 @@ from pathlib import Path
 from etcdctl_remote.desired.inventory.model import ReleaseSpec
 from etcdctl_remote.observed.host.findings import Finding, Grade
 from etcdctl_remote.preflight.facts import Facts
-from etcdctl_remote.preflight.release import obtainable
+from etcdctl_remote.preflight.release import check_archives
 
 from .host_facts import cluster, fresh_facts
 
@@ -17,7 +17,7 @@ from .host_facts import cluster, fresh_facts
 def found(tmp_path: Path, *facts: Facts) -> list[Finding]:
     """Look for an archive of the inventory's in a folder."""
     wish = replace(cluster(), release=ReleaseSpec(archive=f"{tmp_path}/etcd-{{arch}}.tar.gz"))
-    return obtainable(wish, facts, tmp_path / "cache")
+    return check_archives(wish, facts, tmp_path / "cache")
 
 
 def lacking(machine: str = "x86_64") -> Facts:

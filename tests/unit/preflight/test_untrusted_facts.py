@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 
 from etcdctl_remote.observed.host.findings import Grade
-from etcdctl_remote.preflight import facts, network, sockets
+from etcdctl_remote.preflight import facts, network_probe, sockets
 from etcdctl_remote.preflight.checks import _failure
 from etcdctl_remote.preflight.facts import Facts
 from etcdctl_remote.preflight.host_checks import judge
@@ -72,4 +72,4 @@ def test_process_name_cannot_inject_a_section_header() -> None:
 
 
 def test_unexpected_exception_is_reported_in_one_line() -> None:
-    assert network.reason(RecursionError("deep")) == "RecursionError: deep"
+    assert network_probe.reason(RecursionError("deep")) == "RecursionError: deep"

@@ -100,7 +100,7 @@ def pinned(mirror: Mirror, sum: str = SUM) -> ReleaseSpec:
 
 
 def look(release: ReleaseSpec, tmp_path: Path) -> str:
-    return module.look(release, VERSION, "amd64", tmp_path / "cache", lambda line: None)
+    return module.check_availability(release, VERSION, "amd64", tmp_path / "cache", lambda line: None)
 
 
 def test_availability_check_downloads_only_the_checksums(secure: Mirror, get: Get, tmp_path: Path) -> None:

@@ -10,7 +10,7 @@ import pytest
 
 from etcdctl_remote.desired.inventory.model import ReleaseSpec, Version
 from etcdctl_remote.errors import Problem, UsageError
-from etcdctl_remote.releases.acquire import acquire, look
+from etcdctl_remote.releases.acquire import acquire, check_availability
 from tests.unit.mirror import Mirror, serve
 
 VERSION = Version(3, 6, 14)
@@ -130,7 +130,9 @@ def test_unusable_proxy_is_named_without_its_password(
 ) -> None:
     monkeypatch.setenv("http_proxy", proxy)
     with pytest.raises(Problem) as caught:
-        look(ReleaseSpec("http://mirror.test", sha256=PINNED), VERSION, "amd64", tmp_path / "cache", print)
+        check_availability(
+            ReleaseSpec("http://mirror.test", sha256=PINNED), VERSION, "amd64", tmp_path / "cache", print
+        )
     assert expected in str(caught.value)
     assert "secret" not in str(caught.value)
 
@@ -149,7 +151,9 @@ def test_bad_mirror_login_is_a_usage_error_without_the_password(
     mirror.login = "me:secret"
     netrc(tmp_path, text)
     with pytest.raises(Problem) as caught:
-        look(ReleaseSpec(mirror.url, sha256=PINNED), VERSION, "amd64", tmp_path / "cache", print)
+        check_availability(
+            ReleaseSpec(mirror.url, sha256=PINNED), VERSION, "amd64", tmp_path / "cache", print
+        )
     assert expected in str(caught.value)
     assert "wrong" not in str(caught.value)
     assert caught.value.exit_code == 2

@@ -151,11 +151,15 @@ def test_a_compressed_snapshot_has_the_plain_checksum_and_damage_is_refused(
     whole = pages + hashlib.sha256(pages).digest()
     packed = gzip.compress(whole)
     save = Command("", about="save")
-    sums = snapshot.received(sending(packed, monkeypatch), save, tmp_path / "sound", lambda size: None)
+    sums = snapshot.receive_snapshot(
+        sending(packed, monkeypatch), save, tmp_path / "sound", lambda size: None
+    )
     assert (tmp_path / "sound").read_bytes() == whole
     assert sums == snapshot.Sums(len(whole), hashlib.sha256(whole).hexdigest())
     with pytest.raises(snapshot.Incomplete, match="incomplete or damaged"):
-        snapshot.received(sending(damage(packed), monkeypatch), save, tmp_path / "damaged", lambda size: None)
+        snapshot.receive_snapshot(
+            sending(damage(packed), monkeypatch), save, tmp_path / "damaged", lambda size: None
+        )
 
 
 @runs("transfer/slow_line")

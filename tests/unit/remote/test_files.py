@@ -23,7 +23,7 @@ LINK = LinkSpec("/etc/etcd/pki/current", "1")
 
 
 def test_payload_is_a_tar_under_temporary_names() -> None:
-    _, payload = files.written([KEY, UNIT], [], [LINK], "77")
+    _, payload = files.build_write_command([KEY, UNIT], [], [LINK], "77")
     with tarfile.open(fileobj=io.BytesIO(payload)) as tar:
         members = {member.name: member for member in tar.getmembers()}
     assert list(members) == [
@@ -37,7 +37,9 @@ def test_payload_is_a_tar_under_temporary_names() -> None:
 
 
 def test_command_names_sum_directories_owners_and_places() -> None:
-    command, _ = files.written([KEY, UNIT], [DirSpec("/etc/etcd", 0o750, "root", "etcd")], [LINK], "77")
+    command, _ = files.build_write_command(
+        [KEY, UNIT], [DirSpec("/etc/etcd", 0o750, "root", "etcd")], [LINK], "77"
+    )
     assert command.args[0] == "sum=" + hashlib.sha256(b"key[Unit]\n").hexdigest()
     assert command.args[2:] == (
         "dir=/etc/etcd", "dir=00750", "dir=root:etcd",
@@ -55,14 +57,14 @@ def test_command_names_sum_directories_owners_and_places() -> None:
 
 
 def test_description_names_three_paths_and_counts_the_rest() -> None:
-    command, _ = files.written([UNIT], [], [], "1")
+    command, _ = files.build_write_command([UNIT], [], [], "1")
     assert command.about == "write /etc/systemd/system/etcd.service"
     many = [FileSpec(f"/f{number}", b"") for number in range(5)]
-    assert files.written(many, [], [], "1")[0].about == "write /f0, /f1, /f2 and 2 more"
+    assert files.build_write_command(many, [], [], "1")[0].about == "write /f0, /f1, /f2 and 2 more"
 
 
 def test_secret_is_shown_nowhere_but_in_the_payload() -> None:
-    command, payload = files.written([FileSpec("/k", Secret(b"hunter2"))], [], [], "1")
+    command, payload = files.build_write_command([FileSpec("/k", Secret(b"hunter2"))], [], [], "1")
     assert b"hunter2" in payload
     assert "hunter2" not in repr(command)
 

@@ -14,11 +14,11 @@ from etcdctl_remote.remote.host_keys import (
     OfferedKey,
     covers,
     fingerprint,
+    is_complete_key,
     matches,
     parse,
     read,
     verify,
-    whole,
 )
 from etcdctl_remote.remote.ssh_config import Route, Server
 
@@ -57,12 +57,12 @@ def test_line_is_parsed_into_names_key_and_revoked_flag() -> None:
 def test_arbitrary_line_gives_a_complete_key_or_none(noise: bytes) -> None:
     for prefix in ("", "host ssh-ed25519 ", "@revoked "):
         key = parse(prefix + noise.decode("utf-8", "replace"), FILE, 1)
-        assert key is None or whole(key.kind, key.blob)
+        assert key is None or is_complete_key(key.kind, key.blob)
 
 
 @given(st.integers(min_value=0, max_value=len(BLOB) - 1))
 def test_truncated_key_is_no_key(size: int) -> None:
-    assert not whole("ssh-ed25519", BLOB[:size])
+    assert not is_complete_key("ssh-ed25519", BLOB[:size])
 
 
 def test_kind_must_match_the_key() -> None:

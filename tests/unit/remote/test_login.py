@@ -11,8 +11,8 @@ from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ec, ed25519, rsa
 
 from etcdctl_remote.remote import opening
-from etcdctl_remote.remote.keys import may_exist
 from etcdctl_remote.remote.login import KeyLogin, has_passphrase, read_key
+from etcdctl_remote.remote.private_key_files import may_exist
 from etcdctl_remote.remote.ssh_config import Server
 
 
@@ -69,7 +69,7 @@ def test_pkcs8_key_is_read_with_and_without_a_passphrase(
 def test_openssh_login_is_retried_only_after_a_dropped_connection(monkeypatch: pytest.MonkeyPatch) -> None:
     """As sshd does while many log in at once; another word of it is the last."""
     said = ["kex_exchange_identification: Connection closed by remote host", "Permission denied (publickey)."]
-    monkeypatch.setattr(opening, "logged_in", lambda *_: said.pop(0))
+    monkeypatch.setattr(opening, "log_in_with_ssh", lambda *_: said.pop(0))
     monkeypatch.setattr(opening, "pause", lambda _: None)
     server = Server("10.0.0.1", 22, "ops")
     assert opening._connect_by_ssh(server, (), opening.Timeouts(), 5) == "Permission denied (publickey)."

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.observed.clients import plain_clients
-from etcdctl_remote.observed.host.answer import said_values
+from etcdctl_remote.observed.host.answer import read_encoded_values
 from etcdctl_remote.releases.distribution import read_offer
 from etcdctl_remote.scripts import sections
 from tests.shells import runs
@@ -77,7 +77,7 @@ def test_a_process_is_described_with_the_timers_and_releases_of_its_host(host, t
     host.add("systemctl", "echo backup-etcd.timer enabled")
     (tmp_path / "v3.5.0").mkdir()
     code, out, _ = host.run("adoption/describe", os.getpid(), "etcd.service", tmp_path)
-    facts = said_values(out.splitlines())
+    facts = read_encoded_values(out.splitlines())
     assert code == 0
     assert facts["program"] == os.path.realpath("/proc/self/exe")
     assert facts["timers"].startswith("backup-etcd.timer\n")

@@ -9,7 +9,7 @@ import subprocess
 import pytest
 
 from etcdctl_remote import scripts
-from etcdctl_remote.observed.host.answer import parse, said_values
+from etcdctl_remote.observed.host.answer import parse, read_encoded_values
 from etcdctl_remote.observed.state import Data
 from etcdctl_remote.operations.installation.discovery.candidates import HostScan
 from tests.shells import runs, sh
@@ -167,7 +167,9 @@ def test_stray_manifests_are_found_but_other_pods_are_no_strays(tmp_path):
     for name, text in (strays | others).items():
         (tmp_path / name).write_text(text)
     manifests = [tmp_path / name for name in ("etcd.yaml", "none", "api.yaml", "none")]
-    said = said_values(printed("attach/before_restore", tmp_path, 0, "", 2379, *manifests, 0).splitlines())
+    said = read_encoded_values(
+        printed("attach/before_restore", tmp_path, 0, "", 2379, *manifests, 0).splitlines()
+    )
     assert set(said["strays"].split()) == {str(tmp_path / name) for name in strays}
     assert said["api_server"] == ""
 
@@ -175,7 +177,7 @@ def test_stray_manifests_are_found_but_other_pods_are_no_strays(tmp_path):
 def test_the_open_database_proves_the_data_directory(tmp_path):
     def other_database(data):
         output = printed("attach/before_restore", data, 0, "", 2379, *[tmp_path / "none"] * 4, os.getpid())
-        return said_values(output.splitlines())["other_database"].strip()
+        return read_encoded_values(output.splitlines())["other_database"].strip()
 
     database = tmp_path / "member/snap/db"
     database.parent.mkdir(parents=True)

@@ -82,7 +82,7 @@ def deliver(host, folder, number, *more):
     ]
     dirs = [DirSpec(f"{folder}/{name}", 0o755)]
     links = [LinkSpec(f"{folder}/current", name)]
-    command, payload = files.written(specs, dirs, links, "0123456789ab")
+    command, payload = files.build_write_command(specs, dirs, links, "0123456789ab")
     assert host.run("clients/write", folder, *command.args, given=payload) == (0, "", "")
 
 

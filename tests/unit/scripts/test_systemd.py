@@ -130,7 +130,7 @@ def test_rehearsal_returns_the_exit_code_of_the_trial_start(host: Programs, tmp_
     by = Command(
         scripts.load("install/rehearse"), (str(place), "t.service", f"{tmp_path}/system/etcd.service")
     )
-    command, payload = files.written(sent, (), (), "0", by)
+    command, payload = files.build_write_command(sent, (), (), "0", by)
     assert host.run("install/rehearse", *command.args, swapped=swapped, given=payload) == (
         81,
         "",

@@ -19,7 +19,7 @@ from invoke.context import Context
 from invoke.exceptions import Exit
 
 from etcdctl_remote.desired.inventory import reader
-from etcdctl_remote.pki.clients.issued import issued
+from etcdctl_remote.pki.clients.issued import read_register
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.tasks.certificate_store import certs_init
 from etcdctl_remote.tasks.certificates import certs_export, certs_issue, certs_revoke
@@ -85,7 +85,7 @@ def test_bad_input_ends_with_2(path: Path, name: str, capsys: pytest.CaptureFixt
         certs_issue(Context(), name=name, inventory=str(path))
     assert caught.value.code == 2
     assert "--name" in capsys.readouterr().err
-    assert issued(path.parent / "certs" / "demo") == ()
+    assert read_register(path.parent / "certs" / "demo") == ()
     assert journal(path)[-1]["exit"] == 2
 
 
@@ -149,7 +149,7 @@ def test_passphrase_is_taken_from_environment_or_file_descriptor(
         assert wrong.returncode == 2, wrong
     assert "in $CA_PHRASE, which is not set" in wrong.stderr
     assert not (tmp_path / "out").exists()
-    assert issued(tmp_path / "certs" / "demo") == ()
+    assert read_register(tmp_path / "certs" / "demo") == ()
     done = run(*wanted, folder=tmp_path, env={"CA_PHRASE": "right"})
     assert done.returncode == 0, done.stderr
 

@@ -16,7 +16,7 @@ from etcdctl_remote.backups.manifest import pki_of
 from etcdctl_remote.backups.provenance import signed
 from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.desired.inventory.model import ClusterSpec
-from etcdctl_remote.operations.backups.save import sealed_pki
+from etcdctl_remote.operations.backups.save import seal_pki
 from etcdctl_remote.pki.store import Store
 from tests.unit.backups.manifests import NOW, manifest
 from tests.unit.operations.backups.backup_files import put_backup, with_checksums
@@ -57,7 +57,7 @@ def test_no_new_ca_where_another_backup_has_the_certificates(tmp_path: Path, fil
     place = Folder(tmp_path / "backups")
     old = manifest(NOW - timedelta(days=9))
     put_backup(place, replace(old, pki=pki_of(old.name)))
-    (place.path / pki_of(old.name)).write_bytes(sealed_pki(cluster))
+    (place.path / pki_of(old.name)).write_bytes(seal_pki(cluster))
     shutil.rmtree(tmp_path / "certs")
     found = put_backup(Folder(tmp_path / "from a node") if file else place, manifest())
     words = ("restore", "--from", f"from a node/{found.name}" if file else "latest", "--confirm", "demo")
@@ -74,7 +74,7 @@ def test_unverified_certificate_backup_needs_the_cluster_name(tmp_path: Path) ->
     cluster, store = deployed(tmp_path)
     place = Folder(tmp_path / "backups")
     signer = store.signer()
-    pki = sealed_pki(cluster)
+    pki = seal_pki(cluster)
     found = replace(manifest(), pki=pki_of(manifest().name), pki_sha256=hashlib.sha256(pki).hexdigest())
     found = put_backup(place, signed(with_checksums(found), signer))
     (place.path / found.pki).write_bytes(pki)

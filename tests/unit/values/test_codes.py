@@ -16,7 +16,7 @@ import etcdctl_remote
 from etcdctl_remote.console.terminal import failures
 from etcdctl_remote.console.views import reports
 from etcdctl_remote.errors import HostKeyRefused, Refused, SudoFailed, gather, none_reached
-from etcdctl_remote.observed.certificates.verdicts import Validity
+from etcdctl_remote.observed.certificates.report_model import Validity
 from etcdctl_remote.observed.state import Data
 from etcdctl_remote.operations.rollout.checks.safety import refuse_unsafe
 from etcdctl_remote.plan.permit import permit

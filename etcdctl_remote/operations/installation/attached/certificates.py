@@ -16,9 +16,9 @@ from .... import scripts
 from ....desired.inventory.model import AttachSpec
 from ....errors import Failed
 from ....observed.certificates import tls
-from ....observed.certificates.fitness import bundle
+from ....observed.certificates.leaf_checks import parse_bundle
 from ....observed.certificates.on_node import OwnersCertificate
-from ....observed.certificates.verdicts import CLIENT_CA, PEER_CA
+from ....observed.certificates.report_model import CLIENT_CA, PEER_CA
 from ....observed.host.addresses import CLIENT_URLS, PEER_URLS
 from ....pki import chain
 from ....pki.authority import Credential
@@ -77,7 +77,7 @@ class Access:
     def context(self, speaks: str) -> SSLContext:
         if self.lacking:
             raise Failed(self.lacking)
-        return tls.expecting(self.server, self.client, speaks)
+        return tls.pinned_context(self.server, self.client, speaks)
 
 
 def borrow(host: Host, member: Located, named: AttachSpec) -> Access:
@@ -90,7 +90,8 @@ def borrow(host: Host, member: Located, named: AttachSpec) -> Access:
     ca = flags.get("trusted-ca-file", "")
     pairs = {named.cert: named.key} if named.cert and named.key else _pairs(flags)
     files = {
-        path: bundle(pem) for path, pem in read_files(host, user, "certificates", [own, ca, *pairs]).items()
+        path: parse_bundle(pem)
+        for path, pem in read_files(host, user, "certificates", [own, ca, *pairs]).items()
     }
     trusted = chain.pem(each.certificate for each in files.get(ca, ()))
     server = chain.pem(each.certificate for each in files.get(own, ())) + trusted
@@ -141,10 +142,10 @@ def read_certificates(host: Host, etcd: FoundEtcd) -> tuple[OwnersCertificate, .
     keys = read_files(host, etcd.user, "exists", key_names(cas))
 
     def described(role: str, path: str) -> OwnersCertificate:
-        leaves = bundle(files.get(path))
+        leaves = parse_bundle(files.get(path))
         if role in (CLIENT_CA, PEER_CA) or not leaves:
             return OwnersCertificate(role, path, max(leaves, key=lambda each: each.not_after, default=None))
-        issuer = next((ca for ca in cas if _issued_alone(leaves, bundle(files.get(ca)))), "")
+        issuer = next((ca for ca in cas if _issued_alone(leaves, parse_bundle(files.get(ca)))), "")
         signing_key = next((name for name in key_names([issuer]) if name in keys), "")
         signing = _Signing(path, _pairs(etcd.flags).get(path, ""), issuer, signing_key)
         lacks = _lacking(etcd, path, leaves[0])
@@ -178,11 +179,11 @@ def read_other_clients(
         files = read_files(host, user, "certificates", [authority, *paths]) if paths else {}
     except Failed:  # the member's own certificates must still be judged
         return ()
-    trusted = chain.pem(leaf.certificate for leaf in bundle(files.pop(authority, None)))
+    trusted = chain.pem(leaf.certificate for leaf in parse_bundle(files.pop(authority, None)))
     return tuple(
         OwnersCertificate(posixpath.basename(path), path, leaves[0])
         for path, pem in files.items()
-        if trusted and (leaves := bundle(pem)) and _is_for_clients(leaves, trusted)
+        if trusted and (leaves := parse_bundle(pem)) and _is_for_clients(leaves, trusted)
     )
 
 

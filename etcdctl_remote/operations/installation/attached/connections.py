@@ -8,10 +8,10 @@ from dataclasses import dataclass
 from ssl import SSLContext
 
 from ....desired.inventory.model import ClusterSpec
-from ....etcd_api.gateway import ERRORS, WAIT, Gateway, MemberApi, Token, opening
+from ....etcd_api.gateway import ERRORS, WAIT, Gateway, MemberApi, Token, close_on_failure
 from ....etcd_api.grpc import Grpc
 from ....observed.certificates.tls import HTTP1, HTTP2
-from ....observed.certificates.wire import reached
+from ....observed.certificates.wire import open_tunnel
 from ....observed.data import keys
 from ....observed.member.answers import TIMEOUT, MemberConnections
 from ....remote.host import Host
@@ -67,7 +67,7 @@ class AttachedConnections(MemberConnections):
     def metrics(self, host: Host, address: str, port: int) -> str | None:
         """Fetch the metrics over a new connection, which also works where sshd forbids forwarding."""
         listener = self.members[host.name].metrics
-        with suppress(*ERRORS), closing(reached(host, listener.address, listener.port)) as tunnel:
+        with suppress(*ERRORS), closing(open_tunnel(host, listener.address, listener.port)) as tunnel:
             context = None if listener.plain else self.context(host.name, HTTP1)
             return Gateway(tunnel, context, listener.address, TIMEOUT).get("/metrics")
         return None
@@ -76,5 +76,5 @@ class AttachedConnections(MemberConnections):
         """Connect to a host's member. Raises `gateway.ERRORS`."""
         address, port = self.members[host.name].place
         context = self.context(host.name, HTTP2)
-        with opening(reached(host, address, port)) as tunnel:
+        with close_on_failure(open_tunnel(host, address, port)) as tunnel:
             return Grpc(tunnel, context, address, wait, token=self._token, limit=keys.LARGEST_ANSWER)

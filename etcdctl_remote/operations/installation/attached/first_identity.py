@@ -26,7 +26,7 @@ def examine_identity(host: Host, member: AttachedMember) -> FirstIdentity | None
     count = None
     connections = AttachedConnections({host.name: member}, None)
     with suppress(*ERRORS), closing(connections.open(host, answers.TIMEOUT)) as etcd:
-        if len(answers.asked(etcd, quorum=False).members or ()) > 1:
+        if len(answers.ask_status_and_members(etcd, quorum=False).members or ()) > 1:
             return None
         count = ByApi(host, connections.open, "count its keys").count("", prefix=True)
     flags = member.etcd.flags

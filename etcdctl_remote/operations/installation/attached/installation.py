@@ -21,10 +21,10 @@ from ...rollout import apply
 from ...rollout.checks.safety import refuse_unreachable
 from ...rollout.restart_member import runner_of
 from ...rollout.restore_state import SALVAGED, MovedAside, RestoreNote
-from ...rollout.stability import look_again, settled
+from ...rollout.stability import look_again, observe_stable
 from ..discovery.locate import Located
 from ..interface import Installation, MemberSettings
-from . import next_start, obstacles, record
+from . import next_start, record, stop_checks
 from .observer import AttachedObserver
 from .owners_only import refuse_owners_restart, refuse_owners_restore
 from .record import RestoreRun, Restores
@@ -54,8 +54,8 @@ class AttachedInstallation(Installation):
     def for_rebuild(self, *, moving: bool = False) -> tuple[Self, ClusterState]:
         for name, member in self.members.items():
             refuse_owners_restore(name, member)
-        obstacles.refuse_left_out(self.session.unreachable)
-        state = self.observer.examined(settled(self.session))
+        stop_checks.refuse_left_out(self.session.unreachable)
+        state = self.observer.examine(observe_stable(self.session))
         # The owner may have upgraded the members since the inventory was written.
         cluster = replace(self.cluster, version=self.observer.version(state) or self.cluster.version)
         interrupted = self._restores.unfinished
@@ -113,11 +113,11 @@ class AttachedInstallation(Installation):
         for name, member in self.members.items():
             refuse_owners_restart(name, member)
         links = AllLinks(self.session.fleet.hosts)
-        state = look_again(lambda: settled(self.session, dials=links), _awaits_kubelet, BACK_OFF)
-        return self, self.observer.examined(state)
+        state = look_again(lambda: observe_stable(self.session, dials=links), _awaits_kubelet, BACK_OFF)
+        return self, self.observer.examine(state)
 
     def refuse_unrestartable(self, state: ClusterState, nodes: Collection[str]) -> None:
-        self._refuse("not every member can be restarted", obstacles.obstacles_to_restart, state, nodes)
+        self._refuse("not every member can be restarted", stop_checks.obstacles_to_restart, state, nodes)
 
     def restart_step(self, state: ClusterState, node: str) -> RestartByRunner:
         host = state.hosts[node]
@@ -127,14 +127,16 @@ class AttachedInstallation(Installation):
         """Try only plain units. kubelet applies a changed manifest at once, and a container keeps its settings."""
         hosts = self.session.fleet.hosts
         under_units = [name for name in nodes if isinstance(self.members[name].etcd.runner, Unit)]
-        if steps := tuple(next_start.trial(hosts[name], self.members[name]) for name in under_units):
+        if steps := tuple(next_start.plan_trial(hosts[name], self.members[name]) for name in under_units):
             yield Stage("Try the next start", steps)
 
     def refuse_unrestorable(self, state: ClusterState) -> None:
         refuse_unreachable(state)
-        obstacles.refuse_bad_certificates(self.observer)
-        self._refuse("the data cannot be replaced in place", obstacles.obstacles, state, self.members)
-        obstacles.refuse_ambiguous([self.member(state, name) for name in self.members])
+        stop_checks.refuse_bad_certificates(self.observer)
+        self._refuse(
+            "the data cannot be replaced in place", stop_checks.obstacles_to_new_data, state, self.members
+        )
+        stop_checks.refuse_ambiguous([self.member(state, name) for name in self.members])
 
     def rebuild_notes(self, *, auth: bool | None) -> Iterator[str]:
         if auth:
@@ -147,7 +149,7 @@ class AttachedInstallation(Installation):
 
     def restart_notes(self) -> Iterator[str]:
         for name, facts in self._surroundings.items():
-            yield from obstacles.bound_units(name, facts)
+            yield from stop_checks.bound_units(name, facts)
             etcd = self.members[name].etcd
             if etcd.stops_others:
                 yield f"{name}: {etcd.runner.service} runs a Compose project, whose other services stop and start with etcd"
@@ -160,7 +162,7 @@ class AttachedInstallation(Installation):
         if note.done:
             return Stage(title, tuple(self._closing(note, run)))
         return Stage(
-            title, tuple(record.writing(self.cluster, name, run, "unfinished") for name in note.hosts)
+            title, tuple(record.write_step(self.cluster, name, run, "unfinished") for name in note.hosts)
         )
 
     def delete_note(self, note: RestoreNote, title: str) -> Stage:
@@ -196,7 +198,7 @@ class AttachedInstallation(Installation):
     def _closing(self, note: RestoreNote, last: RestoreRun) -> Iterator[Step]:
         unfinished = record.path_of(self.cluster, "unfinished")
         for name in note.hosts:
-            yield record.writing(self.cluster, name, last, "last")
+            yield record.write_step(self.cluster, name, last, "last")
             paths = (*self.temporary_tools, f"{self.members[name].data}/{PREPARED}", unfinished)
             yield Remove(name, "remove this task's working files", paths)
 
@@ -207,7 +209,7 @@ class AttachedInstallation(Installation):
     @cached_property
     def _surroundings(self) -> dict[str, dict[str, str]]:
         return self.session.fleet.each(
-            lambda host: obstacles.read_surroundings(host, self.members[host.name]), doing="observe"
+            lambda host: stop_checks.read_surroundings(host, self.members[host.name]), doing="observe"
         )
 
     @property

@@ -8,7 +8,7 @@ import shlex
 from collections.abc import Sequence
 
 from .... import scripts
-from ....observed.certificates.fitness import bundle
+from ....observed.certificates.leaf_checks import parse_bundle
 from ....observed.host.addresses import CLIENT_URLS
 from ....remote.host import Command, Host
 from ....values import untrusted
@@ -44,7 +44,7 @@ def _has_gateway(member: AttachedMember) -> bool:
 def _endpoint(member: AttachedMember) -> str:
     """Choose a URL that the member's certificate is valid for, because etcdctl and curl check its names."""
     own = member.endpoint.geturl()
-    served = bundle(member.access.server)
+    served = parse_bundle(member.access.server)
     if not served or member.endpoint.hostname in served[0].names:
         return own
     return next(iter(member.etcd.addresses.urls(CLIENT_URLS)), own)

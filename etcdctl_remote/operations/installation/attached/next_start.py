@@ -46,7 +46,7 @@ def bad_certificates(certificates: Iterable[OwnersCertificate]) -> Iterator[Obst
         yield Obstacle(f"expired or unreadable: {', '.join(sorted(paths))}", "`certs` says what to do")
 
 
-def trial(host: Host, member: Located) -> TryNextStart:
+def plan_trial(host: Host, member: Located) -> TryNextStart:
     """Plan the trial of a member that a unit runs."""
     etcd = member.etcd
     config = ""

@@ -13,9 +13,9 @@ from ssl import SSLContext
 from .... import scripts
 from ....desired.inventory.model import ClusterSpec, MemberPlace, Version
 from ....desired.layout import Layout
-from ....errors import NotOurs, Problem, TimedOut, answered, bare, in_full
+from ....errors import NotOurs, Problem, TimedOut, bare, in_full, split_answers
 from ....etcd_api.gateway import ERRORS, MemberApi
-from ....local.background import result_within, started
+from ....local.background import result_within, start_in_background
 from ....observed.certificates.on_node import NodeCertificates
 from ....observed.certificates.wire import LINK_SECONDS, active_peers
 from ....observed.data import quota
@@ -55,11 +55,11 @@ class AttachedObserver(Observer):
     ) -> ClusterState:
         """Read the hosts and connect, and only then ask the members: a slow host makes no answer old."""
         with ExitStack() as stack:
-            opened, failed = answered(
+            opened, failed = split_answers(
                 self.fleet.spread(self.fleet.hosts, partial(self._open, stack)), "observe"
             )
             began = clock()
-            hosts, _ = answered(self.fleet.spread(opened, partial(self._ask, dials)), "observe")
+            hosts, _ = split_answers(self.fleet.spread(opened, partial(self._ask, dials)), "observe")
         self.contact.listening.update(hosts)
         silent = {**self.unreachable, **failed}
         lost = {name: bare(name, problem) for name, problem in silent.items()}
@@ -68,25 +68,23 @@ class AttachedObserver(Observer):
         state = case_matched(self.cluster, ClusterState(hosts, lost, began, hints, theirs))
         return self._links_tried(None, without_split(state))
 
-    def refreshed(self, seen: ClusterState) -> ClusterState | None:
+    def refresh(self, seen: ClusterState) -> ClusterState | None:
         """Our lock means nothing to the owner's tools, so the hosts are always read again."""
         return None
 
-    def examined(self, state: ClusterState) -> ClusterState:
+    def examine(self, state: ClusterState) -> ClusterState:
         def examine(observed: HostState) -> HostState:
             log = self.placement(observed.node).runner.log(self.fleet.hosts[observed.node], LINES)
             return replace(observed, failure=failure_in(observed, log))
 
         unhealthy = {name: host for name, host in state.hosts.items() if not host.health.ok}
         return replace(
-            state, hosts={**state.hosts, **answered(self.fleet.spread(unhealthy, examine), "examine")[0]}
+            state, hosts={**state.hosts, **split_answers(self.fleet.spread(unhealthy, examine), "examine")[0]}
         )
 
     def explain(self, state: ClusterState, reason: str) -> Problem:
         """During a restore `status` reports only that, so the members' logs are quoted here."""
-        causes = {
-            name: host.failure.seen for name, host in self.examined(state).hosts.items() if host.failure
-        }
+        causes = {name: host.failure.seen for name, host in self.examine(state).hosts.items() if host.failure}
         return TimedOut(reason, "`status` says what to do, and `logs` shows etcd's last messages", causes)
 
     def certificates_of(self, host: Host) -> NodeCertificates:
@@ -99,7 +97,7 @@ class AttachedObserver(Observer):
     ) -> list[AddressFault]:
         hosts = {name: self.fleet.hosts[name] for name in state.hosts}
         check = AddressCheck(self.cluster, state, certificates, hosts, self.connections)
-        by_host, _ = answered(self.fleet.spread(hosts, check.faults), "compare addresses")
+        by_host, _ = split_answers(self.fleet.spread(hosts, check.faults), "compare addresses")
         return [fault for faults in by_host.values() for fault in faults]
 
     def with_unusable(
@@ -167,7 +165,7 @@ class AttachedObserver(Observer):
             return observed, None
         try:
             etcd = stack.enter_context(closing(self.connections.open(host, answers.TIMEOUT)))
-            answer = answers.asked(etcd, quorum=False)
+            answer = answers.ask_status_and_members(etcd, quorum=False)
         except (ConnectionRefusedError, TimeoutError):
             return replace(observed, endpoint_error=f"etcd does not respond at {config.endpoint}"), None
         except ERRORS as error:
@@ -212,10 +210,10 @@ class AttachedObserver(Observer):
         observed, etcd = opened
         if not (etcd and observed.endpoint and observed.endpoint.leader):
             return observed
-        asking = started(answers.asked, etcd)
+        asking = start_in_background(answers.ask_status_and_members, etcd)
         if observed.node in dials:
             place = self.fleet.hosts[observed.node], *self.connections.members[observed.node].place
-            metrics = result_within(LINK_SECONDS, started(self.connections.metrics, *place))
+            metrics = result_within(LINK_SECONDS, start_in_background(self.connections.metrics, *place))
             observed = replace(observed, wire=Wire(Served(), Served(), active_peers(metrics or "")))
         try:
             return asking.result().of(observed)

@@ -13,21 +13,21 @@ from typing import Annotated, Literal
 
 from pydantic import AfterValidator, Field, TypeAdapter, ValidationError
 
-from ....backups.fields import Hex, Message, NodeName
+from ....backups.manifest_fields import Hex, Message, NodeName
 from ....desired.host.spec import DirSpec, FileSpec
 from ....desired.inventory.model import ClusterSpec
 from ....desired.inventory.words import NAME
 from ....desired.layout import Layout
-from ....errors import Refused, answered, gather
+from ....errors import Refused, gather, split_answers
 from ....plan.steps.node import WriteFiles
 from ....remote.host import Host
 from ....values import untrusted
-from ...rollout.restore_state import RestoreNote, checked_stamp
+from ...rollout.restore_state import RestoreNote, check_stamp
 from ...session.session import Session
 from ..discovery.files import read_files
 
 Kind = Literal["unfinished", "last"]
-Stamp = Annotated[str, AfterValidator(checked_stamp)]
+Stamp = Annotated[str, AfterValidator(check_stamp)]
 
 
 @dataclass(frozen=True)
@@ -103,7 +103,7 @@ def path_of(cluster: ClusterSpec, kind: Kind) -> str:
     return f"{Layout.OWN}/restore-{cluster.ports.client}.{kind}"
 
 
-def writing(cluster: ClusterSpec, node: str, run: RestoreRun, kind: Kind) -> WriteFiles:
+def write_step(cluster: ClusterSpec, node: str, run: RestoreRun, kind: Kind) -> WriteFiles:
     """Return the step that writes a record."""
     path = path_of(cluster, kind)
     text = json.dumps({**asdict(run), "ids": [f"{id:x}" for id in run.ids]})
@@ -113,7 +113,7 @@ def writing(cluster: ClusterSpec, node: str, run: RestoreRun, kind: Kind) -> Wri
 def read_restores(session: Session, *, strict: bool = False) -> Restores:
     """Unless `strict`, leave out a host whose records cannot be read."""
     cluster = session.cluster
-    by_host, problems = answered(
+    by_host, problems = split_answers(
         session.fleet.spread(session.fleet.hosts, lambda host: _read(cluster, host)), "observe"
     )
     if problems and strict:

@@ -10,7 +10,7 @@ from functools import partial
 from ....desired.inventory import editing
 from ....desired.inventory.model import ClusterSpec, NodeSpec
 from ....desired.layout import Layout
-from ....errors import NotOurs, Problem, UsageError, answered, gather
+from ....errors import NotOurs, Problem, UsageError, gather, split_answers
 from ....etcd_api.gateway import ERRORS, Denied
 from ....observed.diagnosis.first_identity import started_alone
 from ....observed.member import answers
@@ -42,7 +42,7 @@ def find_attached(session: Session, *, for_change: bool) -> Session:
     session, members = find_members(session)
     if for_change:
         refuse_shared_hosts(members)
-    return with_members(session, members)
+    return connect_members(session, members)
 
 
 def _ids_of_empty_members(session: Session, unfinished: RestoreRun | None) -> set[int]:
@@ -58,7 +58,7 @@ def _ids_of_empty_members(session: Session, unfinished: RestoreRun | None) -> se
         present = read_host(any_cluster, member, host).marker
         return present.cluster_id if present and prepared.marker and kept.marker else 0
 
-    ids, _ = answered(session.fleet.spread(session.fleet.hosts, id_in_place), "observe")
+    ids, _ = split_answers(session.fleet.spread(session.fleet.hosts, id_in_place), "observe")
     return set(ids.values()) - {0}
 
 
@@ -83,7 +83,7 @@ def find_members(session: Session) -> tuple[Session, dict[str, AttachedMember]]:
             changing.append(host.name)
         return with_access(cluster, host, member)
 
-    members, problems = answered(session.fleet.spread(session.fleet.hosts, find), "look for etcd")
+    members, problems = split_answers(session.fleet.spread(session.fleet.hosts, find), "look for etcd")
     if problems and not members:
         raise gather(problems, "look for etcd")
     for name, member in members.items():
@@ -107,11 +107,11 @@ def _read_own_host(cluster: ClusterSpec, member: Located, host: Host) -> HostSta
         raise
 
 
-def with_members(session: Session, members: Mapping[str, AttachedMember]) -> Session:
+def connect_members(session: Session, members: Mapping[str, AttachedMember]) -> Session:
     """Have the session observe these members. If it has a source of root's password, read and try that."""
     password = session.access.root_password
     connections = AttachedConnections(members, root_login(password) if password else None)
-    if password and denied(connections, session.fleet):
+    if password and is_denied(connections, session.fleet):
         raise UsageError(
             "etcd does not accept that password of its root user; nothing was changed",
             f"run the task again with the right one; {password.by} says where it is read from. {LOST_PASSWORD}",
@@ -125,7 +125,7 @@ def with_members(session: Session, members: Mapping[str, AttachedMember]) -> Ses
     )
 
 
-def denied(connections: AttachedConnections, fleet: Fleet) -> bool:
+def is_denied(connections: AttachedConnections, fleet: Fleet) -> bool:
     """Whether etcd's auth denies us what only root may do. False if no member can say."""
     for host in fleet.hosts.values():
         try:

@@ -11,7 +11,7 @@ from contextlib import suppress
 import yaml
 
 from ....observed.host.addresses import read_network
-from ....observed.host.answer import said_values
+from ....observed.host.answer import read_encoded_values
 from ....remote.runners import ENGINES, Unit
 from ....scripts import sections
 from .container_units import ContainerService, engine_command_of
@@ -57,11 +57,15 @@ class HostScan:
 
     def unsupported(self) -> str:
         """Name the place of an etcd that we recognise but cannot attach to; empty if there is none."""
-        cgroups = [process.facts.get("cgroup", "") for process in self.processes if "contained" in process.facts]
+        cgroups = [
+            process.facts.get("cgroup", "") for process in self.processes if "contained" in process.facts
+        ]
         inspected = "".join(facts.get("inspect", "") for _, facts in self._of_kind("container"))
         if f"pod {OPENSHIFT_MANIFEST}" in self._sections:
             return "OpenShift"
-        if any("kubepods" in cgroup for cgroup in cgroups) or any(label in inspected for label in ORCHESTRATED):
+        if any("kubepods" in cgroup for cgroup in cgroups) or any(
+            label in inspected for label in ORCHESTRATED
+        ):
             return "a pod or container that may move between hosts"
         if any("/user.slice/" in cgroup for cgroup in cgroups):
             return "a rootless container"
@@ -87,7 +91,9 @@ class HostScan:
         for engine in ENGINES:
             for _, facts in self._of_kind(f"container {engine}"):
                 with suppress(*UNREADABLE):
-                    if container := read_container(engine, facts["inspect"], self._volumes(engine), self.processes):
+                    if container := read_container(
+                        engine, facts["inspect"], self._volumes(engine), self.processes
+                    ):
                         yield container
 
     def _volumes(self, engine: str) -> dict[str, str]:
@@ -96,4 +102,4 @@ class HostScan:
     def _of_kind(self, kind: str) -> Iterator[tuple[str, Facts]]:
         for heading, lines in self._sections.items():
             if heading.startswith(f"{kind} "):
-                yield heading.removeprefix(f"{kind} "), said_values(lines)
+                yield heading.removeprefix(f"{kind} "), read_encoded_values(lines)

@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from ....desired.layout import certificate_flags
-from ....observed.certificates.fitness import bundle
+from ....observed.certificates.leaf_checks import parse_bundle
 from ....pki import chain
 from ....pki.crl import Port
 from ....pki.inspect import Leaf, is_ca
@@ -56,7 +56,7 @@ def key_names(cas: Iterable[str]) -> tuple[str, ...]:
     return tuple(name for stem, suffix in stems for name in (f"{stem}-key{suffix}", f"{stem}.key"))
 
 
-def certificate_files(flags: Flags, read: Callable[[Sequence[str]], list[bytes]]) -> CertificateFiles:
+def read_certificate_files(flags: Flags, read: Callable[[Sequence[str]], list[bytes]]) -> CertificateFiles:
     """Read the certificates of each port that listens on https."""
     leaves = {}
     trusted = {}
@@ -69,7 +69,7 @@ def certificate_files(flags: Flags, read: Callable[[Sequence[str]], list[bytes]]
             raise ValueError(
                 f"its {port} port has TLS without a certificate file or without a trusted CA: {IMPORT}"
             )
-        shown, cas = map(bundle, read(paths[:2]))
+        shown, cas = map(parse_bundle, read(paths[:2]))
         if not (shown and cas and all(is_ca(ca.certificate) for ca in cas)):
             raise ValueError(f"{paths[0]} is not a certificate, or {paths[1]} has more than CAs")
         leaves[PORTS[port]] = LeafFile(

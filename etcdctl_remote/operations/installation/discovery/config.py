@@ -56,7 +56,7 @@ def from_process(words: Sequence[str], environment: Sequence[str], *, strict: bo
     pairs = (entry.partition("=") for entry in environment if entry.startswith("ETCD_"))
     variables = {name[5:].lower().replace("_", "-"): value for name, _, value in pairs if name.isupper()}
     known = {name: value for name, value in variables.items() if name in settings.flags()}
-    return _checked(known | dict(_flags(list(words), strict=strict)))
+    return _normalize(known | dict(_flags(list(words), strict=strict)))
 
 
 def from_command(command: Sequence[str], environment: Sequence[str]) -> dict[str, str]:
@@ -102,7 +102,7 @@ def from_file(text: str) -> dict[str, str]:
         for key, value in (data[section] if isinstance(data.get(section), dict) else {}).items():
             if (name := _ALLOWED.get(f"{prefix}{key}", f"{prefix}{key}")) in nested:
                 values[name] = value
-    return _checked({name: _text(name, value) for name, value in values.items() if value is not None})
+    return _normalize({name: _text(name, value) for name, value in values.items() if value is not None})
 
 
 def ignored(flags: Flags, version: Version, *, in_file: bool) -> Iterator[str]:
@@ -133,7 +133,7 @@ def _text(name: str, value: object) -> str:
     return settings.as_text(value) + unit
 
 
-def _checked(values: Flags) -> dict[str, str]:
+def _normalize(values: Flags) -> dict[str, str]:
     """Drop empty values, which mean etcd's default, and spell booleans one way."""
     if odd := [name for name, value in values.items() if not value.isprintable()]:
         raise ValueError(f"its setting `{odd[0]}` has a control character")

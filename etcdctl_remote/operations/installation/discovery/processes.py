@@ -7,7 +7,7 @@ import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 
-from ....observed.host.answer import said_values
+from ....observed.host.answer import read_encoded_values
 from ....scripts import sections
 from ....values import untrusted
 from . import config
@@ -58,9 +58,7 @@ class EtcdProcess:
 def etcd_processes(output: str) -> list[EtcdProcess]:
     """List the processes, whatever runs them."""
     return [
-        EtcdProcess(int(name.split()[1]), said_values(lines))
+        EtcdProcess(int(name.split()[1]), read_encoded_values(lines))
         for name, lines in sections(output).items()
         if re.fullmatch("process [0-9]{1,9}", name)
     ]
-
-

@@ -34,7 +34,7 @@ from ....plan.steps.restore import MARGIN, PREPARED, Places
 from ....remote.runners import API_SERVER, Stoppable
 from ....values.codes import Coded
 from ....values.quantities import size
-from ...installation.attached import obstacles
+from ...installation.attached import stop_checks
 from ...installation.attached.installation import AttachedInstallation
 from ...installation.discovery import config
 from ...installation.discovery.files import read_files
@@ -69,7 +69,7 @@ def observe(installation: AttachedInstallation, old: str, new: str) -> tuple[Att
         raise unchanged(Refused(f"{new}: {state.why_unseen(new)}", "see `status`"))
     if not can_rejoin(state.hosts[new]):
         raise _unsupported(f"{new}: etcd runs in {member.etcd.runner}, where this task cannot replace it")
-    surroundings = obstacles.read_surroundings(session.fleet.hosts[new], member)
+    surroundings = stop_checks.read_surroundings(session.fleet.hosts[new], member)
     cluster = replace(
         session.cluster, version=installation.observer.version(state) or session.cluster.version
     )
@@ -105,8 +105,8 @@ class AttachedHost(MemberHosts):
         return member.learner and host.holds == member.id and not damaged
 
     def refuse_unfit(self, state: ClusterState, change: Replacement) -> None:
-        obstacles.refuse_bad_certificates(self.installation.observer)
-        usual = obstacles.obstacles(self.located, state.hosts[self.node], self.surroundings)
+        stop_checks.refuse_bad_certificates(self.installation.observer)
+        usual = stop_checks.obstacles_to_new_data(self.located, state.hosts[self.node], self.surroundings)
         to_join = () if self._successor(state, change) else self._obstacles_to_join(state, change)
         if reasons := "; ".join((*usual, *to_join)):
             raise unchanged(
@@ -165,7 +165,7 @@ class AttachedHost(MemberHosts):
             )
 
     def completed(self, session: Session, state: ClusterState, change: Replacement, plan: Plan) -> Plan:
-        return plan.with_notes(obstacles.bound_units(self.node, self.surroundings))
+        return plan.with_notes(stop_checks.bound_units(self.node, self.surroundings))
 
     def _obstacles_to_join(self, state: ClusterState, change: Replacement) -> Iterator[str]:
         """Say what would keep the new member from joining, once the old one is removed."""
@@ -208,7 +208,7 @@ class AttachedHost(MemberHosts):
         yield Stage(
             f"Add {node} as a learner",
             (AddLearner(voter, node, urls, state.installed[voter].client),),
-            gate=conditions.every(stopped, lambda later: unaddable(self.cluster, change.new, later)),
+            gate=conditions.all_gates(stopped, lambda later: unaddable(self.cluster, change.new, later)),
             until=membership.listed_at(urls[0], node, state),
             deadline=membership.CONFIRMED,
         )

@@ -40,7 +40,7 @@ def observe(session: Session, old: str, new: str) -> tuple[OurHosts, ClusterStat
     held = require_certificates(session)
     if old != new:
         editing.refuse_uneditable(editing.drop_node, session.cluster.source, old)
-    desired = new_hosts.desired(session, [new])
+    desired = new_hosts.prepare_desired(session, [new])
     state = apply.observe(session, desired, links=True, leaving="" if old == new else old)
     return OurHosts(desired, held), state
 
@@ -71,7 +71,7 @@ class OurHosts(MemberHosts):
         return replace(self, desired=apply.with_archives(session, self.desired, state, dry_run=dry_run))
 
     def clearing(self, state: ClusterState, change: Replacement) -> Iterator[Stage]:
-        return _clear_host(change, state) if change.same_host else leave.from_host(change.old, state)
+        return _clear_host(change, state) if change.same_host else leave.uninstall_stages(change.old, state)
 
     def joining(
         self, state: ClusterState, change: Replacement, members: tuple[Member, ...]
@@ -88,7 +88,11 @@ class OurHosts(MemberHosts):
     def completed(self, session: Session, state: ClusterState, change: Replacement, plan: Plan) -> Plan:
         nodes = [change.new.name]
         plan = with_package_warnings(with_unsigned(plan, self.desired), self.cluster, session.fleet, nodes)
-        return node_users.first(session, state, self.desired.generation, nodes, plan) if plan else plan
+        return (
+            node_users.with_missing_users(session, state, self.desired.generation, nodes, plan)
+            if plan
+            else plan
+        )
 
     def preflight(self, session: Session, state: ClusterState, plan: Plan, turnover: Turnover) -> None:
         new_hosts.preflight(session, self.desired, state, plan, turnover)
@@ -98,7 +102,9 @@ class OurHosts(MemberHosts):
     ) -> None:
         signed = new_hosts.issue_certificates(session, self.desired)
         signed_plan = plan(replace(self, desired=signed))
-        session.execute(node_users.first(session, state, signed.generation, [change.new.name], signed_plan))
+        session.execute(
+            node_users.with_missing_users(session, state, signed.generation, [change.new.name], signed_plan)
+        )
 
     def _joiner(self, state: ClusterState, change: Replacement, members: tuple[Member, ...]) -> Joiner:
         return Joiner(self.desired, change.new, _once_cleared(change, state).hosts[change.new.name], members)

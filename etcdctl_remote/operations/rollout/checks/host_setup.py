@@ -13,7 +13,7 @@ from ....desired.inventory.model import ClusterSpec
 from ....desired.inventory.words import SYSTEM
 from ....desired.layout import Layout
 from ....observed.data.location import is_link
-from ....observed.diagnosis.obstacles import describe_masked, missing_account
+from ....observed.diagnosis.start_obstacles import describe_masked, missing_account
 from ....observed.host.unit_state import ClearedKey
 from ....observed.state import ClusterState, Data, HostState
 from ....values.codes import reports

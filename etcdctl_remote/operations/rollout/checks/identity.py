@@ -15,7 +15,7 @@ from ....observed.diagnosis import data_loss
 from ....observed.diagnosis.other_clusters import advise_other_clusters, describe_other_data
 from ....observed.diagnosis.remedies import command_for_lost_data
 from ....observed.host.disk import hidden_data
-from ....observed.member.matching import at, member_of
+from ....observed.member.matching import member_at_url, member_of
 from ....observed.state import ClusterState, Data, HostState
 from ....values.codes import Coded, reports
 from ...session import ownership
@@ -133,7 +133,7 @@ def _foreign_data(desired: DesiredState, state: ClusterState, name: str) -> str:
     """Describe data that is not, or may not be, ours. The reinstalled host of a member gets advice of its own."""
     host = state.hosts[name]
     peer = desired.cluster.peer_url(desired.cluster.node(name))
-    listed = at(state.members, peer)
+    listed = member_at_url(state.members, peer)
     if not listed or host.data is not Data.MEMBER or host.installed or host.marker or host.foreign:
         return ownership.foreign_data_reason(desired.cluster, host, desired.generation.token)
     paths = desired.cluster.paths
@@ -166,7 +166,7 @@ def former_member(names: Collection[str], desired: DesiredState, state: ClusterS
     reasons = {}
     for name in names:
         host = state.hosts[name]
-        listed = at(state.members, desired.cluster.peer_url(desired.cluster.node(name)))
+        listed = member_at_url(state.members, desired.cluster.peer_url(desired.cluster.node(name)))
         claimed_id = host.marker.member_id if host.marker else host.member_id
         if (
             host.data is Data.MEMBER

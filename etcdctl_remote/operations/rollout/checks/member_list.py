@@ -5,7 +5,14 @@ from __future__ import annotations
 from ....desired.inventory.model import ClusterSpec, NodeSpec
 from ....errors import Refused
 from ....observed.diagnosis.data_loss import task_to_join
-from ....observed.member.matching import advise_name, advise_peer_url, at, member_of, other_port, peer_url
+from ....observed.member.matching import (
+    advise_name,
+    advise_peer_url,
+    member_at_url,
+    member_of,
+    other_port,
+    peer_url,
+)
 from ....observed.member.member_state import Member
 from ....observed.state import ClusterState, Data, HostState
 from ....values.codes import reports
@@ -92,14 +99,16 @@ def differences(desired: DesiredState, state: ClusterState) -> dict[str, str]:
     for node in cluster.nodes:
         name = node.name
         peer = cluster.peer_url(node)
-        if (member := at(others, peer)) and (reason := _why_undeployable(desired, state, node, member)):
+        if (member := member_at_url(others, peer)) and (
+            reason := _why_undeployable(desired, state, node, member)
+        ):
             reasons[name] = reason
         elif own := displaced.get(name):
             reasons[name] = (
                 f"its peer URL is {peer} in the inventory, but {' '.join(own.peer_urls)} in the member list: "
                 f"{advise_peer_url(cluster, node, own)}"
             )
-        elif at(state.members, peer) is None:
+        elif member_at_url(state.members, peer) is None:
             reasons[name] = f"{peer} is not in the member list: run `{_task(state, name)} --name {name}`"
     wanted = {cluster.peer_url(node) for node in cluster.nodes}
     for member in others:

@@ -10,7 +10,7 @@ from ....desired.inventory.model import ClusterSpec
 from ....desired.layout import Layout
 from ....local.installed import page
 from ....observed.data.location import directory, other_data_dir
-from ....observed.diagnosis.obstacles import missing_files
+from ....observed.diagnosis.start_obstacles import missing_files
 from ....observed.state import ClusterState, Data, HostState
 from ....plan.step import Plan
 from ..desired_state import DesiredState

@@ -6,7 +6,7 @@ from collections.abc import Collection
 
 from ....errors import Refused
 from ....observed.diagnosis.data_loss import advise_recovery, advise_start, majority_readdressed, with_data
-from ....observed.diagnosis.member import describe_cause
+from ....observed.diagnosis.member_cause import describe_cause
 from ....observed.member import auth
 from ....observed.state import ClusterState, Data, quorum
 from ....plan import conditions

@@ -7,7 +7,7 @@ from collections.abc import Collection
 from ....desired.etcd import versions
 from ....desired.inventory.model import ClusterSpec, Version
 from ....desired.layout import Layout
-from ....observed.diagnosis.advice import advise_one_version
+from ....observed.diagnosis.status_advice import advise_one_version
 from ....observed.state import ClusterState, Data, HostState
 from ....plan import version_conditions
 from ....values.codes import reports
@@ -74,7 +74,7 @@ def other_minor(names: Collection[str], desired: DesiredState, state: ClusterSta
 @reports("downgrade-unfinished")
 def during_downgrade(names: Collection[str], desired: DesiredState, state: ClusterState) -> dict[str, str]:
     """During a downgrade etcd rejects a new member of the newer version. By then the old member would be removed."""
-    line = version_conditions.line_of(version_conditions.going_back(state))
+    line = version_conditions.line_of(version_conditions.downgrade_target(state))
     if line in ("", desired.cluster.version.line):
         return {}
     reason = (

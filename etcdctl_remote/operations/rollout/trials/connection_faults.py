@@ -6,10 +6,10 @@ from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 
-from ....observed.certificates.causes import certificate_causes, uncertified_addresses
+from ....observed.certificates.handshake_failures import certificate_causes, uncertified_addresses
 from ....observed.certificates.on_node import NodeCertificates
-from ....observed.certificates.verdicts import Survey
-from ....observed.diagnosis.member import find_cause
+from ....observed.certificates.report_model import Survey
+from ....observed.diagnosis.member_cause import find_cause
 from ....observed.host.findings import Finding
 from ....observed.state import ClusterState, quorum
 from ....pki.generation import Generation
@@ -54,7 +54,7 @@ def connection_faults(
     name_faults = [finding for finding in findings if finding.check == NAMES]
     lines = [f"{finding.node}: {finding.message}" for finding in dict.fromkeys((*name_faults, *findings))]
     if (cut := fault_tolerance.broken_links(state)) and not (causes or name_faults):
-        fix = "open that port" if link_faults else f"see `logs --node {min(link.one for link in cut)}`"
+        fix = "open that port" if link_faults else f"see `logs --node {min(link.first for link in cut)}`"
         lines.insert(0, f"{fault_tolerance.describe(state)}: {fix}")
     advice = (*dict.fromkeys(causes.values()), *coded("no-peer-link", lines))
     return ConnectionFaults(advice, (*causes, *(state.stalled if name_faults else ())))
@@ -64,11 +64,11 @@ def _test_broken_links(
     session: Session, generation: Generation, state: ClusterState, *, leaves: bool
 ) -> tuple[Finding, ...]:
     """Test the peer port between healthy members that have no link."""
-    ends = {name for link in fault_tolerance.broken_links(state) for name in (link.one, link.other)}
+    ends = {name for link in fault_tolerance.broken_links(state) for name in (link.first, link.second)}
     nodes = ends & state.hosts.keys()
     if not nodes:
         return ()
-    return checks.cut_off(
+    return checks.find_blocked_peers(
         session.cluster, generation, session.fleet, nodes, list(state.serving), leaves=leaves
     )
 
@@ -86,6 +86,6 @@ def _test_unhealthy_members(
     if not unhealthy or len(running) < quorum(state.size(len(session.cluster.nodes))):
         return ()
     fleet = replace(session.fleet, hosts={name: session.fleet.hosts[name] for name in running})
-    findings = checks.cut_off(session.cluster, generation, fleet, unhealthy, leaves=leaves)
+    findings = checks.find_blocked_peers(session.cluster, generation, fleet, unhealthy, leaves=leaves)
     # Every finding of a host has all of that host's firewall commands.
     return tuple({(finding.node, finding.check): finding for finding in findings}.values())

@@ -11,8 +11,8 @@ from datetime import UTC, datetime, timedelta
 from urllib.parse import urlsplit
 
 from ....errors import Refused
-from ....local.background import started
-from ....observed.certificates.wire import shown
+from ....local.background import start_in_background
+from ....observed.certificates.wire import request_port
 from ....observed.diagnosis.new_address import lost_address
 from ....observed.member.member_state import Served
 from ....observed.member.ports import as_running
@@ -120,7 +120,7 @@ def _try_certificates(
     trials = {}
     for address, port, kind, who in _connections(desired, state, host.name):
         new = desired.generation.credential(host.name, kind)
-        trials[address, port, kind, who] = started(_connect, host, address, port, new)
+        trials[address, port, kind, who] = start_in_background(_connect, host, address, port, new)
     for (address, port, kind, who), trial in trials.items():
         new = desired.generation.credential(host.name, kind)
         served = trial.result()
@@ -139,7 +139,7 @@ def _try_certificates(
 
 def _connect(host: Host, address: str, port: int, credential: Credential) -> Served:
     """Connect to a port with a certificate, and return what the port served."""
-    served, _ = shown(host, address, port, credential, "/version")
+    served, _ = request_port(host, address, port, credential, "/version")
     return served
 
 

@@ -7,7 +7,7 @@ from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, replace
 
 from ....desired.etcd import logs, settings
-from ....desired.host import hostspec
+from ....desired.host import build_host_spec
 from ....desired.host.spec import FileSpec, HostSpec
 from ....desired.inventory.model import NodeSpec, TlsSpec, Version, url
 from ....desired.layout import Layout
@@ -59,7 +59,7 @@ def trial_starts(
             yield _trial_step(desired, state, desired.spec(node, host, formed=True), place)
 
 
-def installed(desired: DesiredState, state: ClusterState, spec: HostSpec) -> TrialStart:
+def first_trial_start(desired: DesiredState, state: ClusterState, spec: HostSpec) -> TrialStart:
     """Return the trial start for a host where everything was just installed, and etcd never ran."""
     return _trial_step(desired, state, spec, TrialHost(desired.cluster.node(spec.node), first=True))
 
@@ -90,7 +90,7 @@ def _trial_step(desired: DesiredState, state: ClusterState, spec: HostSpec, plac
     cluster = replace(desired.cluster, tls=TlsSpec())
     trial_node = place.node
     node = cluster.node(spec.node)
-    flags = hostspec.flags(cluster, node, desired.membership(node))
+    flags = build_host_spec.flags(cluster, node, desired.membership(node))
     current = cluster.paths.certificates
     pki = PKI if place.certificates else current
     on_own_host = spec.node == trial_node.name
@@ -178,7 +178,7 @@ def _missing_certificates(desired: DesiredState, name: str, host: HostState) -> 
     current = desired.cluster.paths.certificates
     link = host.paths.get(current)
     gone = any(path.startswith(f"{current}/") for path in host.missing)
-    if link and link.target == hostspec.generation(files) and not gone:
+    if link and link.target == build_host_spec.generation(files) and not gone:
         return ()
     return tuple(
         FileSpec(f"{PKI}/{file}", _trusting(desired, file, content), 0o640, group=desired.cluster.user)

@@ -32,7 +32,7 @@ def refuse_partitioned(session: Session, generation: Generation, state: ClusterS
     names = state.stalled
     if not names:
         return
-    findings = checks.cut_off(session.cluster, generation, session.fleet, names)
+    findings = checks.find_blocked_peers(session.cluster, generation, session.fleet, names)
     refusal = judge(state, findings, session.observe()) if findings else None
     if refusal:
         raise refusal
@@ -56,7 +56,7 @@ def refuse_unreachable_peers(session: Session, state: ClusterState, plan: Plan) 
     generation = require_certificates(session)
     if any((name, kind) not in generation.credentials for name in session.fleet.hosts for kind in Kind):
         generation = session.certs.prepare(replacing=True)  # the plan issues the missing ones
-    if findings := checks.cut_off(
+    if findings := checks.find_blocked_peers(
         session.cluster, generation, session.fleet, restarting, serving, leaves=keeps_certificates
     ):
         raise unchanged(

@@ -9,7 +9,7 @@ from invoke.exceptions import Exit
 
 from etcdctl_remote.console.terminal.ask import TerminalAsker
 from etcdctl_remote.errors import LeftAtQuestion, UsageError
-from etcdctl_remote.tasks.runner.flags import reported
+from etcdctl_remote.tasks.runner.flags import report_problems
 from etcdctl_remote.values.secret import Secret
 from tests.unit.console.streams import Terminal, files, terminals
 
@@ -40,7 +40,7 @@ def test_ctrl_c_at_a_question_says_that_nothing_happened(capsys: pytest.CaptureF
     asked, _ = asker("")
     with pytest.raises(LeftAtQuestion):
         replace(asked, stdin=Pressed("")).confirm("Go on?")
-    with pytest.raises(Exit), reported("text", changes=True):
+    with pytest.raises(Exit), report_problems("text", changes=True):
         raise LeftAtQuestion
     assert capsys.readouterr().err == "error: interrupted at the question; nothing was changed\n"
 

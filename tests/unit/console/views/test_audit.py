@@ -98,7 +98,7 @@ def test_mode_flag_such_as_undo_is_shown_with_the_task_name(tmp_path: Path) -> N
 
 
 def test_single_run_shows_its_entries_and_error(journal: Path) -> None:
-    run = history.one(backwards(journal), "20261121T051233-f")
+    run = history.find_run(backwards(journal), "20261121T051233-f")
     when = "2026-11-21T05:12:33Z"
     assert history.run_table(run).text(plain) == (
         f"run 20261121T051233-failed: deploy by {run.who}, failed, 0 steps done\n"
@@ -124,7 +124,7 @@ def test_single_run_shows_its_entries_and_error(journal: Path) -> None:
 def test_an_unknown_or_ambiguous_id_is_a_usage_error(journal: Path) -> None:
     for id, seen in (("nope", "no run"), ("2026", "several runs")):
         with pytest.raises(UsageError, match=seen) as error:
-            history.one(backwards(journal), id)
+            history.find_run(backwards(journal), id)
         assert "`audit`" in error.value.hint
 
 

@@ -10,7 +10,7 @@ from syrupy.assertion import SnapshotAssertion
 
 from etcdctl_remote.console.terminal.style import ansi, plain
 from etcdctl_remote.console.views.certificates import CertificatesView, document
-from etcdctl_remote.observed.certificates.verdicts import CertReport, Flaw, Row, Survey, Validity
+from etcdctl_remote.observed.certificates.report_model import CertReport, Flaw, Row, Survey, Validity
 from etcdctl_remote.observed.member.member_state import Served, Wire
 from etcdctl_remote.pki.inspect import Leaf, read_leaf
 from etcdctl_remote.pki.profiles import Kind
@@ -135,7 +135,7 @@ def test_json_lists_every_certificate_with_the_verdict(snapshot: SnapshotAsserti
 
 
 def test_no_key_is_shown() -> None:
-    from etcdctl_remote.observed.certificates.judging import judge
+    from etcdctl_remote.observed.certificates.report_rows import judge
 
     sight: Survey = with_node(healthy_certificates(), "n1", wire=Wire(Served(error="x"), Served(error="y")))
     report = CertReport("demo", BORN, judge(sight))

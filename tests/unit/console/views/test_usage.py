@@ -6,7 +6,7 @@ import pytest
 
 from etcdctl_remote.console.terminal.style import plain
 from etcdctl_remote.console.views.usage import UsageView
-from etcdctl_remote.operations.diagnose.usage import Share, Usage
+from etcdctl_remote.operations.status.usage import Share, Usage
 from etcdctl_remote.values import untrusted
 
 DEFINITION = b"/registry/apiextensions.k8s.io/customresourcedefinitions/prometheuses.monitoring.coreos.com"

@@ -12,7 +12,7 @@ import pytest
 
 from etcdctl_remote.desired.etcd import settings, versions
 from etcdctl_remote.desired.etcd.owned import OWNED
-from etcdctl_remote.desired.host.hostspec import Membership, flags
+from etcdctl_remote.desired.host.build_host_spec import Membership, flags
 from etcdctl_remote.lab.releases import FOR_TESTS
 from tests.lab.fixture_types import Release
 from tests.unit.desired.inventories import parse_inventory
@@ -77,7 +77,7 @@ def sample(name: str) -> str:
 
 
 def test_etcd_help_lists_the_same_flags_as_the_table(version: str, etcd: Etcd) -> None:
-    release = versions.wanted(version)
+    release = versions.parse_known(version)
     listed = set(re.findall(r"(?m)^\s+--([a-z0-9.-]+)", etcd("--help")))
     listed -= HELP_IS_STALE.get(release.line, set())
     unlisted = UNDOCUMENTED | FORGOTTEN_BY_HELP.get(release.line, set())
@@ -86,13 +86,13 @@ def test_etcd_help_lists_the_same_flags_as_the_table(version: str, etcd: Etcd) -
 
 def test_etcd_accepts_every_flag_of_the_table(version: str, etcd: Etcd) -> None:
     """All flags at once with a value each; the program stumbles only over the last, which no etcd has."""
-    known = [name for name in settings.known(versions.wanted(version)) if name not in UNDOCUMENTED]
+    known = [name for name in settings.known(versions.parse_known(version)) if name not in UNDOCUMENTED]
     said = etcd(*(f"--{name}={sample(name)}" for name in known), "--no-etcd-has-this")
     assert "flag provided but not defined: -no-etcd-has-this" in said
 
 
 def test_etcd_refuses_flags_of_other_releases(version: str, etcd: Etcd) -> None:
-    absent = set(settings.flags()) - set(settings.known(versions.wanted(version)))
+    absent = set(settings.flags()) - set(settings.known(versions.parse_known(version)))
     taken = {
         name for name in absent if "flag provided but not defined" not in etcd(f"--{name}={sample(name)}")
     }

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from etcdctl_remote.desired.etcd import logs
-from etcdctl_remote.desired.host.hostspec import Membership, host_spec
+from etcdctl_remote.desired.host.build_host_spec import Membership, host_spec
 from etcdctl_remote.desired.host.spec import DirSpec, Platform
 from etcdctl_remote.errors import UsageError
 from tests.unit.desired.inventories import fake_pki, parse_inventory

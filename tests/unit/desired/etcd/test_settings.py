@@ -6,13 +6,13 @@ import pytest
 
 from etcdctl_remote.desired.etcd import settings, versions
 from etcdctl_remote.desired.etcd.owned import OWNED
-from etcdctl_remote.desired.inventory.relations import relations
+from etcdctl_remote.desired.inventory.setting_checks import relations
 
 LINES = [str(versions.newest(line)) for line in versions.lines()]
 
 
 def errors(wish: dict[str, object], version: str) -> list[str]:
-    return [one.text for one in settings.check(wish, versions.wanted(version)) if not one.warning]
+    return [one.text for one in settings.check(wish, versions.parse_known(version)) if not one.warning]
 
 
 @pytest.mark.parametrize(
@@ -108,13 +108,13 @@ def test_managed_flags_are_refused_with_the_alternative(flag: str) -> None:
 
 @pytest.mark.parametrize("version", LINES)
 def test_our_defaults_are_known_to_each_release(version: str) -> None:
-    wish: dict[str, object] = dict(settings.defaults(versions.wanted(version)))
-    assert settings.check(wish, versions.wanted(version)) == []
-    assert relations(settings.resolve(versions.wanted(version))) == []
+    wish: dict[str, object] = dict(settings.defaults(versions.parse_known(version)))
+    assert settings.check(wish, versions.parse_known(version)) == []
+    assert relations(settings.resolve(versions.parse_known(version))) == []
 
 
 def test_corruption_checks_are_spelled_for_each_release() -> None:
-    spelled = {version: settings.resolve(versions.wanted(version)) for version in LINES}
+    spelled = {version: settings.resolve(versions.parse_known(version)) for version in LINES}
     gates = "CompactHashCheck=true,InitialCorruptCheck=true"
     assert spelled["3.6.18"]["feature-gates"] == gates
     assert spelled["3.6.18"] == spelled["3.7.5"]
@@ -122,18 +122,18 @@ def test_corruption_checks_are_spelled_for_each_release() -> None:
     assert spelled["3.5.37"]["experimental-compact-hash-check-enabled"] == "true"
     assert "feature-gates" not in spelled["3.5.37"]
     assert spelled["3.4.45"]["experimental-initial-corrupt-check"] == "true"
-    assert "experimental-compact-hash-check-enabled" not in settings.resolve(versions.wanted("3.5.4"))
+    assert "experimental-compact-hash-check-enabled" not in settings.resolve(versions.parse_known("3.5.4"))
 
 
 def test_an_old_spelling_replaces_our_new_one() -> None:
     """etcd refuses to start with a gate and its old flag: the operator's spelling stays alone."""
-    got = settings.resolve(versions.wanted("3.6.14"), {"experimental-initial-corrupt-check": False})
+    got = settings.resolve(versions.parse_known("3.6.14"), {"experimental-initial-corrupt-check": False})
     assert got["experimental-initial-corrupt-check"] == "false"
     assert got["feature-gates"] == "CompactHashCheck=true"
 
 
 def test_a_later_layer_replaces_the_other_spelling() -> None:
-    version = versions.wanted("3.6.14")
+    version = versions.parse_known("3.6.14")
     got = settings.resolve(version, {"experimental-corrupt-check-time": "1m"}, {"corrupt-check-time": "2m"})
     assert (got.get("experimental-corrupt-check-time"), got["corrupt-check-time"]) == (None, "2m")
     got = settings.resolve(version, {"corrupt-check-time": "1m"}, {"experimental-corrupt-check-time": "2m"})

@@ -41,9 +41,9 @@ def test_every_version_pair_gets_a_valid_minimal_upgrade_path(target: Version) -
     for start in RELEASES:
         if start > target:
             with pytest.raises(Refused):
-                upgrade_path.upward({"n1": start, "n2": start}, target)
+                upgrade_path.find_upgrade_path({"n1": start, "n2": start}, target)
             continue
-        stops = upgrade_path.upward({"n1": start, "n2": start}, target)
+        stops = upgrade_path.find_upgrade_path({"n1": start, "n2": start}, target)
         assert (stops == ()) is (start == target)
         assert not stops or stops[-1] == target
         assert all(lawful(*hop) for hop in hops(start, stops))
@@ -62,9 +62,9 @@ def test_half_done_upgrade_is_continued_or_refused_with_a_reason() -> None:
         torn = index(high) - index(low) > 1
         if target < high or torn or (low.line != high.line and not lawful(low, high)):
             with pytest.raises(Refused):
-                upgrade_path.upward(running, target)
+                upgrade_path.find_upgrade_path(running, target)
             continue
-        stops = upgrade_path.upward(running, target)
+        stops = upgrade_path.find_upgrade_path(running, target)
         assert stops[-1] == target
         for start in (low, high):
             assert all(stop >= start for stop in stops)
@@ -73,7 +73,7 @@ def test_half_done_upgrade_is_continued_or_refused_with_a_reason() -> None:
 
 def test_each_intermediate_version_has_a_reason() -> None:
     running = {"n1": Version(3, 5, 30)}
-    way = upgrade_path.intermediates(running, upgrade_path.upward(running, Version(3, 7, 5)))
+    way = upgrade_path.intermediates(running, upgrade_path.find_upgrade_path(running, Version(3, 7, 5)))
     assert [str(stop) for stop in way] == ["3.5.37", "3.6.18"]
     assert way[Version(3, 5, 37)].startswith(
         "every member must run 3.5.32 or newer before the next minor version: older patches"
@@ -83,30 +83,33 @@ def test_each_intermediate_version_has_a_reason() -> None:
 
 def test_path_from_debian_releases_uses_the_newest_patch_of_each_line() -> None:
     newest = tuple(map(versions.newest, ("3.5", "3.6", "3.7")))
-    assert upgrade_path.upward({"n1": Version(3, 4, 23)}, newest[-1]) == newest
-    assert upgrade_path.upward({"n1": Version(3, 5, 16)}, newest[-1]) == newest
-    assert upgrade_path.upward({"n1": Version(3, 5, 37), "n2": Version(3, 6, 18)}, newest[-1]) == newest[1:]
-    assert upgrade_path.upward({"n1": Version(3, 6, 10)}, newest[-1]) == newest[1:]
+    assert upgrade_path.find_upgrade_path({"n1": Version(3, 4, 23)}, newest[-1]) == newest
+    assert upgrade_path.find_upgrade_path({"n1": Version(3, 5, 16)}, newest[-1]) == newest
+    assert (
+        upgrade_path.find_upgrade_path({"n1": Version(3, 5, 37), "n2": Version(3, 6, 18)}, newest[-1])
+        == newest[1:]
+    )
+    assert upgrade_path.find_upgrade_path({"n1": Version(3, 6, 10)}, newest[-1]) == newest[1:]
 
 
 @pytest.mark.parametrize("text", ["3.8.0", "3.6", "newest", "3.6.18-rc.1", ""])
 def test_unknown_target_release_is_a_usage_error(text: str) -> None:
     with pytest.raises(UsageError, match="--to"):
-        upgrade_path.asked_for(text)
+        upgrade_path.parse_upgrade_target(text)
 
 
 def test_patch_newer_than_the_release_table_is_accepted() -> None:
     new = replace(versions.newest("3.6"), patch=99)
-    assert upgrade_path.asked_for("3.6.99") == new
-    assert upgrade_path.upward({"n1": versions.newest("3.6")}, new) == (new,)
-    assert upgrade_path.upward({"n1": Version(3, 5, 16)}, new) == (versions.newest("3.5"), new)
-    assert upgrade_path.upward({"n1": new}, versions.newest("3.7")) == (versions.newest("3.7"),)
+    assert upgrade_path.parse_upgrade_target("3.6.99") == new
+    assert upgrade_path.find_upgrade_path({"n1": versions.newest("3.6")}, new) == (new,)
+    assert upgrade_path.find_upgrade_path({"n1": Version(3, 5, 16)}, new) == (versions.newest("3.5"), new)
+    assert upgrade_path.find_upgrade_path({"n1": new}, versions.newest("3.7")) == (versions.newest("3.7"),)
 
 
 @pytest.mark.parametrize("text", ["3.3", "3.6.18", "4", "", "3.8"])
 def test_invalid_downgrade_target_is_a_usage_error(text: str) -> None:
     with pytest.raises(UsageError, match="--to"):
-        upgrade_path.line_of(text)
+        upgrade_path.parse_downgrade_target(text)
 
 
 @pytest.mark.parametrize(
@@ -126,15 +129,15 @@ def test_downgrade_goes_one_line_at_a_time_and_never_to_3_4(
 ) -> None:
     nodes = {f"n{i}": Version.parse(text) for i, text in enumerate(running.split())}
     if isinstance(said, bool):
-        assert upgrade_path.downward(nodes, versions.newest(line)) is said
+        assert upgrade_path.check_downgrade(nodes, versions.newest(line)) is said
         return
     with pytest.raises(Refused, match=said):
-        upgrade_path.downward(nodes, versions.newest(line))
+        upgrade_path.check_downgrade(nodes, versions.newest(line))
 
 
 def test_downgrade_to_an_old_patch_takes_two_steps_unless_a_member_still_runs_it():
     old = Version.parse("3.5.16")
     new = Version.parse("3.6.18")
     with pytest.raises(Refused, match=r"`downgrade --to 3\.5`, then `downgrade --to 3\.5\.16`"):
-        upgrade_path.downward({"n1": new}, old)
-    assert upgrade_path.downward({"n1": new, "n2": old}, old)
+        upgrade_path.check_downgrade({"n1": new}, old)
+    assert upgrade_path.check_downgrade({"n1": new, "n2": old}, old)

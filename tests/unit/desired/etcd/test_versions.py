@@ -17,7 +17,7 @@ def test_lines_are_ordered_as_numbers() -> None:
 @pytest.mark.parametrize("text", ["3.6.18", "v3.6.18", "3.6.99"])
 def test_known_lines_are_accepted_newer_patches_too(text: str) -> None:
     """A patch we have not heard of does not add or remove flags."""
-    assert versions.wanted(text).line == "3.6"
+    assert versions.parse_known(text).line == "3.6"
 
 
 @pytest.mark.parametrize(
@@ -33,7 +33,7 @@ def test_known_lines_are_accepted_newer_patches_too(text: str) -> None:
 def test_unknown_lines_and_malformed_versions_are_refused(text: str, said: str) -> None:
     """An unknown line may have lost any flag."""
     with pytest.raises(ValueError, match=said):
-        versions.wanted(text)
+        versions.parse_known(text)
 
 
 def test_advice_warns_about_old_patches_and_end_of_life_lines() -> None:

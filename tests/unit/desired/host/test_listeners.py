@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from etcdctl_remote.desired.host.hostspec import Membership, flags
+from etcdctl_remote.desired.host.build_host_spec import Membership, flags
 from etcdctl_remote.desired.inventory.model import TlsSpec
 from etcdctl_remote.errors import UsageError
 from etcdctl_remote.observed.host.unit_state import UnitState

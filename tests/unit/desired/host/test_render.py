@@ -13,7 +13,7 @@ from hypothesis import strategies as st
 from syrupy.assertion import SnapshotAssertion
 
 from etcdctl_remote.desired.host import render
-from etcdctl_remote.desired.host.hostspec import Membership, host_spec
+from etcdctl_remote.desired.host.build_host_spec import Membership, host_spec
 from etcdctl_remote.desired.host.listeners import client_urls
 from etcdctl_remote.desired.host.render import environment
 from etcdctl_remote.desired.host.spec import Platform

@@ -37,13 +37,13 @@ def test_unsupported_intervals_are_refused(every: timedelta) -> None:
     ("text", "size"), [("500M", 500 << 20), ("10G", 10 << 30), ("1t", 1 << 40), ("1.5GiB", 3 << 29)]
 )
 def test_sizes_are_read(text: str, size: int) -> None:
-    assert schedule.size_of(text, "--max-size") == size
+    assert schedule.parse_size_flag(text, "--max-size") == size
 
 
 @pytest.mark.parametrize("text", ["", "10", "0G", "-1G", "10X", "G"])
 def test_invalid_size_is_refused(text: str) -> None:
     with pytest.raises(UsageError, match="--max-size"):
-        schedule.size_of(text, "--max-size")
+        schedule.parse_size_flag(text, "--max-size")
 
 
 def test_schedule_is_read_back_from_the_installed_script() -> None:

@@ -14,7 +14,7 @@ from hypothesis import strategies as st
 
 from etcdctl_remote.desired.etcd import settings
 from etcdctl_remote.desired.host import render, schedule, service
-from etcdctl_remote.desired.host.hostspec import Membership, host_spec
+from etcdctl_remote.desired.host.build_host_spec import Membership, host_spec
 from etcdctl_remote.desired.host.identity import Identity
 from etcdctl_remote.desired.host.spec import Platform
 from etcdctl_remote.desired.inventory import words

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from etcdctl_remote.desired.inventory.places import StoreAddress, copying, parse, place
+from etcdctl_remote.desired.inventory.places import StoreAddress, check_location, copy_command, parse
 
 
 @pytest.mark.parametrize(
@@ -25,12 +25,12 @@ from etcdctl_remote.desired.inventory.places import StoreAddress, copying, parse
 )
 def test_backup_url_is_parsed_into_its_parts(text: str, found: StoreAddress) -> None:
     assert parse(text) == found
-    assert place(text) == text
+    assert check_location(text) == text
 
 
 @pytest.mark.parametrize("text", ["backups", "../b", "/srv/etcd backups", "~/b", "C", "a/b:c"])
 def test_a_folder_is_left_as_it_is(text: str) -> None:
-    assert place(text) == text
+    assert check_location(text) == text
 
 
 @pytest.mark.parametrize(
@@ -57,7 +57,7 @@ def test_a_folder_is_left_as_it_is(text: str) -> None:
 )
 def test_invalid_backup_url_is_refused(text: str, said: str) -> None:
     with pytest.raises(ValueError, match=said):
-        place(text)
+        check_location(text)
 
 
 @pytest.mark.parametrize(
@@ -66,7 +66,7 @@ def test_invalid_backup_url_is_refused(text: str, said: str) -> None:
 def test_secrets_are_refused_and_not_repeated(text: str) -> None:
     """An inventory lies in a repository, and a message in a log."""
     with pytest.raises(ValueError, match="expected") as caught:
-        place(text)
+        check_location(text)
     assert "hunter2" not in str(caught.value)
 
 
@@ -89,4 +89,4 @@ def test_secrets_are_refused_and_not_repeated(text: str) -> None:
     ],
 )
 def test_each_destination_type_has_a_manual_copy_command(address: str, command: str) -> None:
-    assert copying(address, "x.age") == command
+    assert copy_command(address, "x.age") == command

@@ -8,17 +8,17 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.desired.inventory import reader as inventory
-from etcdctl_remote.desired.inventory.encoding import whole
+from etcdctl_remote.desired.inventory.encoding import read_bounded
 from etcdctl_remote.desired.inventory.model import ExternalSpec
 from etcdctl_remote.errors import LoginFailed, Problem, UsageError
-from etcdctl_remote.operations.certificates import revocation_lists
+from etcdctl_remote.operations.certificates import revocation_import
 from etcdctl_remote.pki import external_roots, importing, keyring
 from etcdctl_remote.remote import login
 from etcdctl_remote.tasks.runner import inventory_choice
 
 READERS: dict[str, Callable[[Path], object]] = {
     "-i": inventory.load,
-    "--crl": lambda path: revocation_lists._read(str(path)),
+    "--crl": lambda path: revocation_import._read(str(path)),
     "an identity": keyring.identities,
     "pki.external.trust": lambda path: external_roots.read(ExternalSpec(trust=path)),
     "ssh.key": lambda path: login.read_key(path, None),
@@ -53,4 +53,4 @@ def test_endless_device_is_refused_at_the_size_limit(tmp_path: Path) -> None:
         inventory.load(endless)
     inventory_choice._refuse_example(endless)
     with pytest.raises(OSError, match="the limit is 3 B"):
-        whole(endless, 3)
+        read_bounded(endless, 3)

@@ -14,15 +14,15 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 
 from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, Version
-from etcdctl_remote.observed.certificates.judging import judge
 from etcdctl_remote.observed.certificates.on_node import File, NodeCertificates
-from etcdctl_remote.observed.certificates.verdicts import Row, Survey
+from etcdctl_remote.observed.certificates.report_model import Row, Survey
+from etcdctl_remote.observed.certificates.report_rows import judge
 from etcdctl_remote.observed.member.member_state import Served, Wire
 from etcdctl_remote.pki.authority import Authority, Credential, load_key
 from etcdctl_remote.pki.generation import Generation
 from etcdctl_remote.pki.inspect import read_leaf
 from etcdctl_remote.pki.profiles import Kind, Profile, node_profiles
-from etcdctl_remote.pki.renewal import begin, renewed
+from etcdctl_remote.pki.renewal import first_generation, renew_leaves
 from etcdctl_remote.values.secret import Secret
 
 DAY = timedelta(days=1)
@@ -36,7 +36,7 @@ Where = tuple[str, str, str]
 @cache
 def generation() -> Generation:
     """The certificates as a first deploy makes them."""
-    return renewed(begin(CLUSTER, BORN), CLUSTER, BORN)
+    return renew_leaves(first_generation(CLUSTER, BORN), CLUSTER, BORN)
 
 
 def healthy_certificates(held: Generation | None = None, now: datetime = BORN) -> Survey:

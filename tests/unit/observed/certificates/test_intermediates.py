@@ -9,8 +9,7 @@ import pytest
 
 from etcdctl_remote.console.terminal.style import plain
 from etcdctl_remote.console.views.certificates import CertificatesView, document
-from etcdctl_remote.observed.certificates.judging import judge
-from etcdctl_remote.observed.certificates.verdicts import (
+from etcdctl_remote.observed.certificates.report_model import (
     CLIENT_INTERMEDIATE,
     PEER_INTERMEDIATE,
     CertReport,
@@ -18,13 +17,14 @@ from etcdctl_remote.observed.certificates.verdicts import (
     Survey,
     Validity,
 )
+from etcdctl_remote.observed.certificates.report_rows import judge
 from etcdctl_remote.observed.member.member_state import Served
 from etcdctl_remote.operations.certificates import metrics
 from etcdctl_remote.pki import chain
 from etcdctl_remote.pki.authority import Authority
 from etcdctl_remote.pki.generation import Generation
 from etcdctl_remote.pki.profiles import Kind
-from etcdctl_remote.pki.renewal import renewed
+from etcdctl_remote.pki.renewal import renew_leaves
 from tests.unit.observed.certificates.certificate_states import (
     BORN,
     CLUSTER,
@@ -44,7 +44,7 @@ def held(days: int = 1000, *, outside: bool = False) -> Generation:
     root = generation().authorities.client
     inner, _ = intermediate(root, days)
     signed = replace(generation(), authorities=replace(generation().authorities, client=inner))
-    found = renewed(replace(signed, credentials={}, leaves={}), CLUSTER, BORN)
+    found = renew_leaves(replace(signed, credentials={}, leaves={}), CLUSTER, BORN)
     if outside:
         trusted = Authority(root.certificate, None, outside=True)
         found = replace(found, authorities=replace(found.authorities, client=trusted))

@@ -20,7 +20,7 @@ from etcdctl_remote.pki.authority import load_key
 from etcdctl_remote.pki.generation import Due
 from etcdctl_remote.pki.inspect import read_leaf
 from etcdctl_remote.pki.profiles import Kind
-from etcdctl_remote.pki.renewal import renewed
+from etcdctl_remote.pki.renewal import renew_leaves
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.remote.tunnels import SshTunnel
 from tests.unit.observed.certificates.tls_servers import connect_tls
@@ -87,7 +87,7 @@ def test_a_certificate_with_the_subject_of_its_ca_is_accepted_for_its_own_addres
     held = certificates()
     held = with_subject_of_ca(held, ("n1", Kind.SERVER), held.authorities.client)
     roles = contexts(held, ["n1", "n2"])
-    planned = contexts(renewed(held, cluster(), NOW, Due(force=True)), ["n2"])
+    planned = contexts(renew_leaves(held, cluster(), NOW, Due(force=True)), ["n2"])
     for dialling in (roles["n2"], planned["n2"]):
         connect_tls(roles["n1"].serve["client"], dialling.dial["client"], "10.226.82.11")
     connect_tls(roles["n2"].serve["client"], roles["n1"].dial["client"], "10.226.82.12")

@@ -6,8 +6,8 @@ from dataclasses import replace
 
 import pytest
 
-from etcdctl_remote.observed.certificates.judging import judge
-from etcdctl_remote.observed.certificates.verdicts import Validity
+from etcdctl_remote.observed.certificates.report_model import Validity
+from etcdctl_remote.observed.certificates.report_rows import judge
 from etcdctl_remote.observed.member.member_state import Served, Wire
 from etcdctl_remote.pki.authority import Credential
 from etcdctl_remote.pki.profiles import Kind

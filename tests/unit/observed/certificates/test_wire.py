@@ -15,7 +15,7 @@ from etcdctl_remote.etcd_api.responses import LIMIT
 from etcdctl_remote.etcd_api.stream import Stream
 from etcdctl_remote.observed.certificates import wire
 from etcdctl_remote.observed.certificates.tls import contexts
-from etcdctl_remote.observed.certificates.wire import active_peers, look, shown
+from etcdctl_remote.observed.certificates.wire import active_peers, look, request_port
 from etcdctl_remote.observed.member.member_state import Served
 from etcdctl_remote.pki.authority import Credential
 from etcdctl_remote.pki.generation import Generation
@@ -52,7 +52,7 @@ def dialled(
     context: ssl.SSLContext | None, answer: bytes | None, own: Credential | None = None
 ) -> tuple[Served, str]:
     with tls_server(context, answer) as port:
-        return shown(LoopbackHost(), "127.0.0.1", port, own or OURS.client("n2"), "/version")  # type: ignore[arg-type]
+        return request_port(LoopbackHost(), "127.0.0.1", port, own or OURS.client("n2"), "/version")  # type: ignore[arg-type]
 
 
 def server(
@@ -139,7 +139,7 @@ def test_a_certificate_of_ours_that_has_expired_is_refused() -> None:
 
 def test_connection_reset_before_the_alert_counts_as_a_refusal() -> None:
     with tls_server(server(), http_response("x"), abrupt=True) as port:
-        served, _ = shown(LoopbackHost(), "127.0.0.1", port, OTHERS.client("n2"), "/version")  # type: ignore[arg-type]
+        served, _ = request_port(LoopbackHost(), "127.0.0.1", port, OTHERS.client("n2"), "/version")  # type: ignore[arg-type]
     assert served.refused
     assert served.error
 
@@ -147,7 +147,7 @@ def test_connection_reset_before_the_alert_counts_as_a_refusal() -> None:
 def test_closed_port_is_not_a_refusal_of_the_certificate() -> None:
     with socket.create_server(("127.0.0.1", 0)) as closed:
         port = closed.getsockname()[1]
-    served, text = shown(LoopbackHost(), "127.0.0.1", port, OURS.client("n2"), "/version")  # type: ignore[arg-type]
+    served, text = request_port(LoopbackHost(), "127.0.0.1", port, OURS.client("n2"), "/version")  # type: ignore[arg-type]
     assert (served, text) == (Served(error="Connection refused"), "")
     assert not served.refused
     assert served.fingerprint == ""
@@ -162,7 +162,7 @@ def test_dropped_packets_name_the_firewall():
         def dial(self, address, port, seconds):
             raise TimeoutError
 
-    served, _ = shown(Walled(), "10.0.0.1", 2380, None, "/version")
+    served, _ = request_port(Walled(), "10.0.0.1", 2380, None, "/version")
     assert served.error == "n1 cannot connect to 10.0.0.1 port 2380: timed out; check its firewall"
 
 

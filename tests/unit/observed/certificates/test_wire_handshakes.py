@@ -16,7 +16,7 @@ from etcdctl_remote.pki.authority import Credential
 from etcdctl_remote.pki.generation import Generation
 from etcdctl_remote.pki.inspect import read_leaf
 from etcdctl_remote.pki.profiles import Kind
-from etcdctl_remote.pki.renewal import begin, renewed
+from etcdctl_remote.pki.renewal import first_generation, renew_leaves
 from etcdctl_remote.remote.host import Host, Tunnel
 from etcdctl_remote.remote.tunnels import SshTunnel
 from tests.simulation.fake_hosts import CannedHost, fake_session
@@ -27,7 +27,7 @@ from tests.unit.observed.certificates.certificate_states import CLUSTER
 def generation() -> Generation:
     """Certificates that are good today: both ends of a handshake look at their clocks."""
     now = datetime.now(UTC)
-    return renewed(begin(CLUSTER, now), CLUSTER, now)
+    return renew_leaves(first_generation(CLUSTER, now), CLUSTER, now)
 
 
 @dataclass

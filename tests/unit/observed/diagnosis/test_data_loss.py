@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from etcdctl_remote.observed.diagnosis.member import describe_unhealthy
+from etcdctl_remote.observed.diagnosis.member_cause import describe_unhealthy
 from etcdctl_remote.observed.host.unit_state import UnitState
 from etcdctl_remote.observed.report import status
 from etcdctl_remote.observed.state import ClusterState

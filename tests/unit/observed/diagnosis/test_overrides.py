@@ -6,7 +6,7 @@ from dataclasses import replace
 import pytest
 
 from etcdctl_remote.desired.host import render
-from etcdctl_remote.desired.host.hostspec import Membership, flags
+from etcdctl_remote.desired.host.build_host_spec import Membership, flags
 from etcdctl_remote.desired.host.spec import Platform
 from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.observed.diagnosis.overrides import find_overrides

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from etcdctl_remote.observed.diagnosis.log_reader import find_failure
-from etcdctl_remote.observed.diagnosis.member import describe_unhealthy, unhealthy_notes
+from etcdctl_remote.observed.diagnosis.member_cause import describe_unhealthy, unhealthy_notes
 from etcdctl_remote.observed.host.disk import disk, mounts
 from etcdctl_remote.observed.host.file_state import Disk
 from etcdctl_remote.observed.host.unit_state import UnitState

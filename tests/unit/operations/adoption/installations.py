@@ -11,7 +11,7 @@ from etcdctl_remote.desired.inventory.ssh_target import SshTarget
 from etcdctl_remote.observed.member.member_state import Member
 from etcdctl_remote.observed.state import HostState
 from etcdctl_remote.operations.adoption.describe import merged
-from etcdctl_remote.operations.adoption.inventory import inventory_text, parsed
+from etcdctl_remote.operations.adoption.inventory import inventory_text, parse_described
 from etcdctl_remote.operations.adoption.running_etcd import only_running, read_process
 from etcdctl_remote.operations.installation.discovery.candidates import HostScan
 
@@ -64,4 +64,4 @@ def installation(number=1, version="3.5.37", advertised="", **flags):
 
 def cluster_of(*found):
     data = merged({SshTarget(f"10.0.0.{number}"): each for number, each in enumerate(found, 1)})
-    return parsed(inventory_text("prod", data, SshFlags()), Path("inventory.yaml"))
+    return parse_described(inventory_text("prod", data, SshFlags()), Path("inventory.yaml"))

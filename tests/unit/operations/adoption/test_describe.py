@@ -7,10 +7,10 @@ from pathlib import Path
 import pytest
 from hypothesis import given
 
-from etcdctl_remote.desired.host.hostspec import Membership, flags
+from etcdctl_remote.desired.host.build_host_spec import Membership, flags
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.operations.adoption.describe import describe
-from etcdctl_remote.operations.adoption.inventory import parsed
+from etcdctl_remote.operations.adoption.inventory import parse_described
 from tests.unit import untrusted_input
 
 from .installations import cluster_of, installation
@@ -104,8 +104,12 @@ def test_the_key_fits_the_cipher_suites_unless_the_inventory_names_one(suites, k
     text = (
         f"cluster: prod\nversion: 3.6.18\nnodes: {{n1: 10.0.0.1}}\nsettings: {{cipher-suites: '{names}'}}\n"
     )
-    assert cluster_of(installation(cipher_suites=names)).pki.key == parsed(text, Path("i")).pki.key == key
-    named = parsed(text + "pki: {key: ecdsa-p384}", Path("i"))
+    assert (
+        cluster_of(installation(cipher_suites=names)).pki.key
+        == parse_described(text, Path("i")).pki.key
+        == key
+    )
+    named = parse_described(text + "pki: {key: ecdsa-p384}", Path("i"))
     assert any("TLS 1.2 cannot connect" in line for line in named.warnings) is (suites == "RSA")
 
 

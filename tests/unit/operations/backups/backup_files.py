@@ -7,7 +7,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from etcdctl_remote.backups.folder import Folder
-from etcdctl_remote.backups.listing import note
+from etcdctl_remote.backups.listing import store_manifest
 from etcdctl_remote.backups.manifest import Manifest
 
 
@@ -29,7 +29,7 @@ def put_backup(folder: Folder, found: Manifest) -> Manifest:
     found = with_checksums(found)
     folder.path.mkdir(exist_ok=True)
     (folder.path / found.name).write_bytes(snapshot_bytes(found))
-    note(folder, found)
+    store_manifest(folder, found)
     return found
 
 

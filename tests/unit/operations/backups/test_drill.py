@@ -15,7 +15,7 @@ from etcdctl_remote.backups.manifest import Content, Drill
 from etcdctl_remote.errors import CommandFailed, ConnectionLost, Problem
 from etcdctl_remote.observed.host.unit_state import UnitConfig
 from etcdctl_remote.observed.state import ClusterState
-from etcdctl_remote.operations.backups.drill import DrillSite, compared
+from etcdctl_remote.operations.backups.drill import DrillSite, drill_and_compare
 from etcdctl_remote.remote.host import Command, Result
 from tests.simulation.fake_hosts import command_result, fake_session
 from tests.unit.observed.host_states import serving_host
@@ -79,7 +79,7 @@ def compare(copy: Copy, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Comp
         host: Any = Member(iter(answers))
         opened = fake_session(host)
         at = DrillSite(opened, ClusterState({"n1": SOURCE}), opened.cluster.version)
-        return compared(at, SOURCE, snapshot, lambda size: None)
+        return drill_and_compare(at, SOURCE, snapshot, lambda size: None)
 
     return run
 

@@ -11,12 +11,12 @@ import pytest
 
 from etcdctl_remote.backups.certificates import Certificates
 from etcdctl_remote.backups.folder import Folder
-from etcdctl_remote.backups.listing import note
+from etcdctl_remote.backups.listing import store_manifest
 from etcdctl_remote.backups.manifest import pki_of
 from etcdctl_remote.backups.seal import seal
 from etcdctl_remote.desired.inventory.model import BackupSpec
 from etcdctl_remote.errors import Damaged, Refused, UsageError
-from etcdctl_remote.operations.backups.fetch import FetchedBackup, Fetcher, located
+from etcdctl_remote.operations.backups.fetch import FetchedBackup, Fetcher, locate_backup
 from etcdctl_remote.pki.keyring import encrypt
 from etcdctl_remote.values.secret import Secret
 from tests.simulation.fake_hosts import cluster_spec
@@ -202,7 +202,7 @@ def test_damaged_certificate_archive_is_skipped_for_another_stores_copy(
         folder.path.mkdir(exist_ok=True)
         (folder.path / known.name).write_bytes(sealed.read_bytes())
         (folder.path / known.pki).write_bytes(encrypt(Secret(b"keys" * 99), to))
-        note(folder, known)
+        store_manifest(folder, known)
     flip_bit(stores[0].path / known.pki)
     flip_bit(stores[1].path / known.name)
     spec = replace(cluster_spec(), backup=BackupSpec(identity=tmp_path / "identity"))
@@ -241,7 +241,7 @@ def test_wrong_age_identity_is_a_usage_error_not_damage(
         file = folder.path / f"{known.name}.age"
         sum_ = seal(stores[0].path / known.name, file, [str(mine.to_public())], lambda size: None)
         size = file.stat().st_size
-        note(folder, replace(known, name=file.name, stored_size=size, stored_sha256=sum_))
+        store_manifest(folder, replace(known, name=file.name, stored_size=size, stored_sha256=sum_))
     spec = replace(cluster_spec(), backup=BackupSpec(identity=tmp_path / "identity"))
     with pytest.raises(UsageError, match="was not encrypted for"):
         Fetcher(spec, stores, own).take(f"{known.name}.age")
@@ -258,7 +258,7 @@ def test_damaged_encrypted_backup_is_distinguished_from_a_wrong_identity(
     sealed = replace(plain, name=f"{plain.name}.age")
     file = one.path / sealed.name
     sum_ = seal(one.path / plain.name, file, [str(mine.to_public())], lambda size: None)
-    note(one, replace(sealed, stored_sha256=sum_, stored_size=file.stat().st_size))
+    store_manifest(one, replace(sealed, stored_sha256=sum_, stored_size=file.stat().st_size))
 
     def take(identity: str) -> FetchedBackup:
         spec = replace(cluster_spec(), backup=BackupSpec(identity=tmp_path / identity))
@@ -289,7 +289,7 @@ def test_backup_argument_resolves_to_a_local_file_or_a_configured_store(
         ("here.db", tmp_path, "here.db"),
         ("latest", tmp_path / "backups", "latest"),
     ):
-        ((store,), found) = located(spec, text)
+        ((store,), found) = locate_backup(spec, text)
         assert (store.url, found) == (str(place), name)
     with pytest.raises(UsageError, match="is a folder"):
-        located(spec, f"{tmp_path}/")
+        locate_backup(spec, f"{tmp_path}/")

@@ -20,7 +20,7 @@ from etcdctl_remote.console.terminal.style import plain
 from etcdctl_remote.console.views.backup_list import BackupsView, document
 from etcdctl_remote.desired.inventory.model import KeepSpec
 from etcdctl_remote.errors import Refused
-from etcdctl_remote.operations.backups.list import Listings, listed, write_metrics
+from etcdctl_remote.operations.backups.list import Listings, read_listings, write_metrics
 from etcdctl_remote.operations.backups.prune import Pruned, prune
 from etcdctl_remote.operations.session.consent import Declined
 from etcdctl_remote.plan.events import Event, StepDone, StepFailed
@@ -34,7 +34,7 @@ LATER = NOW + 72 * HOUR
 
 
 def look_at(*stores: BackupStore, keep: KeepSpec = KEEP_ONE, at: datetime = NOW) -> Listings:
-    return listed(retention_spec(keep), stores, at)
+    return read_listings(retention_spec(keep), stores, at)
 
 
 def pruned(*stores: BackupStore, keep: KeepSpec = KEEP_ONE, events: list[Event] | None = None) -> Pruned:
@@ -238,14 +238,14 @@ def test_unsigned_backups_stop_counting_once_a_signing_key_exists(tmp_path: Path
     spec = replace(retention_spec(), source=tmp_path / "inventory.yaml")
     for hours in range(5):
         store(folder, manifest(NOW - hours * HOUR))
-    report = listed(spec, [folder], NOW)
+    report = read_listings(spec, [folder], NOW)
     names = ", ".join(manifest(NOW - hours * HOUR).name for hours in range(3))
     expected = f"cannot verify the origin of {names} and 2 more"
     assert report.ok
     assert f"\n{expected}\n" in BackupsView(report).text(plain)
 
     signer = with_signing_key(tmp_path / "certs" / "demo")
-    report = listed(spec, [folder], NOW)
+    report = read_listings(spec, [folder], NOW)
     text = BackupsView(report).text(plain)
     assert not report.ok
     assert f"does not count: {expected}" in text
@@ -253,9 +253,9 @@ def test_unsigned_backups_stop_counting_once_a_signing_key_exists(tmp_path: Path
     assert json.dumps(document(report)).count('"doubt": "it is not signed"') == 5
 
     store(folder, signed(ours := manifest(NOW - 26 * HOUR), signer))
-    report = listed(spec, [folder], NOW)
+    report = read_listings(spec, [folder], NOW)
     assert "newest drilled backup is 26 h old" in BackupsView(report).text(plain)
     assert ours.name not in BackupsView(report).text(plain).partition("cannot verify the origin")[2]
-    done = prune(listed(spec, [folder], LATER), [folder], lambda: True, lambda event: None)
+    done = prune(read_listings(spec, [folder], LATER), [folder], lambda: True, lambda event: None)
     assert ours.name not in {each.name for _, each in done.deleted}
     assert len(done.deleted) == 4

@@ -16,7 +16,7 @@ import pytest
 
 from etcdctl_remote.backups.drill import Restored
 from etcdctl_remote.backups.folder import Folder
-from etcdctl_remote.backups.listing import look
+from etcdctl_remote.backups.listing import read_listing
 from etcdctl_remote.backups.manifest import Content, Drill
 from etcdctl_remote.backups.provenance import read_provenance
 from etcdctl_remote.backups.store import BackupStore
@@ -25,8 +25,8 @@ from etcdctl_remote.desired.inventory.model import BackupSpec
 from etcdctl_remote.errors import Failed, Refused, UsageError
 from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.operations.backups import save as operation
-from etcdctl_remote.operations.backups.save import BackupRequest, Saved, backup, refuse_locked_out, sealed_pki
-from etcdctl_remote.operations.backups.source import choose_member, from_member
+from etcdctl_remote.operations.backups.save import BackupRequest, Saved, backup, refuse_locked_out, seal_pki
+from etcdctl_remote.operations.backups.source import choose_member, save_from_member
 from etcdctl_remote.operations.session.progress import StageReporter
 from etcdctl_remote.operations.session.session import Session
 from etcdctl_remote.operations.session.user_interface import UserInterface
@@ -107,7 +107,7 @@ def test_snapshot_denied_by_auth_names_the_missing_root_role(tmp_path: Path) -> 
     with pytest.raises(
         Refused, match="only users with the role root may take a snapshot; nothing was saved"
     ) as caught:
-        from_member(StageReporter(opened, 1), now, "n2", tmp_path / "x.db")
+        save_from_member(StageReporter(opened, 1), now, "n2", tmp_path / "x.db")
     assert caught.value.hosts == {"n2": "etcdctl-n2 does not have that role (permission denied)"}
     assert f"{GRANT.format('n2')}. Do the same for etcdctl-n1, etcdctl-n3" in caught.value.hint
     silent = {name: replace(host, endpoint=None, endpoint_error=denial) for name, host in now.hosts.items()}
@@ -154,7 +154,7 @@ def save(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Back:
         monkeypatch.setattr(Session, "observe", lambda self, *asked: running(seen, version))
         drill = Drill(datetime(2026, 12, 20, tzinfo=UTC), "laptop", ok, 1.0, "" if ok else "n2 has 57 keys")
         restored = Restored(Content(1, 0, 2, 3), (), False, "laptop", 1.0)
-        monkeypatch.setattr(operation, "compared", lambda *given: (restored, drill))
+        monkeypatch.setattr(operation, "drill_and_compare", lambda *given: (restored, drill))
         folder = tmp_path / "run"
         folder.mkdir(exist_ok=True)
         opened = fake_session(*(HashingHost(name, diverged or {}) for name in now.hosts))
@@ -194,7 +194,7 @@ def test_failing_store_does_not_prevent_saving_to_other_stores(save: Back, tmp_p
     assert found.problems == (
         f"the backup could not be stored in {broken.url}: {broken.url}: connection reset\n  → look there",
     )
-    assert look(folder, "demo").manifests == (found.manifest,)
+    assert read_listing(folder, "demo").manifests == (found.manifest,)
     assert (folder.path / found.manifest.name).read_bytes() == BODY
 
 
@@ -219,7 +219,7 @@ def test_backup_origin_is_verified_by_signature_or_by_journal(save: Back, tmp_pa
     found = save(folder, pki=b"keys").manifest
     assert found.pki_sha256 == hashlib.sha256(b"keys").hexdigest()
     by = read_provenance(cluster_spec())
-    assert look(folder, "demo", by).manifests == (found,)
+    assert read_listing(folder, "demo", by).manifests == (found,)
     assert (by.doubt(found), replace(by, noted=frozenset()).doubt(found)) == ("", "")
     assert replace(by, signer=Signer()).doubt(found) == ""
     assert (
@@ -243,8 +243,8 @@ def test_backup_is_stored_unsigned_when_there_are_no_certificates(save: Back, tm
         .keys()
         .isdisjoint({"signature", "pki_sha256"})
     )
-    assert look(folder, "demo", read_provenance(cluster_spec())).doubts == {}
-    assert look(folder, "demo").doubts == {found.manifest.name: "it is not signed"}
+    assert read_listing(folder, "demo", read_provenance(cluster_spec())).doubts == {}
+    assert read_listing(folder, "demo").doubts == {found.manifest.name: "it is not signed"}
 
 
 def test_mismatching_snapshot_is_stored_but_marked_as_failed(save: Back, tmp_path: Path) -> None:
@@ -252,7 +252,7 @@ def test_mismatching_snapshot_is_stored_but_marked_as_failed(save: Back, tmp_pat
     folder = Folder(tmp_path / "folder")
     found = save(folder, ok=False)
     assert found.problems == ("the snapshot is stored, but does not match the data of n3: n2 has 57 keys",)
-    assert [each.drilled for each in look(folder, "demo").manifests] == [False]
+    assert [each.drilled for each in read_listing(folder, "demo").manifests] == [False]
 
 
 @pytest.mark.parametrize(
@@ -269,7 +269,7 @@ def test_backup_counts_only_if_a_majority_holds_its_data(
 ):
     folder = Folder(tmp_path / "folder")
     found = save(folder, diverged=diverged)
-    (stored,) = look(folder, "demo").manifests
+    (stored,) = read_listing(folder, "demo").manifests
     agreed = stored.agreement
     assert (stored.node, agreed.verdict, agreed.members, agreed.others) == (node, verdict, members, others)
     assert stored.counts is counts
@@ -278,7 +278,7 @@ def test_backup_counts_only_if_a_majority_holds_its_data(
 
 def test_with_pki_without_recipients_is_a_usage_error() -> None:
     with pytest.raises(UsageError, match="--with-pki"):
-        sealed_pki(cluster_spec())
+        seal_pki(cluster_spec())
 
 
 def test_identity_that_cannot_decrypt_the_backups_is_refused(tmp_path: Path) -> None:

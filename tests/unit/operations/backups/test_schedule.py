@@ -16,13 +16,13 @@ from etcdctl_remote.desired.host import schedule
 from etcdctl_remote.desired.host.schedule import Schedule
 from etcdctl_remote.desired.inventory.model import BackupSpec, CaKeySpec, PkiSpec
 from etcdctl_remote.errors import Refused, UsageError
-from etcdctl_remote.operations.backups.save import sealed_pki
+from etcdctl_remote.operations.backups.save import seal_pki
 from etcdctl_remote.operations.backups.schedule import (
     ScheduleRequest,
     ScheduleState,
-    asked,
     cron,
     is_late,
+    parse_schedule_flags,
     paths,
     plan,
     plan_removal,
@@ -234,7 +234,7 @@ def test_removal_deletes_all_schedule_files(tmp_path: Path) -> None:
 def test_destroy_removes_the_backup_timer_first(tmp_path: Path) -> None:
     want = desired_cluster(tmp_path)
     world = scheduled(want)
-    now = world.observe(destroy.installed(want.cluster))
+    now = world.observe(destroy.installed_paths(want.cluster))
     todo = destroy.plan(
         want.cluster,
         now,
@@ -258,12 +258,12 @@ def test_conflicting_or_invalid_flags_are_refused() -> None:
         {"show": False, "remove": True},
         {"show": True, "remove": False},
     ):
-        wanted = ScheduleRequest() if all(given.values()) else asked("1h", 0, 0, "")
+        wanted = ScheduleRequest() if all(given.values()) else parse_schedule_flags("1h", 0, 0, "")
         with pytest.raises(UsageError, match="cannot be combined"):
             refuse_mixed(wanted, **given)
-    refuse_mixed(asked("1d", 1, 2, "3G"), show=False, remove=False)
+    refuse_mixed(parse_schedule_flags("1d", 1, 2, "3G"), show=False, remove=False)
     with pytest.raises(UsageError, match="--every"):
-        asked("5h", 0, 0, "")
+        parse_schedule_flags("5h", 0, 0, "")
 
 
 def test_cron_line_uses_absolute_quoted_paths(tmp_path: Path) -> None:
@@ -290,7 +290,7 @@ def test_cron_line_saves_certificates_only_if_backups_are_encrypted(
     spec = replace(cluster.backup, encrypt=(str(pyrage.x25519.Identity.generate().to_public()),))
     cluster = replace(cluster, backup=spec, pki=PkiSpec(ca_key=CaKeySpec(protect)))
     store = Store.beside(cluster, Keyring(cluster.pki.ca_key, lambda what: Secret(b"correct horse")))
-    store.save(store.signed(store.prepare(cluster, AT), cluster, AT))
+    store.save(store.sign_pending(store.prepare(cluster, AT), cluster, AT))
     assert "{ x backup --with-pki -i " in cron(cluster, Path("x"))
-    assert sealed_pki(cluster)
+    assert seal_pki(cluster)
     assert "--with-pki" not in cron(replace(cluster, backup=BackupSpec()), Path("x"))

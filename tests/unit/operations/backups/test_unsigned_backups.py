@@ -15,7 +15,7 @@ import pyrage
 import pytest
 
 from etcdctl_remote.backups.folder import Folder
-from etcdctl_remote.backups.listing import look, note
+from etcdctl_remote.backups.listing import read_listing, store_manifest
 from etcdctl_remote.backups.provenance import Provenance, read_provenance, signed
 from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.operations.backups.fetch import Fetcher
@@ -83,8 +83,8 @@ def test_former_release_shares_certificates_but_rejects_signed_backups(laptop: P
     signer = store.signer()
     held = store.load()
     place = Folder(laptop / "backups")
-    (plain, *_) = look(place, "demo").manifests[1:]
-    note(place, signed(plain, signer))
+    (plain, *_) = read_listing(place, "demo").manifests[1:]
+    store_manifest(place, signed(plain, signer))
     assert f"{plain.name}.2.json: was written by a newer release of this program" in his("backup.list").stdout
 
     recipient = (laptop / "inventory.yaml").read_text().partition("encrypt: [")[2].partition("]")[0]

@@ -12,7 +12,7 @@ import pytest
 
 from etcdctl_remote.backups.drill import NoRoom, Restored, Unrestorable
 from etcdctl_remote.backups.folder import Folder
-from etcdctl_remote.backups.listing import look, note
+from etcdctl_remote.backups.listing import read_listing, store_manifest
 from etcdctl_remote.backups.manifest import Content, Manifest
 from etcdctl_remote.backups.provenance import signed
 from etcdctl_remote.backups.store import Sent
@@ -72,7 +72,7 @@ def test_successful_test_restore_is_recorded_in_the_manifest(folder: Folder, dri
     known = stored(folder, content=None, drills=())
     assert known.content
     assert drill(known.content).problem == ""
-    (after,) = look(folder, "demo").manifests
+    (after,) = read_listing(folder, "demo").manifests
     assert (after.drilled, after.content) == (True, known.content)
 
 
@@ -84,12 +84,12 @@ def test_failed_test_restore_is_recorded_in_the_manifest(folder: Folder, drill: 
         (replace(known.content, keys=1), "it holds 1 key "),
     ):
         assert said in drill(ends).problem
-        assert not look(folder, "demo").manifests[0].drilled
+        assert not read_listing(folder, "demo").manifests[0].drilled
         assert drill(known.content).problem == ""
-        assert look(folder, "demo").manifests[0].drilled
+        assert read_listing(folder, "demo").manifests[0].drilled
     (folder.path / known.name).write_bytes(SNAPSHOT[:-1] + b"x")
     assert "not a complete snapshot" in drill(known.content).problem
-    assert not look(folder, "demo").manifests[0].drilled
+    assert not read_listing(folder, "demo").manifests[0].drilled
 
 
 @pytest.mark.parametrize(
@@ -101,7 +101,7 @@ def test_failure_unrelated_to_the_backup_is_reported_but_not_recorded(
 ) -> None:
     known = stored(folder)
     assert drill(why).problem == why.message
-    assert look(folder, "demo").manifests == (known,)
+    assert read_listing(folder, "demo").manifests == (known,)
 
 
 def test_failing_store_is_reported_and_other_stores_are_still_verified(
@@ -136,7 +136,7 @@ def test_verify_without_a_matching_backup_is_a_usage_error(folder: Folder, tmp_p
 
 def recorded_drill(folder: Folder) -> tuple[bool, str]:
     """Say whether the last drill of the one backup went well, and its signature."""
-    (found,) = look(folder, "demo").manifests
+    (found,) = read_listing(folder, "demo").manifests
     return found.drilled, found.signature
 
 
@@ -153,15 +153,15 @@ def test_verify_does_not_sign_unsigned_or_foreign_backups(
         assert (found.doubt, recorded_drill(folder)) == ("it is not signed", (sound, ""))
 
     theirs = signed(known, with_signing_key(laptop / "theirs"))
-    note(folder, theirs)
+    store_manifest(folder, theirs)
     found = drill(Unrestorable("etcd does not take it"))
     assert found.doubt == "it is not signed with this cluster's key"
-    assert look(folder, "demo").manifests == (theirs,)
+    assert read_listing(folder, "demo").manifests == (theirs,)
 
-    note(folder, signed(known, signer))
+    store_manifest(folder, signed(known, signer))
     for sound in (False, True):
         assert drill(known.content if sound else Unrestorable("etcd does not take it")).doubt == ""
-        (after,) = look(folder, "demo").manifests
+        (after,) = read_listing(folder, "demo").manifests
         assert after.drilled is sound
         assert signer.signed(after.text, after.signature)
 
@@ -184,4 +184,4 @@ def test_result_is_not_recorded_if_the_manifest_changes_during_verify(
     drill(known.content)
     (found,) = verify(fake_session(), [TwoFaced(folder.path)], tmp_path).backups
     assert found.problem == "its manifest changed during the check; run the task again"
-    assert len(look(folder, "demo").manifests[0].drills) == 2
+    assert len(read_listing(folder, "demo").manifests[0].drills) == 2

@@ -13,10 +13,10 @@ from etcdctl_remote.backups.folder import Folder
 from etcdctl_remote.backups.manifest import Manifest
 from etcdctl_remote.backups.provenance import Provenance
 from etcdctl_remote.errors import Refused
-from etcdctl_remote.operations.backups.copies import latest
+from etcdctl_remote.operations.backups.copies import find_latest
 from etcdctl_remote.operations.backups.fetch import Fetcher
-from etcdctl_remote.operations.backups.list import listed
-from etcdctl_remote.operations.backups.prune import prune, staying
+from etcdctl_remote.operations.backups.list import read_listings
+from etcdctl_remote.operations.backups.prune import describe_unknown_files, prune
 from etcdctl_remote.operations.backups.verify import verify
 from etcdctl_remote.operations.session.user_interface import UserInterface
 from tests.simulation.fake_hosts import fake_session
@@ -57,13 +57,13 @@ def test_damaged_manifest_is_reported_and_skipped_by_all_backup_tasks(
     damaged: tuple[Folder, Manifest], tmp_path: Path
 ) -> None:
     folder, bad = damaged
-    report = listed(retention_spec(KEEP_ONE), [folder], NOW)
+    report = read_listings(retention_spec(KEEP_ONE), [folder], NOW)
     (place,) = report.places
     assert f"{bad.name}.json is not a backup manifest" in place.listing.unknown[bad.name]
     assert len(place.verdicts) == 2
 
-    found = latest([folder], "demo", datetime.now(UTC), Provenance())
-    assert found.found[0].name == manifest(NOW - timedelta(hours=1)).name
+    found = find_latest([folder], "demo", datetime.now(UTC), Provenance())
+    assert found.best_first[0].name == manifest(NOW - timedelta(hours=1)).name
     assert [bad.name in passed for passed in found.passed] == [True]
 
     said: list[str] = []
@@ -73,7 +73,7 @@ def test_damaged_manifest_is_reported_and_skipped_by_all_backup_tasks(
     with pytest.raises(Refused, match=f"{bad.name} is not a valid backup: {bad.name}.json"):
         verify(fake_session(), [folder], tmp_path, bad.name)
 
-    assert [f"keeping {bad.name}:" in line for line in staying(report)] == [True]
+    assert [f"keeping {bad.name}:" in line for line in describe_unknown_files(report)] == [True]
     prune(report, [folder], lambda: True, lambda event: None)
     assert {bad.name, f"{bad.name}.json"} <= folder.sizes().keys()
     assert manifest(NOW - timedelta(hours=2)).name not in folder.sizes()
@@ -87,12 +87,12 @@ def test_latest_follows_the_journal_when_dates_and_revisions_disagree(tmp_path: 
     assert newer.content
     store(folder, older)
     store(folder, replace(newer, content=replace(newer.content, revision=5000)))
-    found = latest([folder], "demo", datetime.now(UTC), Provenance(made=(older.name, newer.name)))
-    assert found.found[0].name == newer.name
+    found = find_latest([folder], "demo", datetime.now(UTC), Provenance(made=(older.name, newer.name)))
+    assert found.best_first[0].name == newer.name
     with pytest.raises(
         Refused, match=f"{older.name} has the later date, but {newer.name} has the higher"
     ) as caught:
-        latest([folder], "demo", datetime.now(UTC), Provenance())
+        find_latest([folder], "demo", datetime.now(UTC), Provenance())
     assert caught.value.hosts == {older.name: "revision 1234", newer.name: "revision 5000"}
 
 

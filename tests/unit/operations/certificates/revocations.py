@@ -13,7 +13,7 @@ from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.observed.certificates.acceptance import Acceptance
 from etcdctl_remote.operations.certificates import revocation_check
 from etcdctl_remote.operations.certificates.issue import issue
-from etcdctl_remote.operations.certificates.revocation import RevokeOptions, found
+from etcdctl_remote.operations.certificates.revocation_targets import RevokeOptions, find_targets
 from etcdctl_remote.operations.rollout import apply
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.pki.authority import Authority, Credential
@@ -53,7 +53,7 @@ def issue_client(want: DesiredState, name: str = "app") -> Issued:
 
 
 def revocation_targets(want: DesiredState, wanted: RevokeOptions, now: datetime = NOW) -> Any:
-    return found(Store.beside(want.cluster).root, stored_generation(want), wanted, now)
+    return find_targets(Store.beside(want.cluster).root, stored_generation(want), wanted, now)
 
 
 def without_ca_key(want: DesiredState) -> tuple[DesiredState, Authority]:

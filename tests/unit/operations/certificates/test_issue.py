@@ -22,7 +22,7 @@ from etcdctl_remote.operations.certificates.export import export
 from etcdctl_remote.operations.certificates.issue import issue
 from etcdctl_remote.pki import crl, rotation
 from etcdctl_remote.pki.clients.applications import IssueOptions
-from etcdctl_remote.pki.clients.issued import issued
+from etcdctl_remote.pki.clients.issued import read_register
 from etcdctl_remote.pki.crl import Revoked
 from etcdctl_remote.pki.store import Store
 from tests.simulation.fake_hosts import cluster_spec
@@ -64,7 +64,7 @@ def test_a_client_is_signed_by_the_ca_for_clients_and_registered(spec: ClusterSp
     handed = issue(spec, IssueOptions("app"), NOW)
     held = Store.beside(spec).load()
     assert held is not None
-    (one,) = issued(root(spec))
+    (one,) = read_register(root(spec))
     assert one == handed.certificate
     assert held.authorities.client.signed(one.leaf.certificate)
     assert (one.name, one.leaf.subject, one.leaf.usages) == ("app", "app", ("client",))
@@ -148,7 +148,7 @@ def test_json_gateway_clients_get_a_certificate_without_a_common_name(
     assert len(certificate.subject.rdns) == 0
     assert certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName).critical
     assert "db: no common name, serial" in applications.issued(spec, handed)
-    assert issued(root(spec))[0].reissue_command() == f"certs.issue --name db --kind {kind}"
+    assert read_register(root(spec))[0].reissue_command() == f"certs.issue --name db --kind {kind}"
     again = export(spec, IssueOptions(out=str(tmp_path / "again"), name="db"), NOW)
     assert again.certificate.leaf == handed.certificate.leaf
 
@@ -180,7 +180,7 @@ def test_issue_warns_while_the_signing_ca_is_being_replaced(spec: ClusterSpec) -
     assert notes_now() == []
     store.save(rotation.trust_both(replace(held, seen=store.prepare(spec, NOW).seen), spec, NOW))
     assert notes_now() == ["issue it again after state 2"]
-    store.save(rotation.advanced(store.prepare(spec, NOW)))
+    store.save(rotation.next_ca_state(store.prepare(spec, NOW)))
     assert notes_now() == []
 
 
@@ -261,7 +261,7 @@ def test_issue_overwrites_only_files_that_it_issued_earlier(spec: ClusterSpec, t
     assert [path.name for path in sorted(out.iterdir())] == [".gitignore", "app.crt", "app.key", "ca.crt"]
     for name in ("app.key", "app.crt", "ca.crt"):
         kept = (out / name).read_bytes()
-        before = len(issued(root(spec)))
+        before = len(read_register(root(spec)))
         (out / name).write_bytes(b"mine")
         with pytest.raises(Refused, match=name):
             issue(spec, IssueOptions("app", out=str(out)), NOW)
@@ -271,13 +271,13 @@ def test_issue_overwrites_only_files_that_it_issued_earlier(spec: ClusterSpec, t
             issue(spec, IssueOptions("app", out=str(out)), NOW)
         (out / name).unlink()
         (out / name).write_bytes(kept)
-        assert len(issued(root(spec))) == before
+        assert len(read_register(root(spec))) == before
 
 
 def test_issue_from_a_csr_writes_certificates_but_no_key(spec: ClusterSpec, tmp_path: Path) -> None:
     handed = issue(spec, IssueOptions("app", out=str(tmp_path / "out"), csr=csr(tmp_path)), NOW)
     assert modes(tmp_path / "out") == {"app.crt": "644", "ca.crt": "644"}
-    assert issued(root(spec))[0].credential is None
+    assert read_register(root(spec))[0].credential is None
     text, document = applications.exported(
         spec, export(spec, IssueOptions(out=str(tmp_path / "again"), name="app"), NOW)
     )
@@ -300,14 +300,14 @@ def test_a_damaged_register_is_named(spec: ClusterSpec) -> None:
     other = root(spec) / "issued" / "0002"
     (one / "app.key").chmod(0o640)
     with pytest.raises(UsageError, match=r"app\.key is accessible to other users"):
-        issued(root(spec))
+        read_register(root(spec))
     (one / "app.key").write_bytes((other / "other.key").read_bytes())
     (one / "app.key").chmod(0o600)
     with pytest.raises(UsageError, match="do not belong together"):
-        issued(root(spec))
+        read_register(root(spec))
     (one / "issued.json").write_text("{")
     with pytest.raises(UsageError, match="is damaged"):
-        issued(root(spec))
+        read_register(root(spec))
 
 
 def test_a_failure_of_the_disk_leaves_no_half_files(
@@ -340,21 +340,21 @@ def test_export_of_an_application_prints_no_kubeadm_section(
 def test_reissue_command_repeats_the_requested_days(spec: ClusterSpec) -> None:
     issue(spec, IssueOptions("short", "patroni", days=7), NOW)
     issue(spec, IssueOptions("usual", usage="client,server", names="a.example"), NOW)
-    short, usual = issued(root(spec))
+    short, usual = read_register(root(spec))
     assert short.reissue_command() == "certs.issue --name short --kind patroni --days 7"
     assert usual.reissue_command() == "certs.issue --name usual --usage server,client --names a.example"
     meta = root(spec) / "issued" / short.number / "issued.json"
     about = json.loads(meta.read_text())
     del about["days"]
     meta.write_text(json.dumps(about))
-    assert issued(root(spec))[0].reissue_command() == "certs.issue --name short --kind patroni"
+    assert read_register(root(spec))[0].reissue_command() == "certs.issue --name short --kind patroni"
 
 
 def test_export_issues_an_operator_once(spec: ClusterSpec, tmp_path: Path) -> None:
     out = tmp_path / "a b"
     text, document = applications.exported(spec, export(spec, IssueOptions(out=str(out)), NOW))
     again = export(spec, IssueOptions(out=str(tmp_path / "c")), NOW)
-    assert len(issued(root(spec))) == 1
+    assert len(read_register(root(spec))) == 1
     assert again.certificate.leaf.serial == document["serial"]
     words = subprocess.run(
         ["sh", "-c", f"set -- {document['etcdctl']}; for w do echo \"$w\"; done"],
@@ -392,4 +392,4 @@ def test_csr_over_the_size_limit_is_refused(spec: ClusterSpec, tmp_path: Path) -
     (tmp_path / "big.csr").write_bytes(b"0" * 70_000)
     with pytest.raises(UsageError, match="the limit is 64 KiB"):
         issue(spec, IssueOptions("app", csr=str(tmp_path / "big.csr")), NOW)
-    assert not issued(root(spec))
+    assert not read_register(root(spec))

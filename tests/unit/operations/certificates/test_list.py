@@ -12,14 +12,14 @@ import pytest
 from etcdctl_remote.console.views.certificates import CertificatesView
 from etcdctl_remote.desired.inventory.model import CaKeySpec
 from etcdctl_remote.errors import LoginFailed, Problem, TimedOut, Unreachable
-from etcdctl_remote.observed.certificates.verdicts import CertReport, Validity
+from etcdctl_remote.observed.certificates.report_model import CertReport, Validity
 from etcdctl_remote.operations.certificates.issue import issue
 from etcdctl_remote.operations.certificates.list import certs
 from etcdctl_remote.operations.certificates.metrics import exposition
 from etcdctl_remote.operations.session.session import Session
 from etcdctl_remote.pki.clients.applications import IssueOptions
 from etcdctl_remote.pki.crl import Revoked, revoke
-from etcdctl_remote.pki.rotation import advanced, trust_both
+from etcdctl_remote.pki.rotation import next_ca_state, trust_both
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.remote.host import Tunnel
 from tests.simulation.fake_hosts import Answer, CannedHost, command_result, fake_session
@@ -113,7 +113,7 @@ def test_ca_replacement_in_progress_is_reported_with_its_state(folder: Path) -> 
     assert [row.signs for row in report.rows if row.authority and row.place == "laptop"] == [True, False] * 2
     held = store.load()
     assert held
-    store.save(advanced(held))
+    store.save(next_ca_state(held))
     assert "(state 2 of 3, use new certificates)" in certs(opened(folder)).notes[0]
 
 

@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.errors import UsageError
-from etcdctl_remote.observed.certificates.judging import judge
-from etcdctl_remote.observed.certificates.verdicts import CertReport, Flaw, Row, Survey, Validity
+from etcdctl_remote.observed.certificates.report_model import CertReport, Flaw, Row, Survey, Validity
+from etcdctl_remote.observed.certificates.report_rows import judge
 from etcdctl_remote.operations.certificates import metrics
 from etcdctl_remote.operations.session import prometheus
 from tests.unit.observed.certificates.certificate_states import BORN, healthy_certificates, with_files
@@ -91,7 +91,7 @@ def test_labels_are_escaped() -> None:
 def test_metrics_file_is_replaced_atomically(tmp_path: Path) -> None:
     file = tmp_path / "etcd.prom"
     file.write_text("old")
-    prometheus.writable(file)
+    prometheus.require_writable(file)
     metrics.write(file, report())
     assert file.read_text("utf-8") == metrics.exposition(report())
     assert file.stat().st_mode & 0o777 == 0o644
@@ -100,11 +100,11 @@ def test_metrics_file_is_replaced_atomically(tmp_path: Path) -> None:
 
 def test_unwritable_metrics_file_is_a_usage_error(tmp_path: Path) -> None:
     with pytest.raises(UsageError, match="it is a directory"):
-        prometheus.writable(tmp_path)
+        prometheus.require_writable(tmp_path)
     with pytest.raises(UsageError, match="there is no directory"):
-        prometheus.writable(tmp_path / "none" / "x.prom")
+        prometheus.require_writable(tmp_path / "none" / "x.prom")
     with pytest.raises(UsageError, match="there is no directory"):
-        prometheus.writable(Path("/dev/null/x.prom"))
+        prometheus.require_writable(Path("/dev/null/x.prom"))
     (tmp_path / "x.prom").mkdir()
     with pytest.raises(UsageError, match=r"--metrics .*x\.prom: Is a directory"):
         metrics.write(tmp_path / "x.prom", report())

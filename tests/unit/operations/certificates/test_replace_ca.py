@@ -305,7 +305,7 @@ def test_replacement_is_refused_if_peers_could_not_reconnect(
         assert (set(nodes), leaves) == ({"n1", "n2", "n3"}, False)
         raise Refused("would not be able to reconnect to each other after a restart")
 
-    monkeypatch.setattr("etcdctl_remote.preflight.checks.cut_off", cut_off)
+    monkeypatch.setattr("etcdctl_remote.preflight.checks.find_blocked_peers", cut_off)
     deployment = make_deployment()
     before = deployment.held
     with pytest.raises(Refused):

@@ -15,7 +15,7 @@ from cryptography.hazmat.primitives.serialization import Encoding
 
 from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.operations.certificates.issue import issue
-from etcdctl_remote.operations.certificates.revocation import RevokeOptions, listed
+from etcdctl_remote.operations.certificates.revocation_targets import RevokeOptions, build_revocations
 from etcdctl_remote.operations.certificates.revoke import OPEN, RESTARTS
 from etcdctl_remote.operations.certificates.revoke import plan as plan_revocation
 from etcdctl_remote.operations.rollout import planner as converge
@@ -59,7 +59,7 @@ def revoking(want: DesiredState, wanted: RevokeOptions) -> tuple[DesiredState, A
     """What is wanted then, saved, and what is revoked."""
     before = stored_generation(want)
     chosen = revocation_targets(want, wanted)
-    later = replace(before, revocations=listed(before, chosen, wanted, NOW), issued=("revoked",))
+    later = replace(before, revocations=build_revocations(before, chosen, wanted, NOW), issued=("revoked",))
     Store.beside(want.cluster).save(later)
     return replace(want, generation=stored_generation(want)), planner(before, chosen)
 
@@ -271,26 +271,26 @@ def test_without_the_ca_key_a_supplied_revocation_list_is_used(tmp_path: Path) -
     want, ca = without_ca_key(want)
     chosen = revocation_targets(want, RevokeOptions("app"))
     with pytest.raises(Refused, match="no revocation list can be signed") as caught:
-        listed(want.generation, chosen, RevokeOptions("app"), NOW)
+        build_revocations(want.generation, chosen, RevokeOptions("app"), NOW)
     assert "--crl FILE" in caught.value.hint
     path = tmp_path / "owner.crl"
     path.write_bytes(owners(ca, serial, "77"))
-    lists = listed(want.generation, chosen, RevokeOptions("app", crl=str(path)), NOW)
+    lists = build_revocations(want.generation, chosen, RevokeOptions("app", crl=str(path)), NOW)
     assert lists.serials == {serial, "77"}
     assert crl.serials(lists.files["ca.crl"]) == {serial, "77"}
 
     path.write_bytes(owners(ca, serial))
     kept = replace(want.generation, revocations=lists)
     with pytest.raises(UsageError, match="77 was revoked earlier, but is not in the list"):
-        listed(kept, chosen, RevokeOptions("app", crl=str(path)), NOW)
+        build_revocations(kept, chosen, RevokeOptions("app", crl=str(path)), NOW)
     path.write_bytes(owners(ca, "77"))
     with pytest.raises(UsageError, match="is not in the list"):
-        listed(want.generation, chosen, RevokeOptions("app", crl=str(path)), NOW)
+        build_revocations(want.generation, chosen, RevokeOptions("app", crl=str(path)), NOW)
     path.write_bytes(owners(ca, serial, want.generation.leaf("n1", Kind.SERVER).serial))
     with pytest.raises(Refused, match="server of n1"):
-        listed(want.generation, chosen, RevokeOptions("app", crl=str(path)), NOW)
+        build_revocations(want.generation, chosen, RevokeOptions("app", crl=str(path)), NOW)
     path.write_bytes(owners(stored_generation(want).authorities.peer, serial))
     with pytest.raises(UsageError, match="would still be accepted on the client port"):
-        listed(want.generation, chosen, RevokeOptions("app", crl=str(path)), NOW)
+        build_revocations(want.generation, chosen, RevokeOptions("app", crl=str(path)), NOW)
     with pytest.raises(UsageError, match="--crl"):
-        listed(want.generation, chosen, RevokeOptions("app", crl=str(tmp_path / "none")), NOW)
+        build_revocations(want.generation, chosen, RevokeOptions("app", crl=str(tmp_path / "none")), NOW)

@@ -13,7 +13,7 @@ import pytest
 
 from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.operations.certificates.issue import issue
-from etcdctl_remote.operations.certificates.revocation import RevokeOptions
+from etcdctl_remote.operations.certificates.revocation_targets import RevokeOptions
 from etcdctl_remote.operations.certificates.revoke import KNOWN_THERE, OPEN, RESTARTS, UNKNOWN, revoke
 from etcdctl_remote.operations.deploy.deploy import deploy
 from etcdctl_remote.pki import crl

@@ -11,7 +11,7 @@ from etcdctl_remote.errors import Failed, Refused, UsageError
 from etcdctl_remote.pki import rotation
 from etcdctl_remote.pki.generation import Due
 from etcdctl_remote.pki.profiles import Kind
-from etcdctl_remote.pki.renewal import renewed
+from etcdctl_remote.pki.renewal import renew_leaves
 from etcdctl_remote.plan.step import Fact, Plan
 from etcdctl_remote.plan.steps.node import WriteFiles
 from tests.simulation.cluster import Crash, Machine
@@ -275,7 +275,7 @@ def test_members_that_trust_other_cas_than_the_store_are_left_alone(
 ) -> None:
     deployment = make_deployment()
     both = rotation.trust_both(deployment.held, deployment.cluster, days_ago(0))
-    deployment.store.save(renewed(rotation.advanced(both), deployment.cluster, days_ago(0)))
+    deployment.store.save(renew_leaves(rotation.next_ca_state(both), deployment.cluster, days_ago(0)))
     with pytest.raises(Refused, match="n1, n2, n3: not yet restarted with the current CAs"):
         deployment.rotate()
     assert deployment.world.done == []

@@ -14,17 +14,22 @@ from cryptography.hazmat.primitives.asymmetric import ec
 
 from etcdctl_remote.desired.inventory.model import CaKeySpec, ClusterSpec, ExternalSpec, PkiSpec
 from etcdctl_remote.errors import Failed, Refused, UsageError
-from etcdctl_remote.observed.certificates.judging import judge
-from etcdctl_remote.observed.certificates.verdicts import Survey, Validity
+from etcdctl_remote.observed.certificates.report_model import Survey, Validity
+from etcdctl_remote.observed.certificates.report_rows import judge
 from etcdctl_remote.operations.certificates.export import export
 from etcdctl_remote.operations.certificates.init import Imports, certs_init
 from etcdctl_remote.operations.certificates.issue import Issuance, issue
-from etcdctl_remote.operations.certificates.revocation import RevokeOptions, found, listed, refuse_bad_input
+from etcdctl_remote.operations.certificates.revocation_targets import (
+    RevokeOptions,
+    build_revocations,
+    find_targets,
+    refuse_bad_input,
+)
 from etcdctl_remote.pki import chain, crl
 from etcdctl_remote.pki.authority import Credential
 from etcdctl_remote.pki.clients.applications import IssueOptions
 from etcdctl_remote.pki.clients.delivery import holders
-from etcdctl_remote.pki.clients.issued import for_listing, issued
+from etcdctl_remote.pki.clients.issued import for_listing, read_register
 from etcdctl_remote.pki.generation import Generation
 from etcdctl_remote.pki.keyring import Keyring
 from etcdctl_remote.pki.profiles import Kind
@@ -75,7 +80,7 @@ def elsewhere(spec: ClusterSpec, ca: openssl.Made, *, command: list[str] | None 
 def stored(spec: ClusterSpec, keys: Keyring | None = None) -> ClusterSpec:
     store = Store.beside(spec, keys)
     now = datetime.now(UTC)
-    store.save(store.signed(store.prepare(spec, now), spec, now))
+    store.save(store.sign_pending(store.prepare(spec, now), spec, now))
     return spec
 
 
@@ -179,8 +184,8 @@ def revoking(spec: ClusterSpec, keys: Keyring | None, *, planned: bool = False) 
     kept = Store.beside(spec, keys).load()
     now = datetime.now(UTC)
     assert kept is not None
-    targets = found(root(spec), kept, RevokeOptions("app"), now)
-    return listed(kept, targets, RevokeOptions("app"), now, planned=planned)
+    targets = find_targets(root(spec), kept, RevokeOptions("app"), now)
+    return build_revocations(kept, targets, RevokeOptions("app"), now, planned=planned)
 
 
 def test_revoking_opens_the_key_once_and_a_plan_never(sealed: ClusterSpec) -> None:
@@ -208,7 +213,7 @@ def test_certificate_files_include_the_intermediate_ca(
     issuing(spec, "theirs", csr=request(tmp_path), out=str(tmp_path / "theirs"))
     export(spec, IssueOptions(out=str(tmp_path / "out")), datetime.now(UTC))
     export(spec, IssueOptions(out=str(tmp_path / "out")), datetime.now(UTC))
-    assert [one.name for one in issued(root(spec))] == ["app", "theirs", "operator"]
+    assert [one.name for one in read_register(root(spec))] == ["app", "theirs", "operator"]
     for path in (tmp_path / "app/app.crt", tmp_path / "theirs/theirs.crt", tmp_path / "out/operator.crt"):
         _, *behind = chain.load(path.read_bytes())
         assert chain.pem(behind) == chain.pem(chain.load(ca.certificate.read_bytes()))
@@ -251,7 +256,7 @@ def test_external_command_signs_an_application_certificate(
     assert contents(tmp_path / "again") == contents(tmp_path / "app")
     for _ in range(2):
         export(spec, IssueOptions(out=str(tmp_path / "out")), datetime.now(UTC))
-    assert [one.name for one in issued(root(spec))] == ["app", "operator"]
+    assert [one.name for one in read_register(root(spec))] == ["app", "operator"]
 
 
 def test_a_command_that_fails_leaves_nothing(plain: ClusterSpec, ca: openssl.Made, tmp_path: Path) -> None:
@@ -289,7 +294,7 @@ def test_issue_waits_for_an_external_ca_to_sign_through_a_folder(
         serials.append(issuing(spec, out=str(tmp_path / "out")).certificate.leaf.serial)
         assert not list(folder.glob("*.csr"))
         assert not list((root(spec) / "pending").iterdir())
-    assert [one.leaf.serial for one in issued(root(spec))] == serials
+    assert [one.leaf.serial for one in read_register(root(spec))] == serials
     assert len(set(serials)) == 2
     assert accepted(spec, tmp_path / "out", "app", tmp_path) == ("etcd-server-n1", "app")
 
@@ -307,7 +312,7 @@ def test_externally_signed_certificate_is_imported_only_once(
         issuing(spec)
     with pytest.raises(Refused, match="must be signed by the external CA"):
         issuing(spec)
-    assert len(issued(root(spec))) == 1
+    assert len(read_register(root(spec))) == 1
 
 
 def test_external_ca_cannot_sign_a_supplied_csr_or_a_revocation_list(
@@ -356,14 +361,14 @@ def test_only_the_issuing_cas_revocation_list_is_accepted(
     now = datetime.now(UTC)
     kept = held(spec)
     wanted = RevokeOptions("app", crl=str(openssl.revoke(ca, tmp_path / "app/app.crt", tmp_path)))
-    done = listed(kept, found(root(spec), kept, wanted, now), wanted, now)
+    done = build_revocations(kept, find_targets(root(spec), kept, wanted, now), wanted, now)
     assert done.serials == {one.leaf.serial}
     assert done.files.keys() == {"ca.crl", "peer-ca.crl"}
     (other := tmp_path / "other").mkdir()
     false = openssl.below(openssl.root(other, "root"), other, "signer")
     wanted = RevokeOptions("app", crl=str(openssl.revoke(false, tmp_path / "app/app.crt", other)))
     with pytest.raises(UsageError, match="was not signed by 'root'"):
-        listed(kept, found(root(spec), kept, wanted, now), wanted, now)
+        build_revocations(kept, find_targets(root(spec), kept, wanted, now), wanted, now)
 
 
 # -- before a CA goes ------------------------------------------------------------------------------

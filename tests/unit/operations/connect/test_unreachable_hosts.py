@@ -25,7 +25,7 @@ def hint_for(spec: ClusterSpec, hosts: dict[str, HostState], problem: Problem = 
             return ClusterState(hosts, {"n3": "no route to host"})
 
     seeing = Seeing(**{name: getattr(opened, name) for name in opened.__dataclass_fields__})
-    return unreachable_hosts.problem(seeing).hint
+    return unreachable_hosts.explain_unreachable(seeing).hint
 
 
 def test_hint_for_a_lost_host_names_replace_node_or_remove_node(monkeypatch: pytest.MonkeyPatch) -> None:

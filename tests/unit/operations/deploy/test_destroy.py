@@ -15,7 +15,7 @@ from etcdctl_remote.observed.state import Data
 from etcdctl_remote.operations.deploy.destroy import plan
 from etcdctl_remote.operations.rollout import planner
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
-from etcdctl_remote.operations.rollout.uninstall import installed
+from etcdctl_remote.operations.rollout.uninstall import installed_paths
 from etcdctl_remote.plan.step import Loss, Plan
 from etcdctl_remote.plan.steps.data import MoveAside
 from etcdctl_remote.plan.steps.node import ForgetUnit, Remove, StopEtcd
@@ -30,7 +30,7 @@ def planned(want: DesiredState, world: ClusterWorld, *, delete_data: bool = Fals
     """Plan from what the operation itself asks for, and from nothing more."""
     return plan(
         want.cluster,
-        world.observe(installed(want.cluster)),
+        world.observe(installed_paths(want.cluster)),
         DATES,
         token=want.generation.token,
         delete_data=delete_data,
@@ -96,7 +96,7 @@ def test_marker_identity_file_and_unit_are_removed_last(tmp_path: Path) -> None:
 @pytest.mark.parametrize("lost", ["nothing", "marker", "identity"])
 def test_data_is_moved_aside_with_the_identity_of_its_member(tmp_path: Path, lost: str) -> None:
     want = desired_cluster(tmp_path)
-    now = deployed_world(want).observe(installed(want.cluster))
+    now = deployed_world(want).observe(installed_paths(want.cluster))
     whole = now.hosts["n2"]
     paths = {path: state for path, state in whole.paths.items() if (path, lost) != (IDENTITY, "identity")}
     host = replace(whole, paths=paths, marker=None if lost == "marker" else whole.marker)
@@ -191,7 +191,7 @@ def test_another_cluster_of_the_same_name_is_refused(tmp_path: Path) -> None:
     want = desired_cluster(tmp_path)
     other = desired_cluster(tmp_path / "other")
     world = deployed_world(want)
-    now = world.observe(installed(want.cluster))
+    now = world.observe(installed_paths(want.cluster))
     with pytest.raises(Refused) as caught:
         plan(want.cluster, now, DATES, token=other.generation.token, delete_data=True)
     assert set(caught.value.hosts) == {"n1", "n2", "n3"}
@@ -203,7 +203,7 @@ def test_data_without_a_unit_is_refused(tmp_path: Path) -> None:
     world = deployed_world(want)
     world.stop("n1")
     del world.machines["n1"].paths[Layout.UNIT]
-    now = world.observe(installed(want.cluster))
+    now = world.observe(installed_paths(want.cluster))
     with pytest.raises(Refused) as caught:
         plan(want.cluster, now, DATES, token=want.generation.token, delete_data=False)
     assert set(caught.value.hosts) == {"n1"}
@@ -215,7 +215,7 @@ def test_foreign_files_in_the_data_directory_stay(tmp_path: Path, delete_data: b
     want = desired_cluster(tmp_path)
     world = deployed_world(want)
     world.stop("n2")
-    now = world.observe(installed(want.cluster))
+    now = world.observe(installed_paths(want.cluster))
     now = replace(now, hosts={**now.hosts, "n2": replace(now.hosts["n2"], data=data)})
     todo = plan(want.cluster, now, DATES, token=want.generation.token, delete_data=delete_data)
     steps = [str(step) for stage in todo.stages for step in stage.steps if step.host == "n2"]
@@ -228,7 +228,7 @@ def test_database_without_a_wal_is_moved_aside_only_under_our_unit(tmp_path: Pat
     want = desired_cluster(tmp_path)
     world = deployed_world(want)
     world.stop("n2")
-    now = world.observe(installed(want.cluster))
+    now = world.observe(installed_paths(want.cluster))
     host = replace(now.hosts["n2"], data=Data.NO_LOG)
     now = replace(now, hosts={**now.hosts, "n2": host})
     todo = plan(want.cluster, now, DATES, token=want.generation.token, delete_data=False)
@@ -243,7 +243,7 @@ def test_database_without_a_wal_is_moved_aside_only_under_our_unit(tmp_path: Pat
 def test_separate_wal_directory_is_moved_aside_with_the_data(tmp_path: Path) -> None:
     want = desired_cluster(tmp_path)
     cluster = replace(want.cluster, paths=replace(want.cluster.paths, wal="/wal"))
-    now = deployed_world(want).observe(installed(cluster))
+    now = deployed_world(want).observe(installed_paths(cluster))
     hosts = {
         name: replace(host, wal=Data.MEMBER, installed=replace(host.installed, wal="/wal"))
         for name, host in now.hosts.items()
@@ -275,7 +275,7 @@ def test_destroy_is_refused_if_inventory_paths_differ_from_the_hosts(tmp_path: P
 
 def test_destroy_fails_if_a_host_is_unreachable(tmp_path: Path) -> None:
     want = desired_cluster(tmp_path)
-    now = deployed_world(want).observe(installed(want.cluster))
+    now = deployed_world(want).observe(installed_paths(want.cluster))
     left = {name: host for name, host in now.hosts.items() if name != "n3"}
     with pytest.raises(Unreachable) as caught:
         plan(
@@ -300,7 +300,7 @@ def test_operators_files_beside_ours_stay(tmp_path: Path) -> None:
 
 def test_plan_warns_if_a_running_members_data_is_already_gone(tmp_path: Path) -> None:
     want = desired_cluster(tmp_path)
-    now = deployed_world(want).observe(installed(want.cluster))
+    now = deployed_world(want).observe(installed_paths(want.cluster))
     hollow = replace(now.hosts["n2"], data=Data.EMPTY)
     todo = plan(
         want.cluster,

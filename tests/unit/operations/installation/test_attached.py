@@ -13,14 +13,14 @@ import pytest
 from etcdctl_remote.desired.inventory import editing, reader
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.observed.state import HostState
-from etcdctl_remote.operations.installation.attached.obstacles import obstacles
 from etcdctl_remote.operations.installation.attached.owners_only import refuse_owners_restore
 from etcdctl_remote.operations.installation.attached.record import (
     RestoreRun,
     Restores,
     read_restores,
-    writing,
+    write_step,
 )
+from etcdctl_remote.operations.installation.attached.stop_checks import obstacles_to_new_data
 from etcdctl_remote.operations.installation.discovery.found import FoundEtcd
 from etcdctl_remote.operations.installation.discovery.locate import Located
 from etcdctl_remote.operations.installation.discovery.platforms import BY_UNIT
@@ -53,7 +53,7 @@ def member(runner=UNIT, flags=None, **more):
     ],
 )
 def test_obstacles(found, facts, said):
-    (obstacle,) = obstacles(found, HostState("n1"), facts)
+    (obstacle,) = obstacles_to_new_data(found, HostState("n1"), facts)
     assert said in obstacle
 
 
@@ -76,7 +76,7 @@ def read(*records):
     """Each host has an unfinished and a last run, or None."""
 
     def host(name, runs):
-        files = (writing(CLUSTER, name, run, "last").files[0].data if run else b"" for run in runs)
+        files = (write_step(CLUSTER, name, run, "last").files[0].data if run else b"" for run in runs)
         answer = SimpleNamespace(text=b"\n".join(map(base64.b64encode, files)).decode())
         return SimpleNamespace(name=name, run=lambda command: answer)
 

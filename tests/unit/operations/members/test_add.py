@@ -162,7 +162,7 @@ def test_unknown_names_change_nothing(tmp_path: Path) -> None:
     path = tmp_path / "inventory.yaml"
     path.write_text(INVENTORY.format(nodes="n2: 10.0.0.2", settings=""))
     with pytest.raises(UsageError, match=r"n9: not in inventory\.yaml; nothing was changed"):
-        arguments.known(path, "n2", "n9")
+        arguments.refuse_unknown_names(path, "n2", "n9")
 
 
 @pytest.mark.parametrize("marker", [Marker("", 0, 0, ""), None], ids=["was ready", "is starting"])

@@ -12,7 +12,7 @@ import pytest
 from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.errors import Failed, Refused
 from etcdctl_remote.observed.state import ClusterState
-from etcdctl_remote.operations.members.leave import from_inventory
+from etcdctl_remote.operations.members.leave import remove_from_inventory
 from etcdctl_remote.operations.members.readdress_one import readdress_one
 from etcdctl_remote.operations.members.remove import remove_node
 from etcdctl_remote.operations.members.replace import replace_node
@@ -144,7 +144,7 @@ def test_removed_nodes_certificates_are_dropped_from_the_store(
         name: replace(host, members=tuple(m for m in host.members or () if m.name != "n2"))
         for name, host in stay.items()
     }
-    from_inventory(deployment.session(), replace(now, hosts=left), deployment.cluster.node("n2"))
+    remove_from_inventory(deployment.session(), replace(now, hosts=left), deployment.cluster.node("n2"))
     after = deployment.session().certs.held()
     assert before
     assert after
@@ -167,5 +167,5 @@ def test_node_stays_in_the_inventory_while_a_member_has_its_name(tmp_path: Path)
     world = membership_world(desired_cluster(tmp_path, 2), [want])
     world.roster[0x77] = MemberEntry(0x77, "n3", "https://10.9.9.9:2380")
     with pytest.raises(Failed, match=r"n3 stays in inventory\.yaml: .*member 77 at https://10\.9\.9\.9:2380"):
-        from_inventory(opened(want, world), world.observe(), want.cluster.node("n3"))
+        remove_from_inventory(opened(want, world), world.observe(), want.cluster.node("n3"))
     assert want.cluster.source.read_text() == THREE_NODES

@@ -57,12 +57,12 @@ def test_removing_a_host_rebuilt_at_a_new_address_drops_the_old_member(tmp_path:
     want, world = rebuilt(tmp_path)
     now = world.observe()
     node = want.cluster.node("n5")
-    reason = membership.confirmed(now, partial(listed_as, want.cluster, now, node), but="n5")
+    reason = membership.why_unconfirmed(now, partial(listed_as, want.cluster, now, node), but="n5")
     assert "at https://10.0.0.5:2380 is still in the member list" in (reason or "")
     run(plan_removal(want, now, "n5"), world)
     assert len(world.roster) == 4
     now = world.observe()
-    assert membership.confirmed(now, partial(listed_as, want.cluster, now, node), but="n5") is None
+    assert membership.why_unconfirmed(now, partial(listed_as, want.cluster, now, node), but="n5") is None
 
 
 def test_adding_a_host_rebuilt_at_a_new_address_is_refused(tmp_path: Path) -> None:

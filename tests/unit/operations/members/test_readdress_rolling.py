@@ -276,7 +276,7 @@ def test_the_inventory_stays_until_the_certificates_are_signed(
         raise Refused("no certificates; nothing was changed")
 
     monkeypatch.setattr(apply, "refuse_rejected_leaves", lambda *given: None)
-    monkeypatch.setattr(apply, "signed", refuse)
+    monkeypatch.setattr(apply, "sign_certificates", refuse)
     session, _ = deployed_on_disk(tmp_path)
     with pytest.raises(Refused, match="no certificates"):
         readdress_one.readdress_one(session, unattended_consent([]), "n2", "10.1.0.2")

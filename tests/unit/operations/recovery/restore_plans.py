@@ -11,7 +11,7 @@ from etcdctl_remote.etcd_files.wal import HardState, Tail
 from etcdctl_remote.observed.state import ClusterState, Data
 from etcdctl_remote.operations.backups.fetch import FetchedBackup
 from etcdctl_remote.operations.backups.surviving_logs import Survivor, furthest
-from etcdctl_remote.operations.deploy.end_restore import ended_by
+from etcdctl_remote.operations.deploy.end_restore import with_restore_ended
 from etcdctl_remote.operations.deploy.start_stop import plan_start
 from etcdctl_remote.operations.installation.ours import OurInstallation
 from etcdctl_remote.operations.recovery import restore, undo_renames
@@ -94,7 +94,7 @@ def plan_undo(want: DesiredState, world: SnapshotWorld, at: datetime) -> Plan:
     now = observe_for_restore(want, world)
     note = read_note(cluster, now)
     if note and is_back(note, now):
-        return ended_by(ours(want, world), now, plan_start(cluster, now, want.generation))
+        return with_restore_ended(ours(want, world), now, plan_start(cluster, now, want.generation))
     before = old_members(now, note, moved_aside(cluster, note, world.observe)) if note else None
     if note is None or before is None:
         return undo_renames.plan(ours(want, world), now, at)

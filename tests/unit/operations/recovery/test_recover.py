@@ -40,7 +40,7 @@ from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.plan.steps.recover import SnapshotFromData, Unreadable
 from etcdctl_remote.plan.steps.snapshot import Incomplete
 from etcdctl_remote.remote.host import Command, Host
-from etcdctl_remote.tasks.runner.flags import reported
+from etcdctl_remote.tasks.runner.flags import report_problems
 from tests.simulation.addresses import moved_deployment, proven_session
 from tests.simulation.builders import deployed_world, desired_cluster
 from tests.simulation.cluster import Crash, run
@@ -233,7 +233,7 @@ def test_undo_hint_is_printed_only_once_an_undo_is_possible(
     monkeypatch.setattr(SimulatedSession, "execute", execute)
     monkeypatch.setattr(module, "read_logs", lambda session, now: {"n1": survivor("n1", 9)})
     monkeypatch.setattr(apply, "archives", lambda *given: {})
-    with pytest.raises(Exit), reported("text", changes=True):
+    with pytest.raises(Exit), report_problems("text", changes=True):
         module.recover(cluster.session(), unattended_consent([], confirm="demo"), tmp_path)
     assert (
         "`restore --undo --confirm demo` to get the previous data back" in capsys.readouterr().err
@@ -376,7 +376,9 @@ def test_running_member_outside_the_inventory_is_refused(
     now = replace(now, hosts={"n1": now.hosts["n1"]})
     theirs = '[{"id":1,"peerURLs":["https://10.0.0.1:2380"],"name":"n1"}]'
     for answer in ("", theirs.replace("0.1:", "0.11:")):
-        monkeypatch.setattr(other_members, "shown_at", lambda *asked, answer=answer: (Served(), answer))
+        monkeypatch.setattr(
+            other_members, "request_peer_url", lambda *asked, answer=answer: (Served(), answer)
+        )
         other_members.refuse_running(OurInstallation(replace(found.session(), cluster=alone)), now)
     asked: list[str] = []
 
@@ -384,7 +386,7 @@ def test_running_member_outside_the_inventory_is_refused(
         asked.append(url)
         return Served(), theirs if "10.0.0.3" in url else ""
 
-    monkeypatch.setattr(other_members, "shown_at", shown)
+    monkeypatch.setattr(other_members, "request_peer_url", shown)
     with pytest.raises(Refused, match=r"not in the inventory would keep running as a second demo: n3;"):
         other_members.refuse_running(OurInstallation(replace(found.session(), cluster=alone)), now)
     assert sorted(asked) == ["https://10.0.0.2:2380", "https://10.0.0.3:2380"]

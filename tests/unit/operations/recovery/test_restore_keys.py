@@ -11,7 +11,7 @@ from etcdctl_remote.console.run.plans import LISTED, PlanView
 from etcdctl_remote.errors import UsageError
 from etcdctl_remote.observed.data.keys import KeyValue, Selection
 from etcdctl_remote.operations.backups.fetch import FetchedBackup
-from etcdctl_remote.operations.recovery.restore_keys import KeyRequest, patronis_own, plan
+from etcdctl_remote.operations.recovery.restore_keys import KeyRequest, plan, risky_patroni_keys
 from etcdctl_remote.plan.steps.keys import WriteKeys
 from tests.unit.operations.patroni.patroni_keys import PREFIX, keys, member, scopes
 
@@ -87,6 +87,6 @@ def test_no_key_comes_back_that_could_change_patronis_primary(running, config, r
     former = {
         each.key: each for each in keys({}, config=config, sync={"leader": "a"}, failover={"member": "a"})
     }
-    own = set(patronis_own(former, scopes({"b": member()}) if running else {}))
+    own = set(risky_patroni_keys(former, scopes({"b": member()}) if running else {}))
     todo = plan(KeyRequest(Selection(), 5), former, {}, WriteKeys("n1", "", (), None), own)
     assert {each.key.removeprefix(PREFIX) for step in todo.steps for each in step.keys} == restored

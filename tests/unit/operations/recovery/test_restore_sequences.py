@@ -14,7 +14,7 @@ from hypothesis import strategies as st
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.etcd_files.wal import HardState, Tail
 from etcdctl_remote.operations.backups.surviving_logs import RESTORED, Survivor
-from etcdctl_remote.operations.deploy.end_restore import ended_by, refuse_half_swapped
+from etcdctl_remote.operations.deploy.end_restore import refuse_half_swapped, with_restore_ended
 from etcdctl_remote.operations.deploy.start_stop import plan_start
 from etcdctl_remote.operations.recovery.restore import plan
 from etcdctl_remote.operations.recovery.resume import to_continue
@@ -106,7 +106,9 @@ class Story:
         cluster = self.want.cluster
         now = observe_for_restore(self.want, self.world)
         refuse_half_swapped(ours(self.want, self.world), now)
-        todo = ended_by(ours(self.want, self.world), now, plan_start(cluster, now, self.want.generation))
+        todo = with_restore_ended(
+            ours(self.want, self.world), now, plan_start(cluster, now, self.want.generation)
+        )
         before = {name for name, machine in self.world.machines.items() if machine.running}
         self.ends(todo, cut)
         machines = self.world.machines.values()

@@ -13,7 +13,7 @@ from etcdctl_remote.errors import Problem, Refused
 from etcdctl_remote.etcd_files.stored_cluster import StoredCluster
 from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.operations.backups.surviving_logs import Survivor
-from etcdctl_remote.operations.deploy.end_restore import ended_by
+from etcdctl_remote.operations.deploy.end_restore import with_restore_ended
 from etcdctl_remote.operations.installation.ours import OurInstallation
 from etcdctl_remote.operations.patroni import old_keys, patroni
 from etcdctl_remote.operations.patroni.old_keys import OldKeys
@@ -174,7 +174,7 @@ def test_undo_killed_before_the_swap_leaves_the_restored_data_in_place(
 
     past = read_note(found.cluster, now())
     assert past
-    start = ended_by(OurInstallation(session), now(), Plan("start demo", ()))
+    start = with_restore_ended(OurInstallation(session), now(), Plan("start demo", ()))
     assert start.notes[0].startswith("the data on n1, n2, n3 is from the restore that started on")
     run(start, world)
     assert read_note(found.cluster, now()) == replace(past, undone=0, done=True)

@@ -11,7 +11,7 @@ from etcdctl_remote.errors import CommandFailed, Failed, Problem, Refused, Unrea
 from etcdctl_remote.operations.releases import upgrade as up
 from etcdctl_remote.operations.rollout.checks.safety import refuse_unfit_hosts
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
-from etcdctl_remote.operations.status.versions import looked_up
+from etcdctl_remote.operations.status.versions import look_up_versions
 from etcdctl_remote.plan.steps.install import InstallRelease
 from etcdctl_remote.plan.steps.node import RestartEtcd
 from etcdctl_remote.plan.steps.release import EnableDowngrade
@@ -238,7 +238,7 @@ def test_downgrade_that_restarted_no_member_can_be_cancelled(
     run = (lambda: downgrade(deployment, "3.6")) if start == "3.7.5" else (lambda: upgrade(deployment, EARLY))
     kill_after_step(deployment, "n1", run, EnableDowngrade)
     assert release_world(deployment).downgrade
-    (way,) = [line for line in looked_up(deployment.session()).advice if "in progress" in line]
+    (way,) = [line for line in look_up_versions(deployment.session()).advice if "in progress" in line]
     assert f"`upgrade --to {target}`" in way
     todo = reload_inventory(deployment).deploy()
     assert (bool(todo), todo.notes[-1]) == (False, way)
@@ -304,7 +304,7 @@ def test_downgrade_reverts_a_bad_patch_release(deploy_release: DeploymentFactory
         deployment.deploy()
     with pytest.raises(Refused) as older:
         upgrade(deployment, good)
-    for said in (str(refused.value), str(older.value), looked_up(deployment.session()).advice[0]):
+    for said in (str(refused.value), str(older.value), look_up_versions(deployment.session()).advice[0]):
         assert "`downgrade --to 3.6.13`" in said
     agreed = unattended_consent(deployment.shown, confirm="demo")
     todo = up.upgrade(deployment.session(), agreed, up.UpgradeRequest(good, older_patch=True))
@@ -388,7 +388,8 @@ def test_cancelling_a_downgrade_needs_no_peer_link_check(
 ) -> None:
     asked: list[frozenset[str]] = []
     monkeypatch.setattr(
-        "etcdctl_remote.preflight.checks.cut_off", lambda *given, leaves: asked.append(frozenset(given[3]))
+        "etcdctl_remote.preflight.checks.find_blocked_peers",
+        lambda *given, leaves: asked.append(frozenset(given[3])),
     )
     deployment = deploy_release("3.6.18")
     kill_after_step(deployment, "n1", lambda: upgrade(deployment, EARLY), EnableDowngrade)

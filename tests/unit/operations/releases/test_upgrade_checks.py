@@ -15,7 +15,7 @@ from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.observed.state import HostState
 from etcdctl_remote.operations.compare.member_lists import refuse_list_mismatch
 from etcdctl_remote.operations.releases import upgrade as up
-from etcdctl_remote.operations.releases.steps import snapshot
+from etcdctl_remote.operations.releases.release_change import snapshot
 from tests.simulation.consent import unattended_consent
 from tests.simulation.deployment import Deployment, DeploymentFactory
 from tests.unit.operations.releases.upgrades import (

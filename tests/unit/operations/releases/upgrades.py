@@ -34,10 +34,10 @@ def upgrade(
 
 
 def downgrade(deployment: Deployment, line: str) -> Plan:
-    from etcdctl_remote.desired.etcd.upgrade_path import line_of
+    from etcdctl_remote.desired.etcd.upgrade_path import parse_downgrade_target
 
     agreed = unattended_consent(deployment.shown, confirm=deployment.cluster.name)
-    return down.downgrade(reload_inventory(deployment).session(), agreed, line_of(line))
+    return down.downgrade(reload_inventory(deployment).session(), agreed, parse_downgrade_target(line))
 
 
 def assert_runs_release(deployment: Deployment, version: Version) -> None:

@@ -9,9 +9,9 @@ import pytest
 from etcdctl_remote.desired.inventory.model import Version
 from etcdctl_remote.errors import Failed
 from etcdctl_remote.operations.releases import put_back
-from etcdctl_remote.operations.releases.steps import ReleaseChange
+from etcdctl_remote.operations.releases.release_change import ReleaseChange
 from etcdctl_remote.operations.rollout import stability
-from etcdctl_remote.plan.permit import permit, risks, within
+from etcdctl_remote.plan.permit import limit_risks, permit, risks
 from etcdctl_remote.plan.quorum_gate import Act, Intent, Risk
 from etcdctl_remote.plan.step import Plan, Stage
 from etcdctl_remote.plan.steps.node import RestartEtcd
@@ -34,7 +34,7 @@ def two(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Deployment:
 
 
 def test_plan_allows_only_the_risks_that_were_confirmed() -> None:
-    assert risks(within(Plan("a", (THIN,)), [Risk.SPARE, Risk.OUTAGE])) == (Risk.SPARE,)
+    assert risks(limit_risks(Plan("a", (THIN,)), [Risk.SPARE, Risk.OUTAGE])) == (Risk.SPARE,)
 
 
 def test_rollback_takes_only_the_confirmed_risks(two: Deployment, monkeypatch: pytest.MonkeyPatch) -> None:

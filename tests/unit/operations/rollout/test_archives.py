@@ -34,7 +34,7 @@ def test_a_release_that_is_not_there_is_refused_in_a_dry_run(tmp_path: Path) -> 
 def test_all_missing_archives_are_named_at_once(tmp_path: Path, dry_run: bool) -> None:
     nowhere = ReleaseSpec(archive=f"{tmp_path}/etcd-v{{version}}-linux-{{arch}}.tar.gz")
     running = dict.fromkeys(("n1", "n2"), Version(3, 5, 30))
-    stops = upgrade_path.upward(running, Version(3, 6, 18))
+    stops = upgrade_path.find_upgrade_path(running, Version(3, 6, 18))
     now = ClusterState({"n1": HostState("n1", arch="amd64"), "n2": HostState("n2", arch="arm64")})
     why = upgrade_path.intermediates(running, stops)
     with pytest.raises(UsageError) as caught:

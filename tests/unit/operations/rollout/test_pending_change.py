@@ -229,7 +229,7 @@ def test_a_note_that_is_stale_or_damaged_gives_no_advice(want: DesiredState, tex
 
 def test_destroy_deletes_the_pending_change_note(want: DesiredState) -> None:
     world = half_removed(want)
-    now = world.observe(destroy.installed(want.cluster))
+    now = world.observe(destroy.installed_paths(want.cluster))
     run(
         destroy.plan(
             want.cluster,

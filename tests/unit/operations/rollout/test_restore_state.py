@@ -15,7 +15,7 @@ from etcdctl_remote.observed.host.file_state import PathState
 from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.operations.backups.surviving_logs import Survivor
 from etcdctl_remote.operations.deploy.deploy import deploy
-from etcdctl_remote.operations.deploy.end_restore import ended_by, refuse_half_swapped
+from etcdctl_remote.operations.deploy.end_restore import refuse_half_swapped, with_restore_ended
 from etcdctl_remote.operations.deploy.start_stop import start
 from etcdctl_remote.operations.installation.ours import OurInstallation
 from etcdctl_remote.operations.recovery.resume import to_continue
@@ -154,7 +154,7 @@ def test_start_ends_a_half_swapped_restore_if_a_majority_serves(
     other = replace(other, endpoint=replace(other.endpoint, cluster_id=0xBAD))
     now = replace(now, hosts={**now.hosts, "n3": other})
     refuse_half_swapped(OurInstallation(deployment.session()), now)
-    todo = ended_by(
+    todo = with_restore_ended(
         OurInstallation(deployment.session()), now, Plan("start demo", (Stage("Start all members", ()),))
     )
     assert [stage.title for stage in todo.stages] == [
@@ -173,11 +173,11 @@ def test_start_ends_a_half_swapped_restore_if_a_majority_serves(
 
 def test_start_says_whether_the_data_is_from_the_backup_or_from_before(deployment: Deployment) -> None:
     todo = Plan("start demo", ())
-    nothing = ended_by(OurInstallation(deployment.session()), seen(deployment), todo)
+    nothing = with_restore_ended(OurInstallation(deployment.session()), seen(deployment), todo)
     assert nothing.notes[0].startswith("the data is from before the restore that started on 2026-11-21")
     assert "remove" in str(nothing.stages[0].steps[0])
     swapped(deployment, "n1", "n2", "n3")
-    brought = ended_by(OurInstallation(deployment.session()), seen(deployment), todo)
+    brought = with_restore_ended(OurInstallation(deployment.session()), seen(deployment), todo)
     assert brought.notes[0].startswith(
         "the data on n1, n2, n3 is from the restore that started on 2026-11-21"
     )

@@ -42,7 +42,9 @@ def silent(now: ClusterState, *names: str) -> ClusterState:
 def looks(*states: ClusterState) -> tuple[ClusterState, int]:
     """Return what is made of these, and how many of them were left."""
     left: Iterator[ClusterState] = iter(states)
-    found = stability.settled(ReplaySession(cluster_spec(), Fleet({}), None, UserInterface(), states=left))
+    found = stability.observe_stable(
+        ReplaySession(cluster_spec(), Fleet({}), None, UserInterface(), states=left)
+    )
     return found, len(list(left))
 
 

@@ -134,7 +134,7 @@ def test_any_hashkv_output_gives_valid_numbers_or_an_error(text: str) -> None:
     host = cast(
         Host, CannedHost("n1", {"compute the hash": command_result(text.encode("utf-8", "replace").decode())})
     )
-    found, why = untrusted_input.result_or_refusal(lambda: hashes.hashed(host, UNIT_CONFIG, 0), Failed)
+    found, why = untrusted_input.result_or_refusal(lambda: hashes.ask_for_hash(host, UNIT_CONFIG, 0), Failed)
     if found is None:
         assert "unexpected output from `etcdctl endpoint hashkv`" in why
         return
@@ -152,8 +152,8 @@ def test_hash_of_a_never_compacted_member_is_parsed(before: str) -> None:
         '1904773793635818400,"revision":3,"raft_term":2},"hash":3628877040,"compact_revision":-1,"hash_revision":2}}]\n'
     )
     host = cast(Host, CannedHost("n1", {"compute the hash": command_result(before + text)}))
-    assert hashes.hashed(host, UNIT_CONFIG, 2) == hashes.Hash(2, 0, 3628877040)
-    assert hashes.hashed(host, UNIT_CONFIG, hashes.NEWEST) == hashes.Hash(3, 0, 3628877040)
+    assert hashes.ask_for_hash(host, UNIT_CONFIG, 2) == hashes.Hash(2, 0, 3628877040)
+    assert hashes.ask_for_hash(host, UNIT_CONFIG, hashes.NEWEST) == hashes.Hash(3, 0, 3628877040)
 
 
 @untrusted_input.few_examples
@@ -168,7 +168,7 @@ def test_value_of_compact_rev_key_never_appears_in_messages(text: str) -> None:
         *(CannedHost(node.name, {"read compact_rev_key": answer}) for node in CLUSTER.nodes)
     )
     result, why = untrusted_input.result_or_refusal(
-        lambda: compact.apiserver(opened, state(listed())), Failed
+        lambda: compact.find_apiserver(opened, state(listed())), Failed
     )
     if result is None:
         assert "unexpected output from `etcdctl get`" in why
@@ -182,7 +182,11 @@ def test_one_members_implausible_revision_is_ignored_for_compaction() -> None:
     endpoint = now.hosts["n3"].endpoint
     assert endpoint
     odd = replace(now.hosts["n3"], endpoint=replace(endpoint, revision=1 << 63))
-    assert compact.reached(now) == compact.reached(replace(now, hosts={**now.hosts, "n3": odd})) == (5, 1)
+    assert (
+        compact.require_revision(now)
+        == compact.require_revision(replace(now, hosts={**now.hosts, "n3": odd}))
+        == (5, 1)
+    )
 
 
 @untrusted_input.few_examples

@@ -6,7 +6,7 @@ import pytest
 
 from etcdctl_remote.errors import Failed
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
-from etcdctl_remote.operations.rollout.verify import converged
+from etcdctl_remote.operations.rollout.verify import verify_converged
 
 
 def test_member_that_was_stopped_during_the_run_is_reported_and_not_started(make_deployment):
@@ -15,6 +15,6 @@ def test_member_that_was_stopped_during_the_run_is_reported_and_not_started(make
     before = deployment.starts()
     deployment.world.stop("n2")
     with pytest.raises(Failed) as failed:
-        converged(DesiredState(deployment.cluster, session.certs.prepare()), session)
+        verify_converged(DesiredState(deployment.cluster, session.certs.prepare()), session)
     assert (failed.value.code, failed.value.hosts) == ("not-in-plan", {"n2": "start etcd"})
     assert deployment.starts() == before

@@ -73,10 +73,10 @@ def test_certificates_issued_under_a_wrong_clock_are_not_saved(
     opened.contact.listening.update(hosts)
     made = opened.certs.prepare()
     if not refused:
-        opened.certs.issued(made)
+        opened.certs.issue(made)
         assert opened.certs.held()
         return
-    for run in (opened.certs.signed, opened.certs.save, opened.certs.issued):
+    for run in (opened.certs.sign, opened.certs.save, opened.certs.issue):
         with pytest.raises(Refused, match=r"this computer's clock \(.* UTC\) disagrees with"):
             run(made)
     assert opened.certs.held() is None
@@ -88,7 +88,7 @@ def test_other_nodes_expired_certificates_do_not_block_a_renewal(tmp_path: Path)
     names = [node.name for node in opened.cluster.nodes]
     store.save(store.prepare(opened.cluster, days_ago(2000)))
     opened.contact.listening.update({name: HostState(name, clock=1e9, asked_at=1e9) for name in names})
-    opened.certs.issued(opened.certs.prepare(Due(only=names[:1])))
+    opened.certs.issue(opened.certs.prepare(Due(only=names[:1])))
     held = opened.certs.held()
     assert held
     assert [held.leaf(name, Kind.PEER).not_after > days_ago(0) for name in names] == [True, False, False]

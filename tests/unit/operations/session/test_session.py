@@ -12,7 +12,7 @@ from etcdctl_remote.errors import ConnectionLost, Failed, TimedOut, Unreachable
 from etcdctl_remote.observed.host.unit_state import UnitConfig, UnitState
 from etcdctl_remote.observed.state import ClusterState, HostState
 from etcdctl_remote.operations.session.cache import cache_dir
-from etcdctl_remote.operations.session.session import resolved
+from etcdctl_remote.operations.session.session import require_addresses
 from tests.simulation.fake_hosts import CannedHost, cluster_spec, command_result, fake_session
 from tests.unit.observed.failed_starts import entry
 
@@ -69,10 +69,10 @@ def test_cache_dir_follows_xdg_cache_home(monkeypatch: pytest.MonkeyPatch) -> No
 
 def test_resolved_fails_if_a_node_address_is_unknown() -> None:
     known = cluster_spec(2)
-    assert resolved(known) is known
+    assert require_addresses(known) is known
     nodes = (replace(known.nodes[0], address=None, interface="wg0"), known.nodes[1])
     with pytest.raises(Failed, match="the addresses of n1 are not known"):
-        resolved(replace(known, nodes=nodes))
+        require_addresses(replace(known, nodes=nodes))
 
 
 def test_why_a_start_failed_is_read_from_the_journal_only() -> None:

@@ -8,7 +8,7 @@ from dataclasses import replace
 import pytest
 
 from etcdctl_remote.errors import Unreachable, UsageError
-from etcdctl_remote.operations.status.logs import LogFilter, elsewhere, streams
+from etcdctl_remote.operations.status.logs import LogFilter, log_file_notes, streams
 from tests.simulation.fake_hosts import CannedHost, cluster_spec, fake_session
 
 GONE = Unreachable("n3: no route to host", "is it up?")
@@ -58,7 +58,7 @@ def test_node_that_logs_only_to_a_file_is_reported_with_the_path() -> None:
         replace(two, settings={"log-outputs": f"stderr,{file}"}),
     )
     opened = fake_session(CannedHost("n1"), spec=replace(cluster_spec(), nodes=(*nodes, three)))
-    (message,) = elsewhere(opened, ["n1", "n2", "n3"])
+    (message,) = log_file_notes(opened, ["n1", "n2", "n3"])
     assert message.startswith(f"n1: etcd logs to {file} on that host")
 
 

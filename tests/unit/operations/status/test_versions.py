@@ -13,7 +13,7 @@ from etcdctl_remote.desired.inventory.model import Version
 from etcdctl_remote.errors import ConnectionLost, Refused, Unreachable
 from etcdctl_remote.observed.state import HostState
 from etcdctl_remote.operations.releases import upgrade as up
-from etcdctl_remote.operations.status.versions import looked_up
+from etcdctl_remote.operations.status.versions import look_up_versions
 from etcdctl_remote.releases.newer_patches import Published
 from tests.simulation.cluster import ClusterWorld
 from tests.simulation.consent import unattended_consent
@@ -28,7 +28,7 @@ SITE = Published("https://mirror.example")
 
 def test_report_lists_advisories_and_the_upgrade_commands(deploy_release: DeploymentFactory) -> None:
     deployment = deploy_release("3.4.23")
-    found = looked_up(deployment.session())
+    found = look_up_versions(deployment.session())
     assert found.running == dict.fromkeys(("n1", "n2", "n3"), Version(3, 4, 23))
     assert found.advice == (
         "to fix known security holes: `upgrade --to 3.5.37`",
@@ -40,7 +40,7 @@ def test_report_lists_advisories_and_the_upgrade_commands(deploy_release: Deploy
     assert "CVE-2026-73500" in str(versions_table(found, SITE))
     agreed = unattended_consent(deployment.shown, dry_run=False, confirm=deployment.cluster.name)
     up.upgrade(reload_inventory(deployment).session(), agreed, up.UpgradeRequest(Version(3, 7, 5)))
-    after = looked_up(reload_inventory(deployment).session())
+    after = look_up_versions(reload_inventory(deployment).session())
     assert (after.hits, after.advice) == ((), ())
 
 
@@ -60,7 +60,7 @@ def test_advisory_fixed_only_in_the_next_minor_version_gets_advice(
     deployment.world.runs = {
         name: Version.parse(v) for name, v in zip(deployment.world.runs, running, strict=True)
     }
-    found = looked_up(deployment.session())
+    found = look_up_versions(deployment.session())
     assert [hit.advisory.name for hit in found.hits] == ["#18667"]
     assert found.advice[-1] == way
 
@@ -79,7 +79,7 @@ def test_paused_upgrade_is_reported_with_advice_to_continue(
     deployment = deploy_release(start)
     agreed = unattended_consent(deployment.shown, confirm="demo")
     up.upgrade(deployment.session(), agreed, up.UpgradeRequest(Version.parse(target), pause=True))
-    first, *others = looked_up(reload_inventory(deployment).session()).advice
+    first, *others = look_up_versions(reload_inventory(deployment).session()).advice
     assert first == (
         f"the inventory asks for {start}, but members run {start} and {target}: {said} brings all members to one version"
     )
@@ -92,7 +92,7 @@ def test_unknown_minor_version_is_reported_as_unknown(deploy_release: Deployment
     deployment = deploy_release("3.7.5")
     assert isinstance(deployment.world, ReleaseWorld)
     deployment.world.runs["n2"] = Version(3, 8, 0)
-    assert looked_up(deployment.session()).advice[-1] == (
+    assert look_up_versions(deployment.session()).advice[-1] == (
         "etcdctl-remote does not know the minor version of etcd 3.8.0; a newer etcdctl-remote may"
     )
 
@@ -112,7 +112,7 @@ def test_release_candidate_is_shown_with_its_raw_version(
         return replace(host, endpoint=replace(host.endpoint, version=odd)) if host.node in names else host
 
     deployment.world._host = seen  # type: ignore[method-assign]
-    found = looked_up(deployment.session())
+    found = look_up_versions(deployment.session())
     assert [node.odd for node in found.nodes if node.runs is None] == [odd] * len(names)
     assert [line.partition(",")[0] for line in found.advice] == [f"{name} runs etcd {odd}" for name in names]
     assert not {name for hit in found.hits for name in hit.nodes}.intersection(names)
@@ -136,7 +136,7 @@ def test_versions_fails_as_unreachable_if_no_host_is_seen(lost: bool) -> None:
         else fake_session(unreachable=gone, spec=cluster_spec(3))
     )
     with pytest.raises(Unreachable) as caught:
-        looked_up(opened)
+        look_up_versions(opened)
     assert sorted(caught.value.hosts) == ["n1", "n2", "n3"]
 
 
@@ -145,7 +145,7 @@ def test_unreachable_node_is_listed_in_no_advisory() -> None:
         cluster_spec(3), ClusterWorld({name: Machine(name, "") for name in ("n1", "n2", "n3")})
     )
     deployment.lose("n2")
-    found = looked_up(deployment.session())
+    found = look_up_versions(deployment.session())
     assert found.running == {}
     assert {name for hit in found.hits for name in hit.nodes} == {"n1", "n3"}
     assert [node.error for node in found.nodes] == ["", "no route to host", ""]
@@ -153,7 +153,7 @@ def test_unreachable_node_is_listed_in_no_advisory() -> None:
     stopped = Deployment(
         cluster_spec(3), ClusterWorld({name: Machine(name, "") for name in ("n1", "n2", "n3")})
     )
-    assert looked_up(stopped.session()).advice[-1] == (
+    assert look_up_versions(stopped.session()).advice[-1] == (
         f"{CLEAN}set `version` to 3.7.5 in the inventory (no member runs)"
     )
 
@@ -165,7 +165,7 @@ def test_a_version_newer_than_the_table_is_never_called_clean(
     deployment = deploy_release("3.7.5")
     assert isinstance(deployment.world, ReleaseWorld)
     deployment.world.runs["n2"] = Version.parse(runs)
-    found = looked_up(deployment.session())
+    found = look_up_versions(deployment.session())
     text = str(versions_table(found, SITE))
     document = versions_document(found, SITE)
     assert ("no advisory" in text) is clean
@@ -175,7 +175,7 @@ def test_a_version_newer_than_the_table_is_never_called_clean(
 
 
 def test_the_answer_of_the_release_site_is_shown(deploy_release: DeploymentFactory) -> None:
-    found = looked_up(deploy_release("3.7.5").session())
+    found = look_up_versions(deploy_release("3.7.5").session())
     assert "no newer patch was found at https://mirror.example" in str(versions_table(found, SITE))
     partly = replace(SITE, newer=(Version(3, 7, 7),), error="the server answered 503")
     assert versions_document(found, partly)["published"] == {

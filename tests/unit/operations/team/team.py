@@ -15,7 +15,7 @@ from etcdctl_remote.operations.session.duties import Duties
 from etcdctl_remote.operations.session.user_interface import UserInterface
 from etcdctl_remote.operations.team import by_certificates, shared_store
 from etcdctl_remote.operations.team.recorder import Recorder
-from etcdctl_remote.operations.team.store_check import judged, read_records
+from etcdctl_remote.operations.team.store_check import check_store, read_records
 from etcdctl_remote.pki.generation import Due
 from etcdctl_remote.plan.entries import beside
 from etcdctl_remote.plan.journal import Journal
@@ -58,7 +58,7 @@ class OperatorFolder:
         records = read_records(session, duties)
         if session.cluster.pki.shared:
             shared_store.catch_up(session, duties, records)
-        return judged(session, duties, records)
+        return check_store(session, duties, records)
 
     @contextmanager
     def changing(self, duties=DEPLOY, hosts=NODES):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from etcdctl_remote.operations.team.inventory_check import reverted, unseen
+from etcdctl_remote.operations.team.inventory_check import reverted_by_task, unseen_changes
 from tests.unit.operations.team.team import DEPLOY, RENEW, OperatorFolder
 
 APP = {"clients": {"app": {"prefix": "/a/"}}}
@@ -13,7 +13,9 @@ READER = {"clients": {"app": {"prefix": "/a/", "access": "read"}}}
 
 
 def reverts(folder, duties=DEPLOY):
-    return {each.key: each.changes_access for each in reverted(duties, unseen(folder.session()))}
+    return {
+        each.key: each.changes_access for each in reverted_by_task(duties, unseen_changes(folder.session()))
+    }
 
 
 @pytest.mark.parametrize(

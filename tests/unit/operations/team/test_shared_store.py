@@ -21,7 +21,7 @@ from etcdctl_remote.pki import archive, history, rotation
 from etcdctl_remote.pki.clients import client_certificates
 from etcdctl_remote.pki.clients.applications import IssueOptions
 from etcdctl_remote.pki.clients.delivery import holders
-from etcdctl_remote.pki.clients.issued import issued
+from etcdctl_remote.pki.clients.issued import read_register
 from etcdctl_remote.pki.generation import Due
 from etcdctl_remote.pki.keyring import decrypt, encrypt
 from etcdctl_remote.values.secret import Secret
@@ -122,7 +122,7 @@ def test_a_clients_certificate_is_kept_but_is_no_part_of_the_state(first, second
     )
     store.root.rename(store.root.with_name("demo.moved-aside.1"))  # as a killed run leaves it
     state = second.session().records.last.store
-    assert [entry.name for entry in issued(store.root)] == ["app"]
+    assert [entry.name for entry in read_register(store.root)] == ["app"]
     assert (history.parts(store.root, store.load()), client_certificates.newest(store)) == (state.digests, {})
     assert restore_from_shared(second.connected(), DEPLOY) == "nothing to do"
 
@@ -170,7 +170,7 @@ def test_only_a_replacement_from_before_a_removal_is_incomplete(first, recipient
     first.write(pki=sharing(recipients[0]))
     with first.changing() as session:
         while (held := session.certs.held()).rotation:
-            first.install(session, rotation.advanced(held))
+            first.install(session, rotation.next_ca_state(held))
     assert bool(session.ui.undone) is not leaves_first
     assert NOT_LOCKED_OUT in first.warnings
     later = first.session()

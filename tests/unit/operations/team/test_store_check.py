@@ -45,7 +45,7 @@ def test_after_a_rollback_the_copy_with_the_later_certificates_is_outdated(first
     first.renew()
     later = first.copy("c")
     with first.changing(RENEW) as session:
-        first.install(session, session.certs.store().former())
+        first.install(session, session.certs.store().require_former())
     assert_outdated(later)
     assert not old.session().access.behind
 

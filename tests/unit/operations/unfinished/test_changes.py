@@ -15,7 +15,7 @@ from etcdctl_remote.operations.unfinished import at_end
 from etcdctl_remote.operations.unfinished.changes import unfinished_changes
 from etcdctl_remote.operations.unfinished.traces import has_traces
 from etcdctl_remote.plan.steps.recover import SnapshotFromData
-from etcdctl_remote.tasks.runner.checked_session import checked
+from etcdctl_remote.tasks.runner.checked_session import prepare_session
 from tests.simulation.fake_hosts import fake_session
 from tests.simulation.rebuilds import Operator, new_operator
 from tests.simulation.releases import ReleaseWorld, reload_inventory
@@ -167,6 +167,6 @@ def test_a_refusal_at_login_lists_what_the_store_knows(make_deployment):
         ui=UserInterface(unfinished=reported.extend),
         unreachable={"n1": Unreachable("n1: no route")},
     )
-    with pytest.raises(Unreachable), checked(session, deployment.cluster.source, Duties("deploy")):
+    with pytest.raises(Unreachable), prepare_session(session, deployment.cluster.source, Duties("deploy")):
         pass
     assert [change.code for change in reported] == ["ca-replacement-unfinished"]

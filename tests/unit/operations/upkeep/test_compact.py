@@ -138,11 +138,11 @@ def test_drilled_backups_map_ages_to_revisions(make_deployment: DeploymentFactor
     manifest(folder, NOW - 4 * DAY, None)
     manifest(folder, NOW - 5 * DAY, 900, cluster_id=0xC2)
     (folder / "other.json").write_text("{}")
-    marks = revision_times.known(cluster, 0xC1)
+    marks = revision_times.read_marks(cluster, 0xC1)
     assert [mark.revision for mark in marks] == [100, 200, 300]
-    assert revision_times.before(marks, DAY, NOW).revision == 200
-    assert revision_times.before(marks, DAY, NOW + timedelta(seconds=30)).revision == 300
-    assert "the backup demo-" in revision_times.before(marks, DAY, NOW).by
+    assert revision_times.choose_mark(marks, DAY, NOW).revision == 200
+    assert revision_times.choose_mark(marks, DAY, NOW + timedelta(seconds=30)).revision == 300
+    assert "the backup demo-" in revision_times.choose_mark(marks, DAY, NOW).by
 
 
 def test_unsigned_backups_do_not_date_revisions_once_a_key_exists(make_deployment: DeploymentFactory) -> None:
@@ -151,14 +151,14 @@ def test_unsigned_backups_do_not_date_revisions_once_a_key_exists(make_deploymen
     folder = Path(cluster.backup.to[0])
     folder.mkdir()
     manifest(folder, NOW - 3 * DAY, 100)
-    (mark,) = revision_times.known(cluster, 0xC1)
+    (mark,) = revision_times.read_marks(cluster, 0xC1)
     store = Store.beside(cluster)
     store.save(store.prepare(cluster, NOW))
     store.signer()
-    assert revision_times.known(cluster, 0xC1) == ()
+    assert revision_times.read_marks(cluster, 0xC1) == ()
     path = folder / f"{mark.by.removeprefix('the backup ')}.json"
     path.write_bytes(signed(Manifest.decode(path.read_bytes(), "x"), store.signer()).encode())
-    assert revision_times.known(cluster, 0xC1) == (mark,)
+    assert revision_times.read_marks(cluster, 0xC1) == (mark,)
 
 
 def test_backdated_backup_does_not_make_a_higher_revision_older(make_deployment: DeploymentFactory) -> None:
@@ -169,7 +169,7 @@ def test_backdated_backup_does_not_make_a_higher_revision_older(make_deployment:
     manifest(folder, NOW - 2 * DAY, 200)
     manifest(folder, NOW - DAY / 2, 300)
     manifest(folder, NOW - 1000 * DAY, 400)
-    assert revision_times.before(revision_times.known(cluster, 0xC1), DAY, NOW).revision == 200
+    assert revision_times.choose_mark(revision_times.read_marks(cluster, 0xC1), DAY, NOW).revision == 200
 
 
 def test_revision_records_from_before_a_manual_restore_are_ignored(
@@ -181,12 +181,12 @@ def test_revision_records_from_before_a_manual_restore_are_ignored(
     folder.mkdir()
     for days, revision in ((5, 100), (4, 900), (3, 120), (1, 150)):
         manifest(folder, NOW - days * DAY, revision)
-    marks = revision_times.known(cluster, 0xC1, current=160)
+    marks = revision_times.read_marks(cluster, 0xC1, current=160)
     assert [mark.revision for mark in marks] == [120, 150]
 
 
 def test_refusal_says_when_a_revision_of_that_age_will_be_known() -> None:
     marks = [Mark(NOW - timedelta(hours=5), 10, "x"), Mark(NOW, 20, "y")]
     with pytest.raises(Refused) as caught:
-        revision_times.before(marks, DAY, NOW)
+        revision_times.choose_mark(marks, DAY, NOW)
     assert "after 2026-12-21 07:00 UTC" in caught.value.hint

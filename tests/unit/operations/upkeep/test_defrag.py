@@ -105,7 +105,7 @@ def test_member_whose_data_was_removed_is_refused(make_deployment: DeploymentFac
         "/var/lib/etcd does not exist. Do not restart it: it will not come back" in caught.value.hosts["n2"]
     )
     assert "`replace-node --name n2`" in caught.value.hint
-    assert list(observe_databases(opened, now, ["n1"], DefragLimits(())).beside) == ["n1"]
+    assert list(observe_databases(opened, now, ["n1"], DefragLimits(())).copies) == ["n1"]
 
 
 def test_estimate_above_the_budget_is_refused_before_any_change(make_deployment: DeploymentFactory) -> None:

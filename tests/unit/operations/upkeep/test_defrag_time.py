@@ -13,7 +13,7 @@ from etcdctl_remote.operations.upkeep.defrag_time import (
     START,
     Measurement,
     estimate,
-    seen,
+    read_measurements,
 )
 from etcdctl_remote.plan.entries import entries
 
@@ -59,4 +59,4 @@ def test_measurements_are_read_from_the_journal() -> None:
         ),
         '{"run": "a", "event": "defragm',
     ]
-    assert seen(entries(lines)) == (Measurement("n2", 4, 1.5),)
+    assert read_measurements(entries(lines)) == (Measurement("n2", 4, 1.5),)

@@ -9,7 +9,12 @@ import pytest
 from etcdctl_remote.errors import Failed, Refused, UsageError
 from etcdctl_remote.operations.status.alarms import alarms
 from etcdctl_remote.operations.upkeep.defrag_steps import DefragLimits, DefragState
-from etcdctl_remote.operations.upkeep.resolve_alarms import judged, plan, refuse_short, resolve
+from etcdctl_remote.operations.upkeep.resolve_alarms import (
+    find_alarm_case,
+    plan,
+    refuse_missing_voters,
+    resolve,
+)
 from etcdctl_remote.plan.quorum_view import quorum_view
 from etcdctl_remote.plan.step import Plan
 from tests.simulation.cluster import Crash
@@ -221,7 +226,9 @@ def test_nospace_is_not_resolved_while_a_member_does_not_respond(make_deployment
     gone = replace(now, hosts={n: h for n, h in now.hosts.items() if n != "n3"}, unreachable={"n3": "late"})
     at = DefragState(gone, {}, DefragLimits(()))
     with pytest.raises(Refused, match="n3 does not respond") as caught:
-        refuse_short(deployment.cluster, gone, plan(deployment.cluster, at, judged(deployment.cluster, gone)))
+        refuse_missing_voters(
+            deployment.cluster, gone, plan(deployment.cluster, at, find_alarm_case(deployment.cluster, gone))
+        )
     assert caught.value.hint.endswith("`remove-node --name n3`); then run `alarms.resolve`")
     assert (world.alarms, world.done) == ([(world.id("n1"), "NOSPACE")], [])
 

@@ -49,7 +49,7 @@ def advance(timeline, at, *readings):
 def test_the_verdict_never_takes_silence_for_an_answer(readings, state):
     timeline = Timeline()
     advance(timeline, 0, *readings)
-    assert timeline.now.state == state
+    assert timeline.view.state == state
 
 
 def test_each_change_is_one_event():
@@ -71,14 +71,14 @@ def test_a_restart_is_a_gap_in_the_rate_and_no_negative_one():
     timeline = Timeline()
     for at, writes, started in ((0, 0, 1), (10, 50, 1), (20, 5, 2), (30, 25, 2)):
         advance(timeline, at, up(1, at, writes=writes, started=started))
-    assert timeline.now.members[0].writes == [5, None, 2, 2]
+    assert timeline.view.members[0].writes == [5, None, 2, 2]
 
 
 def test_what_is_kept_is_bounded_over_an_hour():
     timeline = Timeline()
     for at in range(3600):
         advance(timeline, at, up(1, at, leader=1 + at % 2))
-    assert (len(timeline.events), len(timeline.now.members[0].writes)) == (EVENTS, STEPS)
+    assert (len(timeline.events), len(timeline.view.members[0].writes)) == (EVENTS, STEPS)
 
 
 @pytest.mark.parametrize("width", [80, 120])

@@ -13,7 +13,7 @@ from cryptography.x509.oid import NameOID
 
 from etcdctl_remote.errors import UsageError
 from etcdctl_remote.pki.authority import Authority
-from etcdctl_remote.pki.clients.applications import IssueOptions, application
+from etcdctl_remote.pki.clients.applications import IssueOptions, parse_application
 from etcdctl_remote.pki.clients.incoming_csr import requested_key
 from etcdctl_remote.pki.inspect import read_leaf
 from tests.simulation.fake_hosts import cluster_spec
@@ -43,7 +43,7 @@ def request(key: Any, encoding: Encoding = Encoding.PEM) -> bytes:
 def test_nothing_but_the_key_is_copied(encoding: Encoding) -> None:
     key = ec.generate_private_key(ec.SECP256R1())
     taken = requested_key(request(key, encoding), "f", ("client",))
-    profile = application(cluster_spec(), IssueOptions("app", names="app.example")).profile
+    profile = parse_application(cluster_spec(), IssueOptions("app", names="app.example")).profile
     leaf = read_leaf(Authority.create("ca", "ecdsa-p256", 10, NOW).certify(profile, taken, NOW))
     assert leaf.certificate.public_key() == key.public_key()
     assert leaf.certificate.subject.rfc4514_string() == "CN=app"

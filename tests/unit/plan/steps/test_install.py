@@ -17,7 +17,7 @@ from etcdctl_remote.desired.inventory.model import ReleaseSpec, Version
 from etcdctl_remote.errors import Failed, Refused
 from etcdctl_remote.plan.steps import install
 from etcdctl_remote.plan.steps.install import InstallRelease
-from etcdctl_remote.releases.acquire import for_hosts, look
+from etcdctl_remote.releases.acquire import acquire_for_hosts, check_availability
 from etcdctl_remote.remote import files
 from etcdctl_remote.values.secret import Login, Secret
 from tests.shells import runs
@@ -70,7 +70,7 @@ def host_with(folder: Path, *programs: str) -> LocalHost:
 def installed(folder: Path, host: LocalHost, url: str) -> list[str]:
     """Install, and return the remarks."""
     release = ReleaseSpec(url, sha256={NAME: hashlib.sha256(ARCHIVE).hexdigest()}, fetched_by_hosts=True)
-    archive = for_hosts(release, Version(3, 6, 14), "amd64", folder / "cache", lambda line: None)
+    archive = acquire_for_hosts(release, Version(3, 6, 14), "amd64", folder / "cache", lambda line: None)
     remarks: list[str] = []
     step = InstallRelease("n1", "3.6.14", archive.path, archive.sha256, archive.origin)
     assert str(step).endswith(f"downloaded by the host from {release.url}{PATH} if it can")
@@ -153,7 +153,7 @@ def test_a_login_is_not_sent_through_a_sudo_that_records_it() -> None:
 
 def test_a_dry_run_does_not_ask_a_mirror_that_only_hosts_may_reach(tmp_path, mirrors) -> None:
     release = ReleaseSpec(mirrors[0].url, sha256={NAME: "0" * 64}, fetched_by_hosts=True)
-    assert "was not tried" in look(release, Version(3, 6, 14), "amd64", tmp_path, print)
+    assert "was not tried" in check_availability(release, Version(3, 6, 14), "amd64", tmp_path, print)
     assert mirrors[0].asked == []
 
 

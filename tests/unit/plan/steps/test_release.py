@@ -24,7 +24,7 @@ from etcdctl_remote.plan.steps.release import (
     EnableDowngrade,
     SaveSnapshot,
 )
-from etcdctl_remote.plan.steps.snapshot import TrailerCheck, said
+from etcdctl_remote.plan.steps.snapshot import TrailerCheck, main_error_line
 from etcdctl_remote.remote import compression
 from etcdctl_remote.remote.host import Command
 from tests.shells import runs
@@ -120,7 +120,7 @@ def test_endless_snapshot_download_stops_at_a_size_limit(
     for db_size in (None, 1 << 40):
         host = Endless([])
         with pytest.raises(Failed, match="the download exceeded its limit of 19 MiB") as caught:
-            snapshot.received(
+            snapshot.receive_snapshot(
                 host, Command("", about="take"), tmp_path / f"{db_size}.db", lambda size: None, db_size
             )
         assert f"free some space in {tmp_path}" in caught.value.hint
@@ -289,8 +289,10 @@ def test_a_snapshot_beyond_an_index_is_awaited(tmp_path: Path) -> None:
 
 
 def test_most_relevant_line_of_etcd_output_is_picked() -> None:
-    assert said('{"level":"info"}\n{"level":"warn","error":"unknown cipher"}\n') == "unknown cipher"
+    assert (
+        main_error_line('{"level":"info"}\n{"level":"warn","error":"unknown cipher"}\n') == "unknown cipher"
+    )
     no_route = '{"level":"info","msg":"failed to detect default host","error":"could not find default route"}'
-    assert said(f'{no_route}\n{{"level":"fatal","error":"unknown cipher"}}\n') == "unknown cipher"
-    assert said("bad value\nUsage:\n") == "bad value"
-    assert said("") == "no message"
+    assert main_error_line(f'{no_route}\n{{"level":"fatal","error":"unknown cipher"}}\n') == "unknown cipher"
+    assert main_error_line("bad value\nUsage:\n") == "bad value"
+    assert main_error_line("") == "no message"

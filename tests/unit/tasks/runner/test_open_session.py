@@ -23,7 +23,7 @@ from etcdctl_remote.operations.session.user_interface import UserInterface
 from etcdctl_remote.plan.entries import beside
 from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.remote.host import Command
-from etcdctl_remote.tasks.runner.open_session import recorded, session
+from etcdctl_remote.tasks.runner.open_session import open_journal, session
 from tests.journals import read
 from tests.shells import runs, sh
 from tests.simulation.fake_hosts import CannedHost, cluster_spec, command_result
@@ -175,21 +175,21 @@ def test_a_broken_inventory_is_not_journaled(tmp_path: Path) -> None:
 def test_exception_is_journaled_with_exit_code_and_message(
     inventory: Path, error: BaseException, code: int, message: str
 ) -> None:
-    with pytest.raises(type(error)), recorded(inventory, "task", {}, UserInterface()):
+    with pytest.raises(type(error)), open_journal(inventory, "task", {}, UserInterface()):
         raise error
     _, end = entries(inventory)
     assert (end["exit"], end["message"]) == (code, message)
 
 
 def test_success_is_journaled_with_exit_0_and_no_message(inventory: Path) -> None:
-    with recorded(inventory, "task", {}, UserInterface()):
+    with open_journal(inventory, "task", {}, UserInterface()):
         pass
     _, end = entries(inventory)
     assert (end["exit"], "message" in end) == (0, False)
 
 
 def test_exit_code_set_without_an_exception_is_journaled(inventory: Path) -> None:
-    with recorded(inventory, "task", {}, UserInterface()) as (_, journal):
+    with open_journal(inventory, "task", {}, UserInterface()) as (_, journal):
         journal.exit = 1
     assert entries(inventory)[-1]["exit"] == 1
 

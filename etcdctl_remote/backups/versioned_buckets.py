@@ -1,0 +1,141 @@
+"""Buckets with versioning or object lock. A delete there only adds a marker: the data stays, and can be brought back.
+
+Only S3 is asked for such backups, and only if the credentials may list versions. Otherwise nothing is known.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+import shlex
+from collections.abc import Iterator
+from dataclasses import dataclass, field
+from xml.etree.ElementTree import Element
+
+from ..values.untrusted import digits
+from .cloud import Bucket
+from .listing import MANIFEST, backup_pattern
+from .manifest import pki_of
+from .store import BackupStore, visible_files
+
+PAGES = 100
+"""How many pages of 1,000 versions are read at most."""
+_VERSION = re.compile(r"[!-~]{1,1024}")
+
+
+@dataclass(frozen=True)
+class Hidden:
+    """A backup that is still stored, behind delete markers."""
+
+    name: str
+    size: int
+    command: str
+    """The command that removes the markers of the backup, its manifests and its certificates, and nothing else."""
+
+    @property
+    def advice(self) -> str:
+        """How to get the backup back."""
+        return f"to get it back, run `{self.command}`"
+
+
+@dataclass
+class _File:
+    size: int | None = None
+    """The size of the newest version; None if only markers are left."""
+    markers: list[str] = field(default_factory=list)
+    deleted: bool = False
+
+
+def keeps_deleted(store: BackupStore, name: str) -> bool:
+    """Whether a file's data stays after a delete. Google does not tell: all its objects have a version."""
+    if not isinstance(store, Bucket) or store.place.kind == "gs":
+        return False
+    answer = store.query({"versioning": ""})
+    if answer is not None and answer.findtext("{*}Status") == "Enabled":
+        return True
+    return store.version(name) not in (None, "null")
+
+
+def hidden_backups(store: BackupStore, cluster: str) -> tuple[Hidden, ...]:
+    """Find the deleted backups of a cluster that are still stored, newest first."""
+    hidden = _find_hidden(store, f"{cluster}-")
+    return tuple(
+        hidden[name] for name in sorted(hidden, reverse=True) if backup_pattern(cluster).fullmatch(name)
+    )
+
+
+def hidden_backup(store: BackupStore, name: str) -> Hidden | None:
+    """Find one deleted backup, whatever it is called."""
+    return _find_hidden(store, name.removesuffix(".age")).get(name)
+
+
+def _find_hidden(store: BackupStore, prefix: str) -> dict[str, Hidden]:
+    """Find the files that are deleted, or whose manifests all are."""
+    if not isinstance(store, Bucket):
+        return {}
+    try:
+        files = _list_files(store, prefix)
+    except ValueError:
+        return {}
+    manifests: dict[str, list[str]] = {}
+    for name in files:
+        if match := re.fullmatch(f"(.+?){MANIFEST}", name):
+            manifests.setdefault(match[1], []).append(name)
+    hidden = {}
+    for name, file in files.items():
+        own_manifests = manifests.get(name, [])
+        lost_manifests = own_manifests and all(files[manifest].deleted for manifest in own_manifests)
+        if file.deleted or lost_manifests:
+            parts = (name, *own_manifests, pki_of(name))
+            deleted = {part: files[part] for part in parts if part in files and files[part].deleted}
+            hidden[name] = Hidden(name, file.size or 0, _undelete_command(store, deleted))
+    return hidden
+
+
+def _list_files(store: Bucket, prefix: str) -> dict[str, _File]:
+    """List the files that have data, deleted or not; ValueError if the answer is not usable."""
+    files: dict[str, _File] = {}
+    for page in _pages(store, prefix):
+        for entry in (*page.iterfind("{*}Version"), *page.iterfind("{*}DeleteMarker")):
+            _, _, name = entry.findtext("{*}Key", "").rpartition("/")
+            file = files.setdefault(name, _File())
+            if entry.tag.endswith("Version"):
+                if file.size is None:
+                    file.size = digits(entry.findtext("{*}Size", ""))
+            elif _VERSION.fullmatch(version := entry.findtext("{*}VersionId", "")):
+                file.markers.append(version)
+                file.deleted |= entry.findtext("{*}IsLatest") == "true"
+    sizes = {name: file.size for name, file in files.items() if file.size is not None}
+    return {name: files[name] for name in visible_files(sizes)}
+
+
+def _pages(store: Bucket, prefix: str) -> Iterator[Element]:
+    after: dict[str, str] = {}
+    for _ in range(PAGES):
+        page = store.query({"versions": "", "prefix": _key(store, prefix), **after})
+        if page is None or not page.tag.endswith("ListVersionsResult"):
+            break
+        yield page
+        if page.findtext("{*}IsTruncated") != "true":
+            return
+        after = {
+            "key-marker": page.findtext("{*}NextKeyMarker", ""),
+            "version-id-marker": page.findtext("{*}NextVersionIdMarker", ""),
+        }
+    raise ValueError("the list of versions is incomplete")
+
+
+def _undelete_command(store: Bucket, files: dict[str, _File]) -> str:
+    markers = [
+        {"Key": _key(store, name), "VersionId": marker} for name in files for marker in files[name].markers
+    ]
+    flags = {"endpoint": "--endpoint-url", "region": "--region"}
+    options = [word for option, value in store.place.options.items() for word in (flags[option], value)]
+    objects = json.dumps({"Objects": markers}, separators=(",", ":"))
+    return shlex.join(
+        ("aws", "s3api", "delete-objects", "--bucket", store.place.host, *options, "--delete", objects)
+    )
+
+
+def _key(store: Bucket, name: str) -> str:
+    return f"{store.place.path}/{name}".lstrip("/")

@@ -1,0 +1,96 @@
+"""Find certificates on the hosts with which no new connection can succeed. Pure.
+
+Every handshake that fails then is an effect, so `status` and `check` name the cause instead.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+
+from ...desired.inventory.model import ClusterSpec
+from ...pki import chain, rotation
+from ...pki.profiles import Kind
+from ...values.codes import Coded
+from ..host.addresses import addresses_in
+from ..state import ClusterState
+from . import leaf_checks
+from .leaf_checks import BUNDLES, parse_bundle
+from .on_node import NodeCertificates
+from .report_model import CLIENT_CA, PEER_CA, Survey
+
+_EFFECT = "so new connections fail. Do not restart any member"
+
+
+def certificate_causes(survey: Survey) -> dict[str, Coded]:
+    """Return the advice for each affected node. Nodes with the same cause share one sentence."""
+    nodes = {name: on_node for name, on_node in survey.nodes.items() if on_node.files}
+    if not survey.held or not any(_kinds_in_use(survey)):
+        return {}
+    if rotation.expired(survey.held.authorities, survey.now):
+        end = min(ca.not_after for ca in survey.held.authorities.by_port.values())
+        text = (
+            f"the CA has expired ({end:%Y-%m-%d %H:%M} UTC), {_EFFECT}: run "
+            f"`rotate-certs --confirm {survey.cluster.name}`, which creates a new CA and restarts all members together"
+        )
+        trusting = [name for name, on_node in nodes.items() if _ca_expired(survey, on_node)]
+        return dict.fromkeys(trusting, Coded("certificate-expired", text))
+    wrong = {
+        name: what for name, on_node in nodes.items() if (what := next(_foreign_leaves(survey, on_node), ""))
+    }
+    problems = " and ".join(f"{name} has {what}" for name, what in sorted(wrong.items()))
+    fix = "run `rotate-certs`, which gives each node its own again"
+    return dict.fromkeys(wrong, Coded("wrong-certificate", f"{problems}, {_EFFECT}: {fix}"))
+
+
+def uncertified_addresses(
+    cluster: ClusterSpec, state: ClusterState, on_disk: Mapping[str, NodeCertificates]
+) -> Iterator[tuple[str, Coded]]:
+    """Find the members that run at an address which their certificate lacks, as after an edit of their unit."""
+    for name in sorted(on_disk.keys() & state.installed.keys() & set(state.stalled)):
+        endpoint = state.installed[name].endpoint
+        leaves = parse_bundle(on_disk[name].pem("server.crt"))
+        if not (leaves and endpoint.startswith("https://")):
+            continue
+        for address in addresses_in([endpoint]) - leaves[0].names:
+            problem = f"{name} listens on {address}, but {on_disk[name].place}/server.crt lacks that address"
+            fix = "run `rotate-certs`, and then `readdress` for the stored peer URL"
+            if cluster.node(name).address != address:
+                fix = f"if that is its new address, write it into `nodes.{name}`, {fix}"
+            yield name, Coded("wrong-certificate", f"{problem}, so clients reject it: {fix}")
+
+
+def _kinds_in_use(survey: Survey) -> Iterator[Kind]:
+    if not survey.cluster.tls.plain_peers:
+        yield Kind.PEER
+    if not survey.cluster.tls.plain_clients:
+        yield Kind.SERVER
+
+
+def _ca_expired(survey: Survey, on_node: NodeCertificates) -> bool:
+    """Whether all CAs in one of a host's bundles have expired, by the host's clock.
+
+    The host decides, because this computer may have an old store or a wrong clock.
+    """
+    host_time = survey.now + on_node.ahead if on_node.ahead else survey.now
+    bundles = filter(None, (parse_bundle(on_node.pem(name)) for name in BUNDLES.values()))
+    return any(all(ca.not_after <= host_time for ca in cas) for cas in bundles)
+
+
+def _foreign_leaves(survey: Survey, on_node: NodeCertificates) -> Iterator[str]:
+    """Describe leaves that differ from the store's, and are for another node or from a CA that the host does not trust."""
+    for kind in _kinds_in_use(survey):
+        stored = leaf_checks.stored_leaf(survey, on_node.node, kind)
+        leaves = parse_bundle(on_node.pem(f"{kind.stem}.crt"))
+        if not (stored and leaves):
+            continue
+        leaf, *intermediates = leaves
+        if leaf.fingerprint == stored.fingerprint:
+            continue
+        for node in survey.cluster.nodes:
+            other = leaf_checks.stored_leaf(survey, node.name, kind)
+            if other and leaf.names == other.names and leaf.names != stored.names:
+                yield f"{node.name}'s certificates"
+        role = PEER_CA if kind is Kind.PEER else CLIENT_CA
+        cas = [ca.certificate for ca in parse_bundle(on_node.pem(BUNDLES[role]))]
+        if cas and not chain.leads_to(leaf.certificate, [ca.certificate for ca in intermediates], cas):
+            yield "a certificate from another CA"

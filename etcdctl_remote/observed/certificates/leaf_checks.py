@@ -1,0 +1,176 @@
+"""Check a certificate, wherever it is stored: its dates, issuer, names and usages. Pure."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from contextlib import suppress
+from datetime import timedelta
+from enum import StrEnum
+
+from cryptography import x509
+from cryptography.exceptions import UnsupportedAlgorithm
+
+from ...desired.inventory.durations import duration
+from ...pki import chain
+from ...pki.inspect import Leaf, adopted, lacking_names, read_leaf
+from ...pki.profiles import Kind, Profile, node_profiles
+from .report_model import CLIENT_CA, CLIENT_INTERMEDIATE, PEER_CA, Flaw, Survey, Validity
+
+ROTATE = "`rotate-certs`"
+ROTATE_CA = "`rotate-certs --ca`"
+BUNDLES = {CLIENT_CA: "ca.crt", PEER_CA: "peer-ca.crt"}
+SLACK = timedelta(seconds=2)
+"""The tolerance for the clocks of two healthy hosts, including the round trip."""
+_UNREADABLE = (
+    ValueError,
+    UnsupportedAlgorithm,
+    x509.DuplicateExtension,
+    x509.InvalidVersion,
+    x509.UnsupportedGeneralNameType,
+)
+"""Everything that parsing a certificate may raise: a host's file can contain anything."""
+_PEM = re.compile(rb"-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----\n?")
+
+
+class Advice(StrEnum):
+    """Advice that other code must recognise."""
+
+    DEPLOY = "`deploy` installs the files from the certificate store"
+
+
+DEPLOY = Advice.DEPLOY
+
+
+def stored_cas(survey: Survey, role: str) -> tuple[Leaf, ...]:
+    """List the CAs that the store trusts in this role."""
+    if survey.held is None:
+        return ()
+    return parse_bundle(survey.held.ca_bundle if role == CLIENT_CA else survey.held.peer_ca_bundle)
+
+
+def signer_fingerprint(survey: Survey, role: str) -> str:
+    """The fingerprint of the CA that signs now; empty if it is not known here.
+
+    For an external CA this is the root, because only its owner knows which intermediate signs next.
+    """
+    if survey.held is None:
+        return ""
+    authorities = survey.held.authorities
+    signer = authorities.client if role in (CLIENT_CA, CLIENT_INTERMEDIATE) else authorities.peer
+    root = signer.chain[-1]
+    certificate = root if signer.outside else signer.parsed
+    return read_leaf(chain.pem([certificate])).fingerprint
+
+
+def parse_bundle(pem: bytes | None) -> tuple[Leaf, ...]:
+    """Read every certificate of a file; unreadable ones are skipped."""
+    certificates = []
+    for block in _PEM.findall(pem or b""):
+        with suppress(*_UNREADABLE):
+            certificates.append(read_leaf(block))
+    return tuple(certificates)
+
+
+def leaf_flaws(
+    survey: Survey, node: str, kind: Kind, leaf: Leaf, fix: str, ahead: timedelta | None = None
+) -> Iterator[Flaw]:
+    """Judge what a leaf says, wherever it is: dates, issuer, names, usages."""
+    signer = survey.held.authorities.signer(kind) if survey.held else None
+    renew = ROTATE_CA if fix == ROTATE and signer and leaf.not_after >= signer.not_after else fix
+    if renew == ROTATE and survey.within and survey.within > leaf.last_third:
+        renew = f"`rotate-certs --within {duration(survey.within)}`"
+    yield from date_flaws(survey, node, leaf, ahead=ahead, window=survey.within or leaf.last_third, fix=renew)
+    yield from _issuer_flaws(survey, node, kind, leaf, fix)
+    profile = _profile(survey, node, kind)
+    lacks = lacking_names(leaf, profile) if profile else []
+    if lacks:
+        yield Flaw(Validity.WRONG_NAMES, f"it lacks {', '.join(lacks)}", fix)
+    needed = profile.usages if profile and not adopted(leaf, profile) else ()
+    if unfit := [usage for usage in needed if usage not in leaf.usages]:
+        yield Flaw(Validity.WRONG_USAGES, f"it cannot be used as a {' and '.join(unfit)} certificate", fix)
+
+
+def date_flaws(
+    survey: Survey, node: str, leaf: Leaf, ahead: timedelta | None, window: timedelta, fix: str
+) -> Iterator[Flaw]:
+    """Judge a certificate's dates. `ahead`: how far the clock of `node` is ahead of this one."""
+    host_time = survey.now + (ahead or timedelta())
+    clock = f"by the clock of {node}, which shows {host_time:%Y-%m-%d %H:%M} UTC"
+    if leaf.not_after <= survey.now:
+        yield Flaw(Validity.EXPIRED, f"expired on {leaf.not_after:%Y-%m-%d %H:%M} UTC", fix)
+    elif leaf.not_after <= host_time:
+        yield Flaw(Validity.EXPIRED, f"expired {clock}", f"correct the clock of {node}")
+    elif host_time + SLACK < leaf.not_before:
+        begins = f"valid from {leaf.not_before:%Y-%m-%d %H:%M} UTC"
+        if leaf.not_before <= survey.now:
+            yield Flaw(
+                Validity.NOT_YET_VALID,
+                f"{begins}, still in the future {clock}",
+                f"correct the clock of {node}",
+            )
+        else:
+            yield Flaw(Validity.NOT_YET_VALID, begins, f"check the clocks; {fix}")
+    elif leaf.not_after - survey.now <= window:
+        left = leaf.days_left(survey.now)
+        yield Flaw(Validity.EXPIRING, f"expires on {leaf.not_after:%Y-%m-%d}, in {left} days", fix)
+
+
+def _issuer_flaws(survey: Survey, node: str, kind: Kind, leaf: Leaf, fix: str) -> Iterator[Flaw]:
+    """Report the bundles that lack a leaf's issuer, or that the issuer is no longer the signing CA."""
+    role = PEER_CA if kind is Kind.PEER else CLIENT_CA
+    on_node = survey.nodes.get(node)
+    trusting = {
+        "the certificate store": stored_cas(survey, role),
+        f"{BUNDLES[role]} of {node}": parse_bundle(on_node.pem(BUNDLES[role])) if on_node else (),
+    }
+    intermediates = [*leaf.carried, *(one.certificate for one in _intermediates(survey, node, kind))]
+    unknown = [
+        where
+        for where, cas in trusting.items()
+        if cas and not chain.leads_to(leaf.certificate, intermediates, [ca.certificate for ca in cas])
+    ]
+    if unknown:
+        yield Flaw(Validity.WRONG_ISSUER, f"{leaf.issuer} is not in {' or in '.join(unknown)}", fix)
+    elif survey.held and not survey.held.authorities.signer(kind).signed(leaf.certificate, intermediates):
+        current_ca = survey.held.authorities.signer(kind).common_name
+        yield Flaw(Validity.WRONG_ISSUER, f"signed by {leaf.issuer}, but the current CA is {current_ca}", fix)
+
+
+def _intermediates(survey: Survey, node: str, kind: Kind) -> tuple[Leaf, ...]:
+    """Return the intermediates in this leaf's files. A leaf read from the wire comes without them."""
+    stored = survey.held.credentials.get((node, kind)) if survey.held else None
+    on_node = survey.nodes.get(node)
+    files = (stored.certificate_pem if stored else None, on_node.pem(f"{kind.stem}.crt") if on_node else None)
+    return tuple(one for pem in files for one in parse_bundle(pem)[1:])
+
+
+def _profile(survey: Survey, node: str, kind: Kind) -> Profile | None:
+    """What the inventory asks for; None while the node's address is not known."""
+    spec = survey.cluster.node(node)
+    return node_profiles(survey.cluster, spec)[kind] if spec.address else None
+
+
+def remedy(survey: Survey, node: str, kind: Kind, leaf: Leaf | None) -> str:
+    """Advise how to fix a leaf on a node: install the store's if that one is fine, else issue a new one."""
+    stored = stored_leaf(survey, node, kind)
+    if stored is None or (leaf and leaf.fingerprint == stored.fingerprint):
+        return ROTATE
+    return ROTATE if any(leaf_flaws(survey, node, kind, stored, fix="")) else DEPLOY
+
+
+def stored_leaf(survey: Survey, node: str, kind: Kind) -> Leaf | None:
+    """Return the laptop's leaf of a node."""
+    return survey.held.leaves.get((node, kind)) if survey.held else None
+
+
+def advise_newer_store(survey: Survey) -> str:
+    """Advise what to do if a node has something newer than the store."""
+    return (
+        f"another copy of certs/{survey.cluster.name} may be newer: get that copy; if there is none, {DEPLOY}"
+    )
+
+
+def port(survey: Survey, kind: Kind) -> int:
+    """Return the port on which a leaf of this kind is served or presented."""
+    return survey.cluster.ports.peer if kind is Kind.PEER else survey.cluster.ports.client

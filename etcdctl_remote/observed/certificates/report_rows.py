@@ -1,0 +1,286 @@
+"""Judge every certificate at every place: on the laptop, on a node's disk, on the wire. Pure.
+
+Two clocks count: the node's, which its member uses to verify others, and this computer's.
+"""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Iterable, Iterator
+from dataclasses import replace
+from datetime import timedelta
+
+from ...pki.clients.issued import Issued
+from ...pki.inspect import Leaf, is_ca
+from ...pki.profiles import Kind
+from ..member.member_state import Served
+from . import leaf_checks
+from .intermediates import intermediates
+from .leaf_checks import BUNDLES, DEPLOY, ROTATE, ROTATE_CA, parse_bundle, stored_cas
+from .on_node import File, NodeCertificates
+from .report_model import APPLICATION, DISK, LAPTOP, WIRE, Flaw, Row, Survey, Validity, worst_first
+
+_OPEN_TO_OTHERS = 0o007
+_ASK_OWNER = "ask the owner of the CA for a new intermediate, then run `rotate-certs --force`"
+"""The advice for an intermediate of an external CA."""
+
+
+def judge(survey: Survey) -> tuple[Row, ...]:
+    """Return a row for each certificate and place; the CAs first, then node by node."""
+    rows = [*_laptop_authorities(survey)]
+    for node in survey.cluster.nodes:
+        rows += _node_authorities(survey, node.name)
+    rows += [_authority(survey, row, *row.faults) for row in intermediates(survey)]
+    for node in survey.cluster.nodes:
+        for kind in Kind:
+            rows += _leaves(survey, node.name, kind)
+    rows = _without_deploy_advice(survey, rows)
+    for entry in survey.applications:
+        row = _application(survey, entry)
+        expired = row.left and row.left <= timedelta(0)
+        if not (row.gone and expired):
+            rows.append(row)
+    return tuple(rows)
+
+
+def _without_deploy_advice(survey: Survey, rows: list[Row]) -> list[Row]:
+    """If any node has something newer than the store, never advise a plain deploy: it would overwrite that."""
+    newer = leaf_checks.advise_newer_store(survey)
+    if not any(fault.do == newer for row in rows for fault in row.faults):
+        return rows
+
+    def corrected(flaw: Flaw) -> Flaw:
+        return replace(flaw, do=newer) if flaw.do is DEPLOY else flaw
+
+    return [replace(row, faults=tuple(map(corrected, row.faults))) for row in rows]
+
+
+def _with_flaws(survey: Survey, row: Row, *faults: Iterable[Flaw]) -> Row:
+    """Complete a row with the time that is left and with its flaws, the gravest first."""
+    flaws = [fault for some in faults for fault in some]
+    left = row.leaf.not_after - survey.now if row.leaf else None
+    return replace(row, left=left, faults=worst_first(flaws))
+
+
+# -- CAs -------------------------------------------------------------------------------------
+
+
+def _laptop_authorities(survey: Survey) -> Iterator[Row]:
+    for role in BUNDLES:
+        for leaf in stored_cas(survey, role):
+            yield _authority(survey, Row("-", role, LAPTOP, leaf))
+
+
+def _node_authorities(survey: Survey, node: str) -> Iterator[Row]:
+    """Yield what a node trusts, and what of the laptop's bundle it lacks."""
+    on_node = survey.nodes.get(node)
+    for role, name in BUNDLES.items():
+        file = on_node.files.get(name) if on_node else None
+        blank = Row(node, role, DISK, file=file)
+        if on_node is None or file is None:
+            yield _with_flaws(survey, blank, (_absent(survey, node, name),))
+            continue
+        cas = parse_bundle(file.pem)
+        if not cas:
+            unreadable = Flaw(Validity.UNREADABLE, f"{name} contains no certificate", DEPLOY)
+            yield _with_flaws(survey, blank, (unreadable,))
+            continue
+        for leaf in cas:
+            yield _authority(survey, replace(blank, leaf=leaf), *_trust_flaws(survey, on_node, role, leaf))
+        yield from _lacking(survey, blank, {leaf.fingerprint for leaf in cas})
+
+
+def _lacking(survey: Survey, blank: Row, known: set[str]) -> Iterator[Row]:
+    """Yield the CAs that are in the store's bundle but not in a node's."""
+    for leaf in stored_cas(survey, blank.role):
+        if leaf.fingerprint not in known:
+            lacks = f"{BUNDLES[blank.role]} lacks this CA, which is in the certificate store"
+            yield _with_flaws(survey, replace(blank, leaf=leaf), (Flaw(Validity.MISSING, lacks, DEPLOY),))
+
+
+def _authority(survey: Survey, row: Row, *more: Flaw) -> Row:
+    """Judge one CA of a bundle. It becomes due while a new leaf would still get its full lifetime."""
+    if row.leaf is None:
+        return row
+    window = survey.within or min(row.leaf.last_third, timedelta(days=survey.cluster.pki.leaf_days))
+    ahead = survey.nodes[row.node].ahead if row.node in survey.nodes else None
+    fix = _ASK_OWNER if row.renew_by else ROTATE_CA
+    date_flaws = leaf_checks.date_flaws(survey, row.node, row.leaf, ahead=ahead, window=window, fix=fix)
+    fit = is_ca(row.leaf.certificate)
+    unfit = () if fit else (Flaw(Validity.WRONG_USAGES, "it is not a CA certificate", DEPLOY),)
+    signs = row.leaf.fingerprint == leaf_checks.signer_fingerprint(survey, row.role)
+    return _with_flaws(survey, replace(row, signs=signs), date_flaws, more, unfit)
+
+
+def _trust_flaws(survey: Survey, on_node: NodeCertificates, role: str, leaf: Leaf) -> Iterator[Flaw]:
+    """Compare a CA on a node with the store's bundle, and with what the running process may have read."""
+    if survey.held and leaf.fingerprint not in {ca.fingerprint for ca in stored_cas(survey, role)}:
+        other = "the certificate store does not trust this CA"
+        yield Flaw(Validity.DIFFERS_FROM_LAPTOP, other, leaf_checks.advise_newer_store(survey))
+    if on_node.running and on_node.stale:
+        stale = "etcd has not restarted since its configuration changed, so it may still use other CAs"
+        yield Flaw(
+            Validity.NOT_LOADED, stale, "`plan` shows which members must restart, and `deploy` restarts them"
+        )
+
+
+# -- leaves ----------------------------------------------------------------------------------
+
+
+def _leaves(survey: Survey, node: str, kind: Kind) -> Iterator[Row]:
+    """Yield one leaf at its places: on the laptop, on the node's disk, on the wire."""
+    if survey.held:
+        yield _on_laptop(survey, node, kind)
+    yield _on_disk(survey, node, kind)
+    on_node = survey.nodes.get(node)
+    if kind is not Kind.CLIENT and not (on_node and on_node.served(kind).plain):
+        yield _on_wire(survey, node, kind)
+
+
+def _on_laptop(survey: Survey, node: str, kind: Kind) -> Row:
+    leaf = leaf_checks.stored_leaf(survey, node, kind)
+    row = Row(node, kind.value, LAPTOP, leaf)
+    if leaf is None:
+        missing = Flaw(Validity.MISSING, "it was never issued", "`deploy` issues it")
+        return _with_flaws(survey, row, (missing,))
+    flaws = [*leaf_checks.leaf_flaws(survey, node, kind, leaf, ROTATE)]
+    if leaf.key_matches is False:
+        flaws.append(Flaw(Validity.WRONG_KEY, "its key belongs to another certificate", ROTATE))
+    return _with_flaws(survey, row, flaws, _refused(survey, node, kind))
+
+
+def _refused(survey: Survey, node: str, kind: Kind) -> Iterator[Flaw]:
+    """Report if a member refuses the node's client or peer certificate when we present it.
+
+    If its revocation list is missing, etcd closes the connection after the handshake, without an alert.
+    """
+    if node not in survey.nodes or kind is Kind.SERVER:
+        return
+    port = leaf_checks.port(survey, kind)
+    served = survey.nodes[node].served(kind)
+    if served.certificate and not served.accepted and ("alert" in served.error or served.closed):
+        advice = f"`plan`; `logs --node {node}`" if served.closed else f"`logs --node {node}`"
+        yield Flaw(Validity.REFUSED, f"{node} refuses it on port {port}: {served.error}", advice)
+
+
+def _on_disk(survey: Survey, node: str, kind: Kind) -> Row:
+    on_node = survey.nodes.get(node)
+    name = f"{kind.stem}.crt"
+    file = on_node.files.get(name) if on_node else None
+    if on_node is None or file is None:
+        return _with_flaws(survey, Row(node, kind.value, DISK), (_absent(survey, node, name),))
+    key = on_node.files.get(f"{kind.stem}.key")
+    row = Row(node, kind.value, DISK, file=key)
+    certificates = parse_bundle(file.pem)
+    if not certificates:
+        fix = leaf_checks.remedy(survey, node, kind, None)
+        return _with_flaws(survey, row, (Flaw(Validity.UNREADABLE, f"{name} contains no certificate", fix),))
+    leaf = certificates[0]
+    return _with_flaws(
+        survey,
+        replace(row, leaf=leaf),
+        leaf_checks.leaf_flaws(
+            survey, node, kind, leaf, fix=leaf_checks.remedy(survey, node, kind, leaf), ahead=on_node.ahead
+        ),
+        _key_flaws(survey, node, kind, leaf, key),
+        _compare_with_store(survey, node, kind, leaf),
+    )
+
+
+def _key_flaws(survey: Survey, node: str, kind: Kind, leaf: Leaf, key: File | None) -> Iterator[Flaw]:
+    """Judge the key on disk. Only its digest is known, so it is matched only if the store has the same leaf."""
+    name = f"{kind.stem}.key"
+    if key is None:
+        yield Flaw(Validity.MISSING, f"{name} does not exist", leaf_checks.remedy(survey, node, kind, None))
+        return
+    stored = leaf_checks.stored_leaf(survey, node, kind)
+    if survey.held and stored and stored.fingerprint == leaf.fingerprint:
+        secret = survey.held.credential(node, kind).key_pem
+        if hashlib.sha256(secret.reveal).hexdigest() != key.sha256:
+            yield Flaw(Validity.WRONG_KEY, f"{name} is not the key of this certificate", DEPLOY)
+    if key.mode & _OPEN_TO_OTHERS:
+        problem = f"{name} has mode {key.mode:04o}, so any user on {node} could read it"
+        yield Flaw(
+            Validity.OPEN_KEY, problem, "`deploy`, then `rotate-certs --force` if the key may have been read"
+        )
+
+
+def _compare_with_store(survey: Survey, node: str, kind: Kind, leaf: Leaf) -> Iterator[Flaw]:
+    stored = leaf_checks.stored_leaf(survey, node, kind)
+    if stored and stored.fingerprint != leaf.fingerprint:
+        advice = leaf_checks.advise_newer_store(survey) if leaf.not_before > stored.not_before else DEPLOY
+        problem = f"the certificate store has a different one, which expires on {stored.not_after:%Y-%m-%d}"
+        yield Flaw(Validity.DIFFERS_FROM_LAPTOP, problem, advice)
+
+
+def _on_wire(survey: Survey, node: str, kind: Kind) -> Row:
+    row = Row(node, kind.value, f"{WIRE}:{leaf_checks.port(survey, kind)}")
+    on_node = survey.nodes.get(node)
+    if on_node is None:
+        return _with_flaws(survey, row, (_unreached(survey, node),))
+    served = on_node.served(kind)
+    certificates = parse_bundle(served.certificate)
+    if not certificates:
+        return _with_flaws(survey, row, (_unseen(on_node, served, _on_disk(survey, node, kind)),))
+    leaf = certificates[0]
+    return _with_flaws(
+        survey,
+        replace(row, leaf=leaf),
+        leaf_checks.leaf_flaws(
+            survey, node, kind, leaf, fix=leaf_checks.remedy(survey, node, kind, leaf), ahead=on_node.ahead
+        ),
+        _compare_with_disk(on_node, kind, leaf),
+        _compare_with_store(survey, node, kind, leaf),
+    )
+
+
+def _compare_with_disk(on_node: NodeCertificates, kind: Kind, leaf: Leaf) -> Iterator[Flaw]:
+    disk = parse_bundle(on_node.pem(f"{kind.stem}.crt"))
+    if disk and disk[0].fingerprint != leaf.fingerprint:
+        other = f"etcd serves a different certificate than {on_node.place}/{kind.stem}.crt"
+        yield Flaw(Validity.DIFFERS_FROM_DISK, other, f"`plan`; `logs --node {on_node.node}`")
+
+
+def _unseen(on_node: NodeCertificates, served: Served, disk: Row) -> Flaw:
+    """Explain why no certificate was seen on a port. Advice about the files on disk takes priority."""
+    if not on_node.running:
+        if not on_node.files:
+            return Flaw(Validity.NOT_SEEN, f"etcd is not installed on {on_node.node}", "`deploy`")
+        return Flaw(Validity.NOT_SEEN, "etcd is not running", f"`logs --node {on_node.node}`, then `start`")
+    error = served.error or "etcd sent no certificate"
+    return Flaw(
+        Validity.NOT_SEEN, error, disk.faults[0].do if disk.faults else f"`logs --node {on_node.node}`"
+    )
+
+
+def _absent(survey: Survey, node: str, name: str) -> Flaw:
+    """Say why a file was not seen: an unreachable host, no etcd, or only this file gone."""
+    on_node = survey.nodes.get(node)
+    if on_node is None:
+        return _unreached(survey, node)
+    if not on_node.files and not on_node.running:
+        return Flaw(Validity.MISSING, f"etcd is not installed on {node}", "`deploy`")
+    return Flaw(Validity.MISSING, f"{name} does not exist", DEPLOY if survey.held else "`deploy`")
+
+
+def _unreached(survey: Survey, node: str) -> Flaw:
+    advice = survey.hints.get(node) or f"make {node} reachable"
+    return Flaw(Validity.NOT_SEEN, survey.unreachable.get(node, "not observed"), advice)
+
+
+# -- applications ----------------------------------------------------------------------------
+
+
+def _application(survey: Survey, entry: Issued) -> Row:
+    """Judge a certificate that was issued to an application; only the laptop's copy is known."""
+    leaf = entry.leaf
+    row = Row(entry.name, APPLICATION, LAPTOP, leaf, renew_by=entry.reissue_command())
+    if survey.held and leaf.serial in survey.held.revocations.serials:
+        return _with_flaws(survey, row, (Flaw(Validity.REVOKED, f"issued by {leaf.issuer}", ""),))
+    fix = f"`{entry.reissue_command()}`"
+    if survey.held and not leaf.trusted_by(survey.held.ca_bundle):
+        return _with_flaws(survey, row, (Flaw(Validity.RETIRED, f"{leaf.issuer} was replaced", fix),))
+    window = survey.within or leaf.last_third
+    return _with_flaws(
+        survey, row, leaf_checks.date_flaws(survey, entry.name, leaf, ahead=None, window=window, fix=fix)
+    )

@@ -1,0 +1,45 @@
+"""Find certificate files on a host that exist, but that etcd could not load at its next start. Pure."""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Iterator, Mapping
+from dataclasses import replace
+
+from ...pki.generation import Generation
+from ...pki.profiles import Kind
+from ..state import ClusterState
+from .leaf_checks import BUNDLES, parse_bundle
+from .on_node import NodeCertificates
+
+
+def with_unusable(
+    state: ClusterState, generation: Generation | None, on_disk: Mapping[str, NodeCertificates]
+) -> ClusterState:
+    """Add the unusable files to an observation, which lacks their contents so that it stays small for the gate."""
+    hosts = {
+        name: replace(
+            host, next_start=replace(host.next_start, unusable=tuple(_unusable(generation, on_disk[name])))
+        )
+        for name, host in state.hosts.items()
+        if name in on_disk and host.installed and not host.missing
+    }
+    return replace(state, hosts={**state.hosts, **hosts})
+
+
+def _unusable(generation: Generation | None, on_node: NodeCertificates) -> Iterator[str]:
+    """Yield the paths of a node's files that etcd could not load.
+
+    A key stays on its host, so it can be judged only beside a certificate that the store has too.
+    """
+    kinds = (Kind.SERVER, Kind.PEER)
+    for name in (*BUNDLES.values(), *(f"{kind.stem}.crt" for kind in kinds)):
+        if (pem := on_node.pem(name)) and not parse_bundle(pem):
+            yield f"{on_node.place}/{name}"
+    for kind in kinds:
+        stored = generation.credentials.get((on_node.node, kind)) if generation else None
+        key = on_node.files.get(f"{kind.stem}.key")
+        if not (stored and key and key.sha256 and on_node.pem(f"{kind.stem}.crt") == stored.certificate_pem):
+            continue
+        if hashlib.sha256(stored.key_pem.reveal).hexdigest() != key.sha256:
+            yield f"{on_node.place}/{kind.stem}.key"

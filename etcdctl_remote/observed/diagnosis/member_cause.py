@@ -1,0 +1,104 @@
+"""Why one member is unhealthy or would not start again, and what helps. Pure.
+
+`status`, `check`, `start`, `plan` and a failed wait all ask here, so they agree. They first have the observation
+examined (`Observer.examined`), which adds the journals.
+"""
+
+from __future__ import annotations
+
+from ...desired.inventory.abilities import allows
+from ...desired.inventory.model import ClusterSpec
+from ..host.disk import full
+from ..host.unit_state import YOUNG
+from ..member.ports import rebinding
+from ..state import ClusterState
+from . import data_loss
+from .log_patterns import Topic
+from .next_start import Obstacle
+from .remedies import Remedy, wording_of
+from .start_obstacles import current_obstacle, missing_files, obstacles
+
+EARLY_EXITS = 2
+"""How often etcd may exit during startup and still come up, for example after a briefly full disk."""
+
+
+def find_cause(cluster: ClusterSpec, state: ClusterState, name: str) -> Obstacle | None:
+    """Say what is wrong on a member's own host; None if nothing is seen there."""
+    host = state.hosts[name]
+    if host.health.ok or "member list" in host.denied:
+        return next(iter(obstacles(host)), missing_files(host) if host.missing else None)
+    if copies := [each.node for each in state.hosts.values() if each.copy_of == name]:
+        return Obstacle(
+            f"{copies[0]} has taken its place", f"keep its data, and stop etcd on {copies[0]} first"
+        )
+    if damage := data_loss.describe_damage(host):
+        return Obstacle(
+            damage,
+            f"do not repair or delete it by hand: {data_loss.advise_replacement(cluster, state, name)}",
+        )
+    if cause := current_obstacle(host):
+        return cause
+    old = rebinding(cluster, state).get(name)
+    outdated = old not in (None, "127.0.0.1", "::1") and allows(cluster, "readdress")
+    if outdated and name not in data_loss.moved(cluster, state):
+        return Obstacle(
+            f"it still binds {old}, not its new address {cluster.node(name).bind}", "run `readdress`"
+        )
+    if host.failure and host.failure.ended and not host.failure.means:
+        start = wording_of(cluster, state).say(Remedy.START, name)
+        return Obstacle(host.failure.seen, f"`logs --node {name}` shows more. Once it is fixed, {start}")
+    return None
+
+
+def describe_cause(cluster: ClusterSpec, state: ClusterState, name: str) -> str:
+    """Describe a member with its `find_cause`, to follow its name; empty if there is none."""
+    host = state.hosts[name]
+    cause = find_cause(cluster, state, name)
+    if cause is None:
+        return ""
+    if host.unit.frozen:
+        return f"does not respond: {cause}"
+    if cause in host.overrides:
+        return f"{'is running but must not be restarted' if host.unit.running else 'must not be started'}: {cause}"
+    if host.unit.running and host.unit.active == "active" and not obstacles(host):
+        return f"is running, but {cause}"
+    if host.unit.running and host.unit.active == "active":
+        return f"is running but would not start again: {cause.seen}. Do not restart it; {cause.fix}"
+    if host.unit.active == "activating":
+        return f"keeps crashing: {cause}"
+    return f"is down{' and cannot start' if obstacles(host) else ''}: {cause}"
+
+
+def describe_unhealthy(cluster: ClusterSpec, state: ClusterState, name: str) -> str:
+    """Describe a running but unhealthy member, and what to do. If the others have a quorum, a restart is harmless."""
+    host = state.hosts[name]
+    unit = state.hosts[name].unit
+    if cause := describe_cause(cluster, state, name):
+        return cause
+    if unit.active == "activating" and unit.crashes > EARLY_EXITS and (unit.age or 0) < YOUNG:
+        return f"keeps exiting and restarting ({unit.crashes} times so far): `logs --node {name}` shows why"
+    why = host.endpoint_error or host.members_error or f"etcd does not respond ({unit.active})"
+    spare = state.has_quorum and (state.tolerates or 0) >= 0
+    fix = "the others keep the quorum" if spare else "one node at a time, as the quorum may depend on it"
+    say = wording_of(cluster, state).say
+    by_hand = f"If it stays unhealthy, {say(Remedy.RESTART, name)} ({fix})"
+    if (logged := host.failure) and logged.fix and logged.kind is not Topic.PEERS:
+        return f"is running but unhealthy: {why}. Its log shows that {logged.means}; {logged.fix}. {by_hand}"
+    if unit.active == "activating":
+        return (
+            f"was started but is not ready: {why}. etcd may be loading a large database, which takes minutes, or "
+            f"waiting for a quorum. Do not restart it. See `logs --node {name}` and {say(Remedy.CHECK)}"
+        )
+    return (
+        f"is running but unhealthy: {why}. It may only be slow: run `diagnose`. See `logs --node {name}`, and fix what "
+        f"{say(Remedy.CHECK)} finds. {by_hand}"
+    )
+
+
+def unhealthy_notes(cluster: ClusterSpec, state: ClusterState) -> dict[str, str]:
+    """Describe the members that run but are unhealthy, or are healthy between two crashes on a full disk."""
+    crashed = [name for name, host in state.serving.items() if host.unit.crashes and full(host)]
+    return {
+        name: f"{name} {describe_unhealthy(cluster, state, name)}"
+        for name in sorted((*state.stalled, *crashed))
+    }

@@ -1,0 +1,254 @@
+"""The advice that `status` prints: one line for each problem, the most serious first."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Iterator, Sequence
+
+from ...desired.etcd.versions import newest
+from ...desired.inventory.abilities import allows, has_store
+from ...desired.inventory.model import ClusterSpec, Version
+from ...values.codes import Coded, coded
+from ...values.quantities import size
+from ..data.quota import NEARLY, advise_raising, quota_of
+from ..data.v2_store import leaving_v2
+from ..health import StatusRow
+from ..member import auth
+from ..member.alarms import NOSPACE, active_alarms
+from ..state import ClusterState, quorum
+from . import data_loss
+from .faults import Diagnosis, Fault, diagnose
+from .new_address import outdated_peer_urls
+from .other_clusters import advise_other_clusters, several_clusters
+from .split import describe_split
+from .start_obstacles import obstacles
+
+LAG = 1000
+"""How many raft entries a member must be behind to be reported. A cluster under load is always a few hundred
+apart, and etcd itself refuses to promote a learner only below 90 % of the leader's index."""
+
+CERT_DAYS = 30
+"""Advise renewing a certificate this many days before it expires."""
+
+
+def advise(
+    cluster: ClusterSpec,
+    state: ClusterState,
+    rows: Sequence[StatusRow],
+    served: str = "",
+    pending: Collection[str] = (),
+    explained: Collection[str] = (),
+) -> tuple[Coded, ...]:
+    """Return the lines of advice; none for a healthy cluster.
+
+    `served` is what this computer remembers of the cluster when no host does. Members with expired certificates look
+    dead but are not: they keep working over their open connections until they are restarted.
+    `pending` are the nodes of an unfinished removal or replacement. Any other task for them could undo it.
+    `explained` are the nodes whose connections fail for a cause that the caller names. Its effects are left out.
+    """
+    if split := describe_split(state):
+        return (Coded("several-clusters", split),)
+    expired = [row for row in rows if row.cert_days is not None and row.cert_days < 0]
+    cut_off = {*explained, *(row.node for row in expired)} & {*state.stalled}
+    answers = state.has_quorum or state.denied
+    skipped = {*state.stalled} if cut_off and not answers else cut_off
+    skipped -= {name for name, host in state.hosts.items() if obstacles(host)}
+    faults = [diagnosis for diagnosis in diagnose(cluster, state) if diagnosis.row.node not in pending]
+    renewable = rows if has_store(cluster) else ()  # the caller advises on the certificates of an owner
+    overdue = [row for row in renewable if row in expired and row.node not in explained]
+    skip_quorum = answers or (explained and cut_off) or data_loss.unasked(cluster, state)
+    advice = list(coded("certificate-expired", _certificates(overdue)))
+    advice += _advice_for(faults, Fault.COPY)
+    advice += _advice_for(faults, Fault.DATA_GONE)
+    advice += coded("several-clusters", _clusters(state))
+    if not skip_quorum:
+        advice += _quorum(cluster, state, served)
+    advice += coded("not-in-inventory", _unlisted(state, rows))
+    advice += coded("auth-denied", _denied(cluster, state))
+    advice += _advice_for([fault for fault in faults if fault.row.node not in skipped], Fault.DOWN)
+    if answers:
+        advice += _upkeep(cluster, state, rows, faults)
+    advice += _advice_for(faults, Fault.RISK)
+    if answers and not pending:
+        advice += coded("even-voters", _even(cluster, state))
+    advice += coded("certificate-expiring", _certificates([row for row in renewable if row not in expired]))
+    return tuple(advice)
+
+
+def _advice_for(faults: Sequence[Diagnosis], fault: Fault) -> Iterable[Coded]:
+    """Return the advice for one kind of fault. Advice that covers two members appears once."""
+    return dict.fromkeys(diagnosis.advice for diagnosis in faults if diagnosis.fault is fault)
+
+
+def _upkeep(
+    cluster: ClusterSpec, state: ClusterState, rows: Sequence[StatusRow], faults: Sequence[Diagnosis]
+) -> Iterator[Coded]:
+    """Yield the advice that needs a quorum to be followed."""
+    yield from coded("alarm", map(str, active_alarms(state, rows)))
+    if moved := data_loss.moved(cluster, state):
+        message = f"the inventory has new addresses for {', '.join(moved)}"
+        yield Coded("new-address", f"{message}: run `readdress` to move the members there")
+    elif allows(cluster, "readdress"):
+        yield from outdated_peer_urls(cluster, state)
+    yield from _advice_for(faults, Fault.MEMBERSHIP)
+    if not allows(cluster, "promote"):
+        yield from _advice_for(faults, Fault.LEARNER)
+    if allows(cluster, "upgrade"):
+        yield from _releases(cluster, state)
+    if not any(NOSPACE in row.alarms for row in rows):  # the alarm has its own advice
+        yield from coded("quota-nearly-full", _room(cluster, state))
+    yield from coded("behind", _lag(rows))
+
+
+def _releases(cluster: ClusterSpec, state: ClusterState) -> Iterator[Coded]:
+    yield from coded("mixed-versions", _versions(cluster, state))
+    yield from coded("downgrade-unfinished", downgrade_notes(state))
+    if leaving := leaving_v2(cluster, state):
+        message = f"an upgrade has left the v2 API only in part, and its temporary settings are on {', '.join(leaving)}"
+        yield Coded("upgrade-unfinished", f"{message}: run `upgrade --to {newest('3.6')}`")
+
+
+def _even(cluster: ClusterSpec, state: ClusterState) -> Iterator[str]:
+    """Advise an odd number of voters, unless the inventory already has the next node."""
+    voters = len(state.voters)
+    if voters and voters % 2 == 0 and len(cluster.nodes) <= voters and allows(cluster, "add-node"):
+        yield (
+            f"{voters} voters tolerate no more failures than {voters - 1}: "
+            "add another node to the inventory, then run `add-node`"
+        )
+
+
+def _clusters(state: ClusterState) -> Iterator[str]:
+    if description := several_clusters(state):
+        yield f"{description}. Only one of them can be the inventory's cluster"
+        yield from (f"{name} {what}" for name, what in advise_other_clusters(state).items())
+
+
+def _quorum(cluster: ClusterSpec, state: ClusterState, served: str) -> Iterator[Coded]:
+    if served:
+        message = f"no host shows that it was ever a member, but certs/{cluster.name} records {served}"
+        yield Coded("hosts-blank", f"{message}. {data_loss.BLANK}")
+    elif unowned := data_loss.unowned_data(state):
+        yield Coded(
+            "unknown-data",
+            f"{cluster.paths.data} on {' '.join(unowned)} holds the data of an unknown etcd cluster. It may be the last "
+            "copy, so leave it untouched. For a new cluster, list other hosts in `nodes`",
+        )
+    elif state.hosts and len(data_loss.never_deployed(state)) == len(state.hosts):
+        yield Coded("not-installed", f"etcd is not installed on {' '.join(state.hosts)}: run `deploy`")
+    elif not state.hosts:
+        yield Coded("unreachable", "no host could be checked, so the state of the cluster is unknown")
+    elif not state.endpoints:
+        fix = data_loss.advise_start_or_replace(cluster, state)
+        yield Coded("no-quorum", f"no member responds: {fix}. `logs` shows etcd's last messages")
+    elif not any(endpoint.leader for endpoint in state.endpoints.values()):
+        if data_loss.quorum_has_data(cluster, state) and not data_loss.majority_readdressed(cluster, state):
+            fix = "a majority of the voters must run and reach each other on the peer port"
+        else:
+            fix = data_loss.advise_start_or_replace(cluster, state)
+        yield Coded("no-quorum", f"there is no leader: {fix}")
+    else:
+        message = "no member responds to a linearizable read: writes have stopped until a majority is back"
+        yield Coded("no-quorum", message)
+
+
+def _unlisted(state: ClusterState, rows: Sequence[StatusRow]) -> Iterator[str]:
+    """Without a quorum, name the voters that count for it although the inventory does not have them."""
+    if state.has_quorum:
+        return
+    voters = {member.id for member in state.last_members if not member.learner}
+    for row in rows:
+        if row.node is None and row.id in voters:
+            yield (
+                f"{row.error}, but it is one of {len(voters)} voters, so a quorum needs {quorum(len(voters))}. If it "
+                "exists, start it"
+            )
+
+
+def _denied(cluster: ClusterSpec, state: ClusterState) -> Iterator[str]:
+    if state.denied and not has_store(cluster):
+        yield f"etcd's auth denies access on {', '.join(state.denied)}: {auth.GIVE_PASSWORD}"
+    elif state.denied:
+        yield (
+            f"etcd's auth denies etcdctl-remote access on {', '.join(state.denied)}. Until that is fixed, versions, "
+            "sizes and lag are unknown, and `deploy` restarts no member. To fix it: "
+            f"{auth.advise_users(state.denied, cluster.paths.etcdctl)}"
+        )
+
+
+def _versions(cluster: ClusterSpec, state: ClusterState) -> Iterator[str]:
+    nodes_by_version: dict[str, list[str]] = {}
+    for node, endpoint in sorted(state.endpoints.items()):
+        nodes_by_version.setdefault(endpoint.version, []).append(node)
+    if len(nodes_by_version) > 1:
+        versions = sorted(nodes_by_version, key=version_key)
+        listing = ", ".join(f"{version} on {' '.join(nodes_by_version[version])}" for version in versions)
+        releases = [Version(*key) for key in map(version_key, versions) if key] or [cluster.version]
+        fix = "" if any(downgrade_notes(state)) else f": {advise_one_version(releases, cluster.version)}"
+        yield f"mixed versions: {listing}. The cluster runs as the lowest version until all members match{fix}"
+
+
+def advise_one_version(known: Collection[Version], wanted: Version) -> str:
+    """Name both commands that bring all members to one version: we cannot see which of them was interrupted."""
+    low = min(known)
+    high = max(known)
+    back = low if low.line == high.line else low.line
+    return (
+        f"`upgrade --to {max(high, wanted)}` (or `downgrade --to {back}`) brings all members to one version"
+    )
+
+
+def downgrade_notes(state: ClusterState) -> Iterator[str]:
+    """Report a downgrade in progress. An upgrade to 3.7 also starts one to 3.5, to make members write a snapshot."""
+    endpoints = state.endpoints.values()
+    for target in sorted({endpoint.downgrade for endpoint in endpoints} - {""}):
+        line = target.rpartition(".")[0]
+        newest = max((endpoint.version for endpoint in endpoints), key=version_key)
+        begun = any(endpoint.version.startswith(f"{line}.") for endpoint in endpoints)
+        left = ", or was left over by an interrupted upgrade to 3.7" if line == "3.5" and not begun else ""
+        yield (
+            f"a downgrade to {line} is in progress{left}: run `upgrade --to {newest}` to cancel it, or "
+            f"`downgrade --to {line}` to continue it"
+        )
+
+
+def _room(cluster: ClusterSpec, state: ClusterState) -> Iterator[str]:
+    for node in cluster.nodes:
+        host = state.hosts.get(node.name)
+        limit = quota_of(node, host) if host else None
+        if host and host.endpoint and limit and host.endpoint.db_size >= NEARLY * limit:
+            share = 100 * host.endpoint.db_size // limit
+            inside = 100 * host.endpoint.db_in_use // limit
+            fix = (
+                "run `defrag`"
+                if host.endpoint.db_in_use < NEARLY * limit
+                else f"delete keys, or raise the quota. It runs with {size(limit)}: {advise_raising(host)}. "
+                "If `usage` shows that old history fills it, discard that with "
+                f"`compact --revision {host.endpoint.revision}`, then run `defrag`"
+            )
+            yield f"the database of {node.name} fills {share} % of its quota ({inside} % in use): {fix}"
+
+
+def _lag(rows: Sequence[StatusRow]) -> Iterator[str]:
+    for row in rows:
+        if row.applied_lag is not None and row.applied_lag > LAG:
+            yield (
+                f"{row.name} is {row.applied_lag} entries behind: it has just started, or is slow. `diagnose` looks "
+                "for the cause"
+            )
+
+
+def _certificates(rows: Sequence[StatusRow]) -> Iterator[str]:
+    for row in rows:
+        if row.cert_days is None or row.cert_days >= CERT_DAYS:
+            continue
+        when = f"expires in {row.cert_days} days" if row.cert_days >= 0 else "has expired"
+        yield f"{row.node}: a certificate {when}. Run `rotate-certs` to renew it"
+
+
+def version_key(version: str) -> tuple[int, ...]:
+    """Return a key that orders versions as numbers; 3.7.0-rc.1 counts as 3.7.0."""
+    try:
+        parsed = Version.leading(version)
+    except ValueError:
+        return ()
+    return parsed.major, parsed.minor, parsed.patch

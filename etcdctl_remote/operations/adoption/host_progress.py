@@ -1,0 +1,108 @@
+"""How far an adoption has come on each host. It is observed there, so any computer can continue or undo it."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass
+
+from ... import scripts
+from ...desired.host import schedule
+from ...desired.inventory.model import ClusterSpec
+from ...desired.inventory.words import REMOTE_PATH
+from ...desired.layout import Layout
+from ...observed.state import AllLinks, ClusterState, HostState
+from ...remote.host import Command, Host
+from ...values import untrusted
+from ..rollout import verify
+from ..rollout.checks.safety import refuse_unreachable
+from ..rollout.desired_state import DesiredState
+from ..rollout.restart_member import order
+from ..rollout.stability import observe_stable
+from ..session.session import Session
+
+RECORD = (
+    Layout.UNIT,
+    Layout.STAGED_UNIT,
+    Layout.ADOPTED_UNIT,
+    Layout.OLD_UNIT_NAME,
+    Layout.OBSOLETE,
+    *schedule.UNITS,
+)
+
+
+def observe_adoption(session: Session, desired: DesiredState | None = None) -> ClusterState:
+    """Observe the hosts with their records and links, once their state is stable; with `desired`, its paths too."""
+    ours = verify.paths(desired) if desired else {}
+    asked = {name: (*RECORD, session.cluster.paths.log, *ours.get(name, ())) for name in session.fleet.hosts}
+    return session.observer.examine(observe_stable(session, asked, AllLinks(session.fleet.hosts)))
+
+
+def in_turn(
+    session: Session, names: Iterable[str], desired: DesiredState | None = None
+) -> Iterator[tuple[str, ClusterState]]:
+    """Yield each of these nodes once, with a new observation. Whichever leads by then comes last."""
+    remaining = set(names)
+    while remaining:
+        state = observe_adoption(session, desired)
+        refuse_unreachable(state)
+        name = order(remaining, state)[0]
+        remaining.remove(name)
+        yield name, state
+
+
+def file_text(host: HostState, path: str) -> str:
+    """Return the content of an observed file; empty if there is none."""
+    return (host.paths[path].text or "") if path in host.paths else ""
+
+
+def old_unit(host: HostState) -> str:
+    """Return the name of the old unit by the host's record; empty if it has no record."""
+    return untrusted.matching(untrusted.SERVICE, file_text(host, Layout.OLD_UNIT_NAME).strip())
+
+
+def unit_digest(host: HostState, path: str) -> str:
+    """Return the digest in a unit file; empty if it is not ours."""
+    match = re.search(r"^Environment=ETCDCTL_REMOTE_DIGEST=(\w+)$", file_text(host, path), re.M)
+    return match[1] if match else ""
+
+
+def log_linked(host: HostState, paths: Layout) -> bool:
+    """Whether our unit reaches the log in the old `wal-dir`."""
+    return paths.log in host.paths and host.paths[paths.log].target == "."
+
+
+def taken_over(host: HostState) -> bool:
+    """Whether our unit is in place, so that the old one no longer manages the member."""
+    return host.installed is not None and not host.old_unit
+
+
+@dataclass(frozen=True)
+class OldFiles:
+    """What has become of the files that only the old unit needs."""
+
+    missing: tuple[str, ...]
+    unowned: tuple[str, ...]
+    """The files that exist, and that no package owns."""
+    version: str
+    """The version of the old etcd program; empty if the record lacks that program, or it reports no version."""
+
+
+def old_files(host: Host, host_state: HostState) -> OldFiles:
+    """Look at the files in a host's record."""
+    paths = [
+        line for line in file_text(host_state, Layout.OBSOLETE).splitlines() if REMOTE_PATH.fullmatch(line)
+    ]
+    command = Command(
+        scripts.load("adoption/old_files"), tuple(paths), about="look at the old files", writes=False
+    )
+    answer = host.run(command).text.splitlines()
+    missing = tuple(path for path in paths if f"missing={path}" in answer)
+    unowned = tuple(path for path in paths if f"unowned={path}" in answer)
+    version = next((line.removeprefix("version=") for line in answer if line.startswith("version=")), "")
+    return OldFiles(missing, unowned, untrusted.matching(untrusted.RELEASE, version))
+
+
+def program_paths(cluster: ClusterSpec) -> tuple[str, ...]:
+    """The paths at which our links and our wrapper may replace files of the old installation."""
+    return tuple(f"{cluster.paths.bin}/{name}" for name in ("etcd", "etcdctl", "etcdutl", "etcdctl.sh"))

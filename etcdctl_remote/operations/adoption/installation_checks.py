@@ -1,0 +1,232 @@
+"""Find all that prevents an adoption, and refuse with the whole list. Both steps of `adopt` use this."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Collection, Iterable, Iterator
+from contextlib import suppress
+from dataclasses import replace
+from urllib.parse import urlsplit
+
+from ...desired.etcd import logs
+from ...desired.inventory import reader
+from ...desired.inventory.init import SshFlags
+from ...desired.inventory.model import ClusterSpec
+from ...desired.layout import Layout
+from ...errors import BadInventory, Refused, bare
+from ...observed.observe import Question, observe
+from ...observed.state import ClusterState, HostState
+from ...pki.from_nodes import authority_of
+from ...pki.inspect import lacking_names
+from ...pki.profiles import node_profiles
+from ...remote.fleet import Fleet
+from ...remote.host import Host
+from ...values.codes import Coded, code_of
+from ..certificates.from_hosts import refuse_logged_output
+from ..installation.discovery.certificate_files import PORTS
+from ..rollout.checks import host_setup
+from .describe import LOCAL, describe, differences, own_entry
+from .forced_start import forced_start
+from .host_progress import log_linked, old_unit
+from .inventory import inventory_text
+from .read_hosts import HostSurvey, RunningMembers
+from .running_etcd import RunningEtcd
+
+_REMOVE = "remove that setting, and restart the member"
+_REVOKED = f"{_REMOVE}. The revoked certificates then work again, until you run `rotate-certs --ca` after the adoption"
+UNSUPPORTED = {
+    "listen-client-http-urls": f"{_REMOVE}. Its HTTP clients must then use the client port",
+    "force-new-cluster": _REMOVE,
+    "proxy": _REMOVE,
+    "client-cert-file": "if `cert-file` allows client authentication, remove both `client-…-file` "
+    "settings, and restart the member",
+    "peer-client-cert-file": "if `peer-cert-file` allows client authentication, remove both `peer-client-…-file` "
+    "settings, and restart the member",
+    "client-crl-file": _REVOKED,
+    "peer-crl-file": _REVOKED,
+}
+"""The settings that our unit cannot keep, and what to do about each."""
+REISSUE = "issue new certificates with the tool that installed the cluster"
+
+
+def refuse(
+    cluster: ClusterSpec, fleet: Fleet, surveyed: HostSurvey, more: Iterable[str], begun: Collection[str] = ()
+) -> None:
+    """Refuse if there is any obstacle. `more` are those that the caller found. The hosts in `begun` have our files."""
+
+    def on_host(host: Host) -> list[str]:
+        etcd = surveyed.running[host.name]
+        lines = list(of_member(cluster, _with_member_list(etcd, surveyed.running)))
+        if host.name not in begun:
+            lines += _of_host(cluster, host, etcd)
+        return lines
+
+    listed = fleet.each(on_host, tuple(surveyed.running), doing="look for obstacles")
+    hosts = {**surveyed.unfit, **{name: "\n    ".join(lines) for name, lines in listed.items() if lines}}
+    common = [*more, *between_members(surveyed.running)]
+    if common or hosts:
+        message = "\n  ".join((f"{cluster.name} cannot be adopted as it is; nothing was changed", *common))
+        hint = "fix that, on one member at a time, then run the task again"
+        log_directories = [member.wal for member in surveyed.running.values() if member.wal]
+        if any(path in line for path in log_directories for line in (*common, *hosts.values())):
+            hint += ". Never remove `wal-dir`. To change it, stop the member and move the log's files first"
+        refusal = Refused(Coded("not-adoptable", message), hint, hosts)
+        refusal.code = next(filter(None, map(code_of, common)), refusal.code)
+        raise refusal
+
+
+def _with_member_list(etcd: RunningEtcd, others: RunningMembers) -> RunningEtcd:
+    """If a member could not be asked, take its URLs from the list of another."""
+    if not etcd.unasked:
+        return etcd
+    for other in others.values():
+        for entry in other.member.members or ():
+            if entry.name == etcd.flags["name"]:
+                return replace(
+                    etcd, member=HostState(entry.name, members=other.member.members, listed_by=(0, entry.id))
+                )
+    return etcd
+
+
+def unhealthy(state: ClusterState) -> Iterator[str]:
+    """Find two clusters, learners, alarms, and members that do not serve. Hosts that were not named are not judged."""
+    repair = "To find and repair the fault, see `help attached`"
+    if len(state.cluster_ids) > 1:
+        groups = " and ".join(", ".join(names) for names in state.cluster_ids.values())
+        yield f"the hosts belong to different clusters: {groups}. {repair}"
+    for name, host in state.hosts.items():
+        if not host.health.ok:
+            why = host.endpoint_error or host.members_error or "it has no leader"
+            quorum = "" if state.has_quorum else ", and there is no quorum"
+            yield f"the member on {name} does not serve{quorum}: {why}. {repair}"
+    for member in state.members:
+        if member.learner or not member.started:
+            what = "is a learner" if member.learner else "has never started"
+            yield f"the member {member.name or f'{member.id:x}'} {what}: promote or remove it first"
+    if alarms := {kind for end in state.endpoints.values() for _, kind in end.alarms}:
+        yield f"the alarm {' and '.join(sorted(alarms))} is active. {repair}"
+
+
+def between_members(running: RunningMembers) -> Iterator[str]:
+    """Find differences that one inventory cannot hold. Pure."""
+    described = {}
+    for name, etcd in running.items():
+        with suppress(ValueError):  # `of_member` reports it
+            described[name] = describe(etcd)
+    yield from differences(described)
+    if len({tuple(running[name].certificates.trusted.items()) for name in described}) > 1:
+        yield f"the members trust different CAs: {REISSUE}"
+
+
+def of_member(cluster: ClusterSpec, etcd: RunningEtcd) -> Iterator[str]:
+    """Find what our unit could not keep of one member. Pure."""
+    yield from etcd.unasked
+    for name, remedy in UNSUPPORTED.items():
+        if etcd.flags.get(name, "false") not in ("false", "off"):
+            yield f"it runs with `{name}`, which etcdctl-remote cannot keep: {remedy}"
+    if etcd.dependents and etcd.unit != "etcd.service":
+        yield f"{etcd.dependents[0]} requires {etcd.unit}, which etcd.service would replace: change that to `Wants=`"
+    yield from dict.fromkeys(_of_certificates(etcd))
+    if not etcd.member.members:
+        return
+    try:
+        yield from _of_urls(etcd)
+        alone = reader.parse(inventory_text(cluster.name, describe(etcd), SshFlags()), cluster.source)
+    except ValueError as error:
+        yield str(error)
+    except BadInventory as error:
+        yield from (f"an inventory cannot describe it: {line}" for line in error.mistakes)
+    else:
+        yield from dict.fromkeys(lacking_addresses(alone, alone.nodes[0].name, etcd))
+
+
+def _of_urls(etcd: RunningEtcd) -> Iterator[str]:
+    """Find URLs that an inventory cannot hold. After a member's first start, only the API changes its peer URLs."""
+    member = own_entry(etcd)
+    peer = urlsplit(member.peer_urls[0])
+    client = urlsplit(member.client_urls[0])
+    etcdctl = shlex.join((*etcd.etcdctl, "--user=root") if etcd.auth else etcd.etcdctl)
+
+    def update(url: str) -> str:
+        return f"run `sudo {etcdctl} member update {member.id:x} --peer-urls={shlex.quote(url)}`"
+
+    if len(member.client_urls) > 1:
+        yield "it advertises several URLs to clients: keep one in `advertise-client-urls`, and restart the member"
+    if len(member.peer_urls) > 1:
+        yield f"it advertises several URLs to peers: if all members reach the first, {update(member.peer_urls[0])}"
+    elif peer.hostname in LOCAL and peer.hostname != client.hostname and len(etcd.member.members or ()) == 1:
+        url = f"{peer.scheme}://{client.netloc.rpartition(':')[0]}:{peer.port}"
+        yield f"its stored peer URL is still {member.peer_urls[0]}: {update(url)}. That needs no restart"
+    elif peer.hostname not in {urlsplit(url).hostname for url in member.client_urls}:
+        yield f"it advertises {client.hostname} to clients but {peer.hostname} to peers, and an inventory has one"
+
+
+def _of_certificates(etcd: RunningEtcd) -> Iterator[str]:
+    for port, trusted in etcd.certificates.trusted.items():
+        file = etcd.certificates.leaves[PORTS[port]]
+        if not file.leaf.key_type.startswith(("rsa", "ecdsa")):
+            yield f"the key of {file.path} is neither RSA nor ECDSA: {REISSUE}"
+        try:
+            if not authority_of([file.leaf], trusted).trust:
+                yield f"{etcd.certificates.ca_paths[port]} has an intermediate CA without its root: append the root"
+        except ValueError:
+            yield f"{file.path} was not signed by a CA that the member trusts: {REISSUE}"
+
+
+def lacking_addresses(cluster: ClusterSpec, name: str, etcd: RunningEtcd) -> Iterator[str]:
+    """Find certificates with which our tasks could not reach a member, if its address is known. Pure."""
+    node = cluster.node(name)
+    if not node.address:
+        return
+    for kind, file in etcd.certificates.leaves.items():
+        if lacking := lacking_names(file.leaf, node_profiles(cluster, node)[kind]):
+            yield f"{file.path} is not valid for {', '.join(lacking)}: {REISSUE}"
+
+
+def _of_host(cluster: ClusterSpec, host: Host, etcd: RunningEtcd) -> Iterator[str]:
+    """Look at the directories that we would use, at the old unit's next start, and at sudo."""
+    paths = Layout(data=etcd.flags["data-dir"], wal=etcd.wal)
+    cluster = replace(cluster, paths=paths, user=etcd.user)
+    inside = (f"{path}/." for path in paths.directories)
+    asked = (
+        Layout.RELEASES,
+        Layout.OLD_UNIT_NAME,
+        *logs.directories(etcd.flags),
+        *paths.directories,
+        *inside,
+        paths.log,
+    )
+    host_state = observe(cluster, Question(cluster.node(host.name), asked, etcdctl=False), host)
+    if paths.wal and not log_linked(host_state, paths) and paths.log in host_state.paths:
+        yield f"our tasks need the name {paths.log}: rename what is there"
+    yield from host_setup.data_directory_faults(cluster, host_state)
+    yield from host_setup.log_directory_faults(etcd.user, etcd.flags, host_state)
+    yield from _of_releases(etcd, host_state)
+    if forced := forced_start(host, etcd.unit, etcd.files()):
+        yield f"{forced}: remove that setting"
+    try:
+        if etcd.certificates.leaves:
+            refuse_logged_output(host)
+    except Refused as refusal:
+        yield f"{bare(host.name, refusal)}: {refusal.hint}"
+
+
+def _of_releases(etcd: RunningEtcd, host_state: HostState) -> Iterator[str]:
+    """Find obstacles in the directory of our releases.
+
+    The plan gives that directory to root. It does not open a closed one, in which the old installation may keep keys.
+    """
+    place = Layout.RELEASES
+    directory = host_state.paths.get(Layout.RELEASES)
+    if directory is None:
+        return
+    rename = "rename it, and correct what uses it"
+    if directory.kind != "directory":
+        yield f"{place} is not a directory: {rename}"
+    elif not directory.mode & 0o001:
+        yield f"{place} is closed to other users: if that protects no secret in it, run `sudo chmod 755 {place}`"
+    for release in etcd.releases:
+        if release == Layout.release(etcd.version) and not old_unit(host_state):
+            yield f"{release} exists, and `adopt --undo` would remove it: {rename}"
+        elif not directory.holds_files_for(""):
+            yield f"root would run the programs in {release}, which others can have written: {rename}"

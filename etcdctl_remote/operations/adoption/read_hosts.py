@@ -1,0 +1,64 @@
+"""Look at all hosts of another installation."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Mapping
+from contextlib import contextmanager
+from dataclasses import dataclass
+
+from ...errors import Refused, UsageError, bare, gather, unchanged
+from ...pki.keyring import Passphrase
+from ...remote.fleet import Fleet
+from ...remote.host import Host
+from ...values.codes import Coded
+from ...values.secret import Login
+from ..installation.discovery.root_password import LOST_PASSWORD, root_login
+from ..rollout.stability import look_again
+from .running_etcd import RunningEtcd, read_running_etcd
+
+RunningMembers = Mapping[str, RunningEtcd]
+"""The running members by node, or by SSH host while there is no inventory."""
+
+
+@dataclass(frozen=True)
+class HostSurvey:
+    """What was found on the hosts."""
+
+    running: RunningMembers
+    unfit: Mapping[str, str]
+    """For each other host, why it has no etcd that could be examined."""
+
+
+def survey(fleet: Fleet, names: Collection[str], password: Passphrase) -> HostSurvey:
+    """Look at these hosts. If etcd's auth is on, get root's `password`, and look again with it."""
+    surveyed = _survey(fleet, names, None)
+    if not any(each.auth for each in surveyed.running.values()):
+        return surveyed
+    surveyed = _survey(fleet, names, root_login(password))
+    if any(each.member.denied for each in surveyed.running.values()):
+        raise UsageError(
+            "etcd does not accept that password of its root user; nothing was changed",
+            f"run the task again with the right one; `--root-password` says where it is read from. {LOST_PASSWORD}",
+        )
+    return surveyed
+
+
+def _survey(fleet: Fleet, names: Collection[str], root: Login | None) -> HostSurvey:
+    def ask(host: Host) -> RunningEtcd:
+        return look_again(lambda: read_running_etcd(host, root), lambda found: found.member.health.stalled)
+
+    answers = fleet.spread({name: fleet.hosts[name] for name in names}, ask)
+    failures = {name: each for name, each in answers.items() if isinstance(each, Exception)}
+    unfit = {name: bare(name, each) for name, each in failures.items() if isinstance(each, Refused)}
+    if failures.keys() - unfit.keys():
+        raise unchanged(gather(failures, "adopt"))
+    return HostSurvey({name: each for name in names if isinstance(each := answers[name], RunningEtcd)}, unfit)
+
+
+@contextmanager
+def refusing(hint: str = "") -> Iterator[None]:
+    """Turn the ValueError of a layout that cannot be adopted into a refusal."""
+    try:
+        yield
+    except ValueError as error:
+        raise unchanged(Refused(Coded("not-adoptable", str(error)), hint)) from None

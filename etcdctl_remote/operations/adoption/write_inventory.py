@@ -1,0 +1,163 @@
+"""Look at a running cluster, and write its inventory for review. Only the named hosts are contacted, and none changes."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import closing
+from dataclasses import dataclass, replace
+from pathlib import Path
+from urllib.parse import urlsplit
+
+import yaml
+
+from ...desired.inventory import editing, reader, words
+from ...desired.inventory.init import SshFlags
+from ...desired.inventory.model import ClusterSpec, NodeSpec, SshSpec, Version
+from ...desired.inventory.ssh_target import SshTarget
+from ...desired.inventory.yamltree import mapping
+from ...errors import Refused, UsageError
+from ...observed.state import ClusterState
+from ...pki.keyring import Passphrase
+from ...remote.fleet import Fleet
+from ...values.codes import Coded
+from ..deploy.init import anchored, refuse_existing, write_new
+from ..session.user_interface import UserInterface
+from . import installation_checks
+from .describe import Data, merged, own_entry
+from .inventory import HEAD, inventory_text, parse_described, ssh_section
+from .notes import dangers, findings
+from .read_hosts import RunningMembers, survey
+
+
+@dataclass(frozen=True)
+class FoundCluster:
+    """What was found, and the inventory that was written."""
+
+    cluster: ClusterSpec
+    members: RunningMembers
+    notes: tuple[str, ...]
+    text: str
+
+
+@dataclass(frozen=True)
+class LookRequest:
+    """The cluster's name, and how its members are reached."""
+
+    name: str
+    hosts: Sequence[str]
+    login: SshFlags
+    root_password: Passphrase
+
+    @property
+    def targets(self) -> dict[str, SshTarget]:
+        """The hosts by `HOST[:PORT]`; ValueError if one is malformed."""
+        return {target.endpoint: target for target in map(SshTarget.parse, self.hosts)}
+
+
+def look(path: Path, asked: LookRequest, ui: UserInterface, *, dry_run: bool) -> FoundCluster:
+    """Write the inventory of the cluster on these hosts. An existing file is never overwritten."""
+    named = named_hosts("adopt", path, asked)
+    refuse_existing(path)
+    discovered = _look_at(named, asked, ui)
+    if not dry_run:
+        write_new(path, discovered.text)
+    return discovered
+
+
+def look_attached(
+    attached: ClusterSpec, root: Passphrase, ui: UserInterface, *, dry_run: bool
+) -> FoundCluster:
+    """Turn an inventory with `managed: false` into that of an adoption. A copy of the old file stays beside it."""
+    path = attached.source
+    nodes = tuple(replace(node, name=SshTarget.of(node).endpoint) for node in attached.nodes)
+    named = replace(attached, nodes=nodes)
+    discovered = _look_at(named, LookRequest(attached.name, (), SshFlags(), root), ui)
+    if {each.member.cluster_id for each in discovered.members.values()} != {attached.cluster_id}:
+        raise Refused(
+            f"the hosts have another cluster than {path} names; nothing was changed",
+            "if it was restored, set `cluster_id` there to the ID that `status` shows",
+        )
+    before = editing.read_document(path).text
+    old = reader.read_tree(before).data
+    new = yaml.safe_load(discovered.text)
+    new |= {key: old[key] for key in ("ssh", "backup", "release") if key in old and key not in new}
+    logins = {SshTarget.of(node).endpoint: mapping(old["nodes"][node.name], "ssh") for node in attached.nodes}
+    for node in discovered.cluster.nodes:
+        new["nodes"][node.name] = _with_login(new["nodes"][node.name], logins[SshTarget.of(node).endpoint])
+    text = HEAD + yaml.safe_dump(new, sort_keys=False, width=1000)
+    cluster = parse_described(text, path)
+    copy = path.with_name(f"{path.name}.attached")
+    if not dry_run:
+        editing.rewrite(path, text, copy)
+    back = f"other tasks refuse this inventory until the adoption; meanwhile they work with {copy}, the former one"
+    return replace(discovered, cluster=cluster, text=text, notes=(*discovered.notes, back))
+
+
+def _with_login(entry: Data | str, ssh: Mapping[str, object]) -> Data | str:
+    """Give a node of the new inventory exactly the `ssh` that it had in the old one."""
+    node: Data = dict(entry) if isinstance(entry, dict) else {"address": entry}
+    node.pop("ssh", None)
+    if ssh:
+        node["ssh"] = ssh
+    return node if len(node) > 1 else str(node["address"])
+
+
+def _look_at(named: ClusterSpec, asked: LookRequest, ui: UserInterface) -> FoundCluster:
+    hosts = [node.name for node in named.nodes]
+    path = named.source
+    fleet, _ = Fleet.connect(named, read_only=True, password=ui.password, tell=ui.tell)
+    with closing(fleet):
+        surveyed = survey(fleet, hosts, asked.root_password)
+        running = surveyed.running
+        state = ClusterState({host: each.member for host, each in running.items() if not each.unasked})
+        unnamed = (
+            _other_members(state, asked.name, asked.hosts, asked.login)
+            if len(state.serving) == len(hosts)
+            else ()
+        )
+        installation_checks.refuse(named, fleet, surveyed, (*installation_checks.unhealthy(state), *unnamed))
+    targets = asked.targets or {node.name: SshTarget.of(node) for node in named.nodes}
+    described = merged({targets[host]: etcd for host, etcd in running.items()})
+    text = inventory_text(asked.name, described, anchored(asked.login, path))
+    members = {own_entry(each).name: each for each in running.values()}
+    cluster = parse_described(text, path)
+    return FoundCluster(cluster, members, (*dangers(members), *findings(cluster, members)), text)
+
+
+def named_hosts(task: str, path: Path, asked: LookRequest) -> ClusterSpec:
+    """Check the flags of a task, and return a cluster that is enough to connect. Its nodes are named `HOST[:PORT]`."""
+    example = f"for example: `{task} --cluster prod --host 10.0.0.11 --host 10.0.0.12 --host 10.0.0.13`"
+    login = asked.login
+    if not (asked.name and asked.hosts):
+        raise UsageError(
+            "to look at a cluster, give --cluster NAME, and --host once for each member", example
+        )
+    try:
+        words.name(asked.name)
+        words.login(login.user or "root")
+        targets = asked.targets
+    except ValueError as error:
+        raise UsageError(str(error), example) from None
+    key = Path(login.key).expanduser().absolute() if login.key else None
+    known = Path(login.known_hosts).expanduser().absolute() if login.known_hosts else None
+    ssh = SshSpec(login.user or None, key=key, known_hosts=known)
+    nodes = tuple(
+        NodeSpec(name, target.host, ssh=replace(ssh, user=target.user or ssh.user, port=target.port))
+        for name, target in targets.items()
+    )
+    return ClusterSpec(asked.name, Version(0, 0, 0), nodes, path)
+
+
+def _other_members(state: ClusterState, name: str, hosts: Sequence[str], login: SshFlags) -> Iterator[str]:
+    """Find members that were not named. We never connect to an address that only a member list gave us."""
+    ids = [host.member_id for host in state.hosts.values() if host.member_id]
+    if len(set(ids)) < len(ids):
+        raise UsageError("two of the hosts are the same member; nothing was changed", "name each host once")
+    if others := [member for member in state.members if member.id not in ids and member.started]:
+        more = [urlsplit(url).hostname or "" for member in others for url in member.peer_urls[:1]]
+        flags = [*ssh_section(login).items(), *(("host", host) for host in (*hosts, *more))]
+        command = shlex.join(word for flag, value in flags for word in (f"--{flag.replace('_', '-')}", value))
+        message = f"the cluster has more members: {', '.join(member.name for member in others)}"
+        fix = f"run `adopt --cluster {name} {command}`" if hosts else "add them under `nodes`"
+        yield Coded("not-in-inventory", f"{message}. If their hosts are yours too, {fix}")

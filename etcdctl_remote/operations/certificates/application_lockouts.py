@@ -1,0 +1,188 @@
+"""Keep applications connected while a CA is replaced: no state is entered that would cut one off.
+
+Members switch to certificates of the new CA once every application has a CA file with it. They drop the old CA once
+every application has a certificate of the new one. The store's register says who has what; `--confirm CLUSTER`
+overrules it. After `certs.restore --from-hosts` the register is lost, so the operator has to confirm both steps.
+"""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from datetime import datetime
+from pathlib import Path
+
+from ...errors import Refused
+from ...pki import rotation
+from ...pki.authority import Authority
+from ...pki.clients.bundle import CA
+from ...pki.clients.delivery import Holder, holders
+from ...pki.clients.issued import read_register
+from ...pki.generation import Generation, State
+from ...values.codes import Coded
+
+READS = {
+    "apiserver": "kube-apiserver reads ca.crt only at startup, so restart one instance at a time",
+    "patroni": "Patroni reads these files again for each connection",
+    "prometheus": "Prometheus reads these files again when they change",
+}
+"""How each kind of application picks up replaced files."""
+OTHERS = "restart applications that read their files only at startup"
+
+
+@dataclass(frozen=True)
+class Lockout:
+    """The applications that the next state would cut off, each with the reason, and what to do first."""
+
+    applications: tuple[str, ...]
+    hint: str
+
+    def message(self, current: Generation) -> str:
+        """Say that the replacement stays in the state `current` because of these applications."""
+        return (
+            f"paused after {rotation.ca_state_title(current)}; the cluster keeps working. "
+            f"The next state would lock out {', '.join(self.applications)}"
+        )
+
+
+@dataclass(frozen=True)
+class Transition:
+    """The states that one run goes through, and what that means for applications."""
+
+    states: tuple[Generation, ...]
+    waits: bool
+    """Whether it ends earlier than was asked for, because the next state would cut off an application."""
+    left_behind: tuple[Coded, ...]
+    """The notes on applications that it cuts off; they require the cluster's name as consent."""
+    notes: tuple[str, ...]
+    """All notes for the plan."""
+
+
+@dataclass(frozen=True)
+class Applications:
+    """The applications of a cluster, as its store knows them."""
+
+    cluster: str
+    store: Path
+    now: datetime
+    overruled: bool
+    """Whether `--confirm` was given: then no application is waited for."""
+
+    def route(self, asked: tuple[Generation, ...]) -> Transition:
+        """Keep the states up to the first one that cannot be left without cutting off an application."""
+        cutoffs = {}
+        for number, current in enumerate(asked[:-1], 1):
+            if lockout := self.cutoff(current):
+                cutoffs[number] = lockout
+        if cutoffs and not self.overruled:
+            states = asked[: min(cutoffs)]
+            stops = (
+                f"to protect your applications, this run stops with exit code 4 after "
+                f"{rotation.ca_state_title(states[-1])}. It then shows how to update them"
+            )
+            return Transition(states, waits=True, left_behind=(), notes=(*self._notes(asked[0]), stops))
+        names = dict.fromkeys(name for lockout in cutoffs.values() for name in lockout.applications)
+        left_behind = tuple(Coded("locks-out", f"will be locked out: {name}") for name in names)
+        return Transition(
+            asked, waits=False, left_behind=left_behind, notes=(*self._notes(asked[0]), *left_behind)
+        )
+
+    def cutoff(self, current: Generation) -> Lockout | None:
+        """Say what the state after `current` would cut off; None if nothing. A peer CA concerns no application."""
+        state = rotation.of(current).state
+        if "client" not in rotation.under_way(current) or state is State.TRUST_NEW:
+            return None
+        old, new = _old_and_new_client_ca(current)
+        registered = [entry.leaf for entry in read_register(self.store) if not entry.carried_over]
+        if old.key_lost and not any(old.signed(leaf.certificate, leaf.carried) for leaf in registered):
+            return self._unregistered(current)
+        known = holders(self.store, current, self.now)
+        if state is State.TRUST_BOTH:
+            affected = [holder for holder in known if not holder.trusts_all(new.trust)]
+            why = f"does not trust the CA {new.common_name!r}, which will sign the members' certificates"
+            lines = [f"{holder.entry.name} ({why})" for holder in affected]
+        else:
+            affected = [holder for holder in known if not holder.entry.leaf.trusted_by(new.trust)]
+            lines = [
+                f"{holder.entry.name} (has a certificate from {holder.entry.leaf.issuer!r}, "
+                "which will no longer be trusted)"
+                for holder in affected
+            ]
+        if not affected:
+            return None
+        then = f"Then continue with `rotate-certs --ca`. To continue now and lock them out, add --confirm {self.cluster}"
+        return Lockout(tuple(lines), f"{_advice(affected, state)}. {then}")
+
+    def refuse_lockout(self, current: Generation) -> None:
+        """Refuse to leave the state `current` while that would cut off an application, unless that is overruled."""
+        if not self.overruled and (lockout := self.cutoff(current)):
+            raise Refused(lockout.message(current), lockout.hint)
+
+    def _notes(self, first: Generation) -> Iterator[str]:
+        """Say what clients need, and by when: the register may not know all of them."""
+        if "client" not in rotation.under_way(first):
+            return
+        old, _ = _old_and_new_client_ca(first)
+        if rotation.of(first).state is State.TRUST_BOTH:
+            yield (
+                f"clients must trust both the new CA and {old.common_name!r} before the members get new "
+                "certificates (--pause-before-leaves stops before that step). For applications outside `clients`, "
+                "`certs.export` writes a file with both CAs. "
+                "Restart those that read it only at startup, such as kube-apiserver"
+            )
+        pause = (
+            "" if rotation.of(first).state is State.TRUST_NEW else " (--pause-before-drop stops before that)"
+        )
+        yield (
+            f"clients with certificates from {old.common_name!r} are refused in the last state{pause}, "
+            f"and in any case after {old.not_after:%Y-%m-%d}"
+        )
+        entries = [holder.entry for holder in holders(self.store, first, self.now)]
+        concerned = dict.fromkeys(
+            f"{entry.name} (serial {entry.leaf.serial}, valid until {entry.leaf.not_after:%Y-%m-%d})"
+            for entry in entries
+            if old.signed(entry.leaf.certificate, entry.leaf.carried)
+        )
+        if concerned:
+            yield f"after state 2 and before the last state, issue new certificates for: {', '.join(concerned)}"
+
+    def _unregistered(self, current: Generation) -> Lockout:
+        """Say what every application needs before the next state, and how to confirm that all have it."""
+        old, new = (ca.common_name for ca in _old_and_new_client_ca(current))
+        lost = "the certificate store does not know who uses the old CA, so you must"
+        if rotation.of(current).state is State.TRUST_BOTH:
+            return Lockout(
+                (f"every application that does not trust the CA {new!r}",),
+                f"{lost} replace the CA file of every application outside `clients` with {self.store / 'current' / CA} "
+                f"({'; '.join(READS.values())}). When all have it, "
+                f"run `rotate-certs --ca --pause-before-drop --confirm {self.cluster}`",
+            )
+        return Lockout(
+            (f"every application with a certificate from {old!r}",),
+            f"{lost} give every application outside `clients` a new certificate (`certs.issue --name NAME --out FOLDER`). "
+            "When all have "
+            f"one, run `rotate-certs --ca --confirm {self.cluster}`",
+        )
+
+
+def _old_and_new_client_ca(generation: Generation) -> tuple[Authority, Authority]:
+    old, new = rotation.old_and_new(generation)
+    return old.client, new.client
+
+
+def _advice(affected: Sequence[Holder], state: State) -> str:
+    """Name the commands that give applications what the next state needs, and what their owners do."""
+    commands = dict.fromkeys(f"`{_command(holder, state)}`" for holder in affected)
+    reads = dict.fromkeys(READS.get(holder.entry.kind, OTHERS) for holder in affected)
+    copy = f"If the application reads its files from another place, copy them there ({'; '.join(reads)})"
+    unwritable = dict.fromkeys(holder.folder for holder in affected if holder.unwritable)
+    other = f". You cannot write to {', '.join(unwritable)}: use another folder, and copy the files from there as root"
+    return f"run {', '.join(commands)}. {copy}{other if unwritable else ''}"
+
+
+def _command(holder: Holder, state: State) -> str:
+    folder = "FOLDER" if holder.unwritable or not holder.folder else holder.folder
+    if state is State.TRUST_BOTH and "client" in holder.entry.leaf.usages:
+        return shlex.join(["certs.export", "--name", holder.entry.name, "--out", folder])
+    return holder.entry.reissue_command(folder)

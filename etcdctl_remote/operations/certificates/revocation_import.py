@@ -1,0 +1,117 @@
+"""Import revocation lists: from the owner of the CA, or copied from a node."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
+from datetime import datetime
+from pathlib import Path
+
+from cryptography import x509
+
+from ...desired.inventory.encoding import read_bounded
+from ...errors import Refused, UsageError
+from ...pki import crl
+from ...pki.authority import Authority
+from ...pki.crl import Port, Revocations, Revoked, ToRevoke
+from ...pki.generation import Generation
+
+
+def import_lists(
+    generation: Generation,
+    targets: Sequence[ToRevoke],
+    paths: str,
+    signers: Mapping[Port, Authority],
+    now: datetime,
+) -> Revocations:
+    """Import lists from comma-separated files. Each must also contain all earlier revocations.
+
+    The lists decide on which port a certificate is refused: each CA has its own list.
+    """
+    carried = {one for leaf in generation.leaves.values() for one in leaf.carried}
+    for target in targets:
+        carried |= set(target.credential.carried if target.credential else ())
+    lists = _read_lists(paths, signers, tuple(carried))
+    serials_by_port = {port: crl.serials(der) for port, der in lists.items()}
+    if omissions := list(_omissions(generation, targets, serials_by_port, now)):
+        raise UsageError(
+            f"{paths}: {'; '.join(omissions)}; nothing was changed",
+            "ask the owner of the CA for a complete list",
+        )
+    ports = {
+        serial: tuple(port for port in crl.FILES if serial in serials_by_port.get(port, ()))
+        for serial in sorted(frozenset().union(*serials_by_port.values()))
+    }
+    used = sorted(
+        f"{kind.value} of {node}" for (node, kind), leaf in generation.leaves.items() if leaf.serial in ports
+    )
+    if used:
+        raise Refused(
+            f"{paths} revokes certificates that nodes use: {', '.join(used)}; nothing was changed",
+            "replace them first with `rotate-certs --force`",
+        )
+    files = {crl.FILES[port]: der for port, der in lists.items()}
+    return Revocations(
+        _entries(generation.revocations, targets, ports, now), {**generation.revocations.files, **files}
+    )
+
+
+def _read_lists(
+    paths: str, signers: Mapping[Port, Authority], carried: Sequence[x509.Certificate]
+) -> dict[Port, bytes]:
+    """Read each list; its signer decides which ports it is for."""
+    lists: dict[Port, bytes] = {}
+    for path in paths.split(","):
+        ports, der = crl.import_list(_read(path), path, signers, carried)
+        for port in ports:
+            if port in lists and crl.serials(lists[port]) != crl.serials(der):
+                raise UsageError(
+                    f"--crl {paths}: two different lists are from the same CA", "give only the newer one"
+                )
+            lists[port] = der
+    return lists
+
+
+def _omissions(
+    generation: Generation,
+    targets: Sequence[ToRevoke],
+    serials_by_port: Mapping[Port, frozenset[str]],
+    now: datetime,
+) -> Iterator[str]:
+    """Say what the lists lack."""
+    for target in targets:
+        serial = target.revoked.serial
+        lacking = [port for port in target.revoked.ports if serial not in serials_by_port.get(port, ())]
+        if not any(serial in each for each in serials_by_port.values()):
+            yield f"{target} is not in the list"
+        elif target.revoked.name and lacking:
+            yield f"{target} would still be accepted on the {' and '.join(lacking)} port"
+    for port, serials in serials_by_port.items():
+        for serial in generation.revocations.listed(port, now):
+            if serial not in serials:
+                yield f"{serial} was revoked earlier, but is not in the list"
+
+
+def _entries(
+    before: Revocations, targets: Sequence[ToRevoke], ports: Mapping[str, tuple[Port, ...]], now: datetime
+) -> tuple[Revoked, ...]:
+    """Add the new entries. Earlier ones also get every port whose list now contains them."""
+    known = {target.revoked.serial: target.revoked for target in targets}
+    entries = []
+    for entry in before.entries:
+        listed_on = (*entry.ports, *ports.get(entry.serial, ()))
+        entries.append(replace(entry, ports=tuple(port for port in crl.FILES if port in listed_on)))
+    for serial, listed_on in ports.items():
+        if serial not in before.serials:
+            unknown = Revoked(serial, name="", when=now, until=None, ports=listed_on)
+            entries.append(replace(known.get(serial, unknown), ports=listed_on))
+    return tuple(entries)
+
+
+def _read(path: str) -> bytes:
+    try:
+        return read_bounded(Path(path).expanduser())
+    except OSError as error:
+        raise UsageError(
+            f"--crl {path}: {error.strerror}", "give the file with the revocation list"
+        ) from error

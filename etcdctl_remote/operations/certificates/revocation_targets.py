@@ -1,0 +1,208 @@
+"""Find the certificates to revoke, and create the revocation lists. Contacts no host."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from datetime import UTC, datetime
+from pathlib import Path
+
+from ...desired.inventory import reader
+from ...errors import Refused, UsageError
+from ...pki import crl
+from ...pki.clients import issued
+from ...pki.clients.issued import Issued
+from ...pki.crl import Port, Revocations, Revoked, ToRevoke
+from ...pki.generation import Generation
+from ...pki.profiles import Kind
+from ...pki.reading import former_leaf
+from ...pki.store import Store
+from .issue import load_existing
+from .revocation_import import import_lists
+
+
+@dataclass(frozen=True)
+class RevokeOptions:
+    """The flags of `certs.revoke`, as typed."""
+
+    name: str = ""
+    serial: str = ""
+    crl: str = ""
+    """Lists to import: from the owner of the CA, or copied from a node."""
+
+
+def refuse_bad_input(source: Path, options: RevokeOptions) -> None:
+    """Refuse mistakes that can be found without contacting a host."""
+    cluster = reader.load(source)
+    generation = load_existing(cluster)
+    now = datetime.now(UTC)
+    targets = find_targets(Store.beside(cluster).root, generation, options, now)
+    if options.crl:
+        build_revocations(generation, targets, options, now)
+    else:
+        _refuse_unsigned(generation, _not_yet_revoked(generation, targets))
+
+
+def find_targets(
+    root: Path, generation: Generation, options: RevokeOptions, now: datetime
+) -> tuple[ToRevoke, ...]:
+    """Find what is to be revoked; UsageError if there is no such certificate, Refused if a node needs it."""
+    if bool(options.name) == bool(options.serial):
+        raise UsageError(
+            "give either --name or --serial", "`certs.list` shows the names; add `-o json` for the serials"
+        )
+    register = issued.read_register(root)
+    if options.serial:
+        return (_find_by_serial(root, generation, register, options, now),)
+    known = issued.named(register, options.name)
+    if not known:
+        names = ", ".join(dict.fromkeys(entry.name for entry in register)) or "none"
+        raise UsageError(
+            f"no certificate was issued to {options.name!r}; known names: {names}",
+            "use --serial for a certificate that is not in the register of applications; "
+            "to replace a node certificate, run `rotate-certs`",
+        )
+    valid = [entry for entry in known if entry.valid(now)]
+    if not valid:
+        raise _expired_error(known[-1])
+    return tuple(_target_of(entry, generation, now) for entry in valid)
+
+
+def build_revocations(
+    generation: Generation,
+    targets: Sequence[ToRevoke],
+    options: RevokeOptions,
+    now: datetime,
+    *,
+    planned: bool = False,
+) -> Revocations:
+    """Add the targets to the revocations, with a list that we sign or with the one that was given.
+
+    If only `planned`, no encrypted key is decrypted: a placeholder CA signs the list.
+    """
+    signers = generation.authorities.by_port
+    if options.crl:
+        return import_lists(generation, targets, options.crl, signers, now)
+    new = _not_yet_revoked(generation, targets)
+    if not new:
+        return generation.revocations
+    _refuse_unsigned(generation, new)
+    if planned:
+        signers = {
+            port: ca.placeholder(now) if ca.signs_after_consent else ca for port, ca in signers.items()
+        }
+    return crl.revoke(generation.revocations, new, signers, now)
+
+
+def with_listed_ports(
+    generation: Generation, targets: Sequence[ToRevoke], revocations: Revocations, options: RevokeOptions
+) -> tuple[ToRevoke, ...]:
+    """Fill in the ports of unknown serials from the lists. A serial in an imported list counts as known."""
+    entries = {entry.serial: entry for entry in revocations.entries}
+
+    def completed(target: ToRevoke) -> ToRevoke:
+        if target.known:
+            return target
+        serial = target.revoked.serial
+        known = bool(options.crl) or serial in generation.revocations.serials
+        return replace(target, revoked=entries[serial], known=known)
+
+    return tuple(map(completed, targets))
+
+
+def _not_yet_revoked(generation: Generation, targets: Sequence[ToRevoke]) -> list[Revoked]:
+    return [
+        target.revoked for target in targets if target.revoked.serial not in generation.revocations.serials
+    ]
+
+
+def _refuse_unsigned(generation: Generation, new: Sequence[Revoked]) -> None:
+    """Refuse to revoke without `--crl` if the key that would sign a list is not here."""
+    signers = generation.authorities.by_port
+    lacking = {port: signers[port] for one in new for port in one.ports if signers[port].key is None}
+    if not lacking:
+        return
+    names = ", ".join(sorted({repr(signer.common_name) for signer in lacking.values()}))
+    elsewhere = " (`pki.external`)" if any(signer.outside for signer in lacking.values()) else ""
+    raise Refused(
+        f"the key of {names} is not on this computer{elsewhere}, so no revocation list can be signed; "
+        "nothing was changed",
+        f"ask the owner of the CA to revoke {', '.join(one.serial for one in new)}, "
+        "then give the new list with --crl FILE",
+    )
+
+
+def _find_by_serial(
+    root: Path, generation: Generation, register: Sequence[Issued], options: RevokeOptions, now: datetime
+) -> ToRevoke:
+    serial = _parse_serial(options.serial)
+    if in_use := [slot for slot, leaf in generation.leaves.items() if leaf.serial == serial]:
+        node, kind = in_use[0]
+        raise Refused(
+            f"{serial} is the {kind.value} certificate that {node} uses now, "
+            "and revoking it would lock that node out; "
+            "nothing was changed",
+            f"replace it first with `rotate-certs --node {node} --force`, then revoke it",
+        )
+    if serial in {
+        f"{ca.parsed.serial_number:x}" for ca in (generation.authorities.client, generation.authorities.peer)
+    }:
+        raise Refused(
+            f"{serial} is a CA and cannot be revoked; nothing was changed",
+            "replace it with `rotate-certs --ca`",
+        )
+    if entry := next((entry for entry in register if entry.leaf.serial == serial), None):
+        if not (entry.valid(now) or options.crl):
+            raise _expired_error(entry)
+        return _target_of(entry, generation, now)
+    former = former_leaf(root, serial)
+    if former is None:
+        unknown = Revoked(serial, name="", when=now, until=None, ports=("client", "peer"))
+        return ToRevoke(unknown, credential=None, accounted=False, known=False)
+    (node, kind), credential, leaf = former
+    name = f"the former {kind.value} certificate of {node}"
+    return ToRevoke(
+        Revoked(serial, name, now, leaf.not_after, _ports(kind, generation)), credential, accounted=False
+    )
+
+
+def _target_of(entry: Issued, generation: Generation, now: datetime) -> ToRevoke:
+    """Describe an entry of the register as a certificate to revoke.
+
+    A certificate without client usage cannot connect, so the test signs another one with the same serial.
+    """
+    credential = entry.credential if "client" in entry.leaf.usages else None
+    revoked = Revoked(
+        entry.leaf.serial, entry.name, now, entry.leaf.not_after, _ports(Kind.CLIENT, generation)
+    )
+    return ToRevoke(revoked, credential)
+
+
+def _ports(kind: Kind, generation: Generation) -> tuple[Port, ...]:
+    """Return the ports that accept a certificate; with a shared CA, both."""
+    if generation.authorities.own_peer is None:
+        return ("client", "peer")
+    return ("peer",) if kind is Kind.PEER else ("client",)
+
+
+def _parse_serial(text: str) -> str:
+    """Parse a serial as openssl and browsers write it: hex, with optional colons and `serial=` prefix."""
+    digits = text.strip().lower().removeprefix("serial=").removeprefix("0x").replace(":", "")
+    try:
+        number = int(digits, 16) if digits.isalnum() else 0
+    except ValueError:
+        number = 0
+    if not 0 < number < 1 << 160:
+        raise UsageError(
+            f"--serial {text} is not a certificate serial number",
+            "give it in hex, as `openssl x509 -serial` shows it",
+        )
+    return f"{number:x}"
+
+
+def _expired_error(entry: Issued) -> UsageError:
+    return UsageError(
+        f"the certificate of {entry.name} (serial {entry.leaf.serial}) expired on {entry.leaf.not_after:%Y-%m-%d}, "
+        "so every member already refuses it",
+        "nothing to do",
+    )

@@ -1,0 +1,69 @@
+"""The rows of `certs` for what is on each client's disk."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import replace
+
+from ...desired.client_files import CA, CERTIFICATE, KEY
+from ...desired.host.spec import FileSpec
+from ...desired.inventory.model import ClientSpec
+from ...observed.certificates import leaf_checks
+from ...observed.certificates.report_model import APPLICATION, DISK, Flaw, Row, Survey, Validity, worst_first
+from ...observed.clients.delivered import Delivered
+from ...pki.clients.issued import Issued
+from ...pki.inspect import Leaf
+from ..session.session import Session
+from .state import observe_directories, places_of
+
+RENEW = "`rotate-certs`"
+
+
+def rows(session: Session, survey: Survey) -> Iterator[Row]:
+    """Judge the certificate at every place of every client."""
+    delivered, problems = observe_directories(session)
+    stored = {entry.name: entry for entry in survey.applications if entry.declared and not entry.carried_over}
+    for client in survey.cluster.clients:
+        for place in places_of(client):
+            row = Row(client.name, APPLICATION, f"{DISK}@{place.host}", renew_by="rotate-certs")
+            if place in problems:
+                yield replace(row, faults=(Flaw(Validity.NOT_SEEN, problems[place], ""),))
+            elif leaves := leaf_checks.parse_bundle(delivered[place].texts.get(CERTIFICATE)):
+                flaws = _flaws(survey, client, delivered[place], leaves[0], stored.get(client.name))
+                yield replace(
+                    row, leaf=leaves[0], left=leaves[0].not_after - survey.now, faults=worst_first(flaws)
+                )
+            else:
+                yield replace(
+                    row, faults=(Flaw(Validity.MISSING, f"{client.to} has no certificate", "`deploy`"),)
+                )
+
+
+def _flaws(
+    survey: Survey, client: ClientSpec, delivered: Delivered, leaf: Leaf, stored: Issued | None
+) -> Iterator[Flaw]:
+    generation = survey.held
+    key = delivered.files.get(KEY)
+    window = survey.within or leaf.last_third
+    yield from leaf_checks.date_flaws(survey, client.name, leaf, ahead=None, window=window, fix=RENEW)
+    if generation and (
+        leaf.serial in generation.revocations.serials or not leaf.trusted_by(generation.ca_bundle)
+    ):
+        yield Flaw(Validity.REFUSED, "it is revoked, or its CA was replaced", RENEW)
+    elif stored and leaf.fingerprint != stored.leaf.fingerprint:
+        yield Flaw(Validity.DIFFERS_FROM_LAPTOP, "the certificate store has another certificate", RENEW)
+    elif stored and stored.key_pem and (key is None or key.sha256 != FileSpec("", stored.key_pem).sha256):
+        yield Flaw(
+            Validity.WRONG_KEY, f"{KEY} is not the one that was issued" if key else f"{KEY} is missing", RENEW
+        )
+    if generation and delivered.texts[CA] != generation.ca_bundle:
+        problem = "has other CAs than the certificate store" if delivered.texts[CA] else "is missing or empty"
+        yield Flaw(Validity.DIFFERS_FROM_LAPTOP, f"{CA} {problem}", RENEW)
+    if key and key.mode & 0o007:
+        yield Flaw(
+            Validity.OPEN_KEY,
+            f"every user can read {KEY}",
+            f"`certs.revoke --name {client.name}`, then {RENEW}",
+        )
+    if (client.reload or client.ready) and delivered.loaded != delivered.current:
+        yield Flaw(Validity.NOT_LOADED, "the client has not been reloaded since it got these files", RENEW)

@@ -1,0 +1,48 @@
+"""The findings of `check` for the clients: what a deploy would meet on their hosts."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from ...errors import Problem, bare
+from ...observed.host.findings import Finding, Grade
+from ...preflight.host_checks import RECORDED
+from ..patroni import patroni
+from ..session.session import Session
+from . import notes
+from .state import observe_directories, places_of
+
+
+def findings(session: Session) -> Iterator[Finding]:
+    """Judge every place of every client."""
+    delivered, problems = observe_directories(session)
+    for client in session.cluster.clients:
+        for place in places_of(client):
+            if place in problems:
+                yield Finding(place.host, "client", Grade.FAIL, f"{client.name}: {problems[place]}")
+            elif delivered[place].deleted_mount:
+                yield Finding(place.host, "client", Grade.WARN, notes.deleted_mount(place))
+            else:
+                yield Finding(place.host, "client", Grade.PASS, f"{client.name}: {client.to}")
+    yield from _recorded_keys(session)
+    yield from _old_patroni(session)
+
+
+def _recorded_keys(session: Session) -> Iterator[Finding]:
+    """Fail for each client's host whose sudo would record a key. The nodes have this check already."""
+    fleet, _ = session.client_hosts()
+    hosts = {name: host for name, host in fleet.hosts.items() if name not in session.fleet.hosts}
+    for name, problem in fleet.spread(hosts, lambda host: host.refuse_recorded()).items():
+        if isinstance(problem, Problem):
+            yield Finding(name, RECORDED, Grade.FAIL, f"{bare(name, problem)} → {problem.hint}")
+
+
+def _old_patroni(session: Session) -> Iterator[Finding]:
+    """Report each Patroni that would fail with auth. This is only a warning: a deploy goes on with `--confirm`."""
+    cluster = session.cluster
+    if not cluster.auth:
+        return
+    for name, version in patroni.versions(session).items():
+        if version:
+            for why in patroni.failures(version, cluster.version, debians=cluster.release.distribution):
+                yield Finding(name, "client", Grade.WARN, f"Patroni {version} {why}")

@@ -1,0 +1,246 @@
+"""Take the clients along when endpoints go: with a new port or address, or with their members.
+
+Dangers, and what is done about them:
+
+- A client's files may list no endpoint that stays. It gets new files, and is reloaded, before its last one goes.
+- Patroni does not read `hosts` on a reload. It asks a member for the list: after a failure, and once in ten times its
+  ttl. So an endpoint stays until Patroni is sure to know another one, or no client is connected to it.
+- All endpoints may go at once, or change their scheme. That is a danger of the plan, with the commands that help.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Collection, Iterable, Iterator, Mapping
+from dataclasses import dataclass, field, replace
+from urllib.parse import urlsplit
+
+from ...desired.client_files import ENDPOINTS
+from ...errors import Failed, Refused, unchanged
+from ...observed.clients.connections import connected
+from ...observed.clients.delivered import Delivered
+from ...observed.state import ClusterState, Data
+from ...plan.events import Waiting
+from ...plan.permit import disturbance
+from ...plan.step import Fact, Loss, Plan, Stage
+from ...plan.steps.membership import MoveMember, RemoveMember
+from ...plan.steps.node import InstallUnit, RestartEtcd, StartEtcd
+from ...plan.steps.restore import SwapData
+from ...values.codes import Coded
+from ..carry_out import allow_announced, confirmed_session
+from ..patroni import patroni
+from ..rollout.stability import observe_stable
+from ..session.duties import Job
+from ..session.progress import StageReporter
+from ..session.session import Session
+from . import state
+from .deliver import STEPS, deliver
+from .state import Place
+
+TOGETHER = 2.0
+"""Seconds between the starts of two members that count as one start."""
+UNUSED = 5.0
+"""Seconds without a connection that show that no Patroni uses a member: it always has a watch open."""
+_NONE_STAYS = (
+    "clients may know none of the new endpoints. Patroni, if you use it, loses etcd until it is restarted"
+)
+RESTART = (
+    "Run `patronictl pause --wait` first, if Patroni still reaches etcd. After this task, once Patroni's configuration "
+    "has the new endpoints, run `sudo systemctl restart patroni` on each of its hosts. When `patronictl list` shows "
+    "the leader, run `patronictl resume`"
+)
+
+
+@dataclass
+class EndpointChange:
+    """The endpoints that one task takes away."""
+
+    session: Session
+    going: set[str] = field(default_factory=set)
+    """The members whose clients have yet to be taken along."""
+
+    def forecast(self, plan: Plan) -> Plan:
+        """Find the members whose endpoints the plan takes away, and say what that means for the clients."""
+        session = self.session
+        before = _endpoints(session)
+        after = _planned_endpoints(session, plan)
+        if any(isinstance(step, SwapData) for step in plan.steps):
+            return Plan("").with_dangers(_rebuild_dangers(session, before, after))
+        changed = {name for name in before.keys() & after.keys() if before[name] != after[name]}
+        if not changed:
+            return Plan("")
+        if len(patroni.serving(session)) > 1:
+            self.going = {name for name in changed if _hosts([before[name]]) != _hosts([after[name]])}
+        for_clients = Plan("").with_dangers(_not_reloaded(session, {**before, **after}.values()))
+        if self.going and session.cluster.clients:
+            for_clients = for_clients.with_notes(
+                [Fact("a client is also updated and reloaded before its last endpoint goes")]
+            )
+        return for_clients.then(self._for_patroni(before, {name: after[name] for name in changed}))
+
+    def _for_patroni(self, before: Mapping[str, str], changed: Mapping[str, str]) -> Plan:
+        session = self.session
+        seconds = _refresh_seconds(self.session)
+        scheme_changes = any(
+            url and urlsplit(url).scheme != urlsplit(before[name]).scheme for name, url in changed.items()
+        )
+        if scheme_changes:
+            scheme = urlsplit(max(changed.values())).scheme
+            why = f"Patroni loses etcd and demotes its primary, unless it was started with its settings for {scheme}"
+        elif self.going or before.keys() - changed.keys():
+            wait = (
+                f"before an endpoint goes, the task waits up to {seconds} s, until Patroni knows another one"
+            )
+            return Plan("", notes=(Fact(wait),) if seconds else ())
+        else:
+            why = _NONE_STAYS
+        danger = Coded("locks-out", f"{why}. {RESTART}")
+        if seconds or any(client.kind == "patroni" for client in session.cluster.clients):
+            return Plan("").with_dangers([danger])
+        if patroni.serving(session):
+            return Plan("")
+        return Plan("", notes=(Loss(danger),))  # a stopped cluster shows no keys
+
+    def before_stage(self, stage: Stage) -> None:
+        """Take a member's clients along, if this stage is the first that touches it."""
+        touched = {step.host for step in stage.steps if isinstance(step, InstallUnit)}
+        touched |= {intent.target for intent in map(disturbance, stage.steps) if intent}
+        for name in sorted(self.going & touched):
+            self.going.remove(name)
+            state = observe_stable(self.session)
+            if name in state.serving and len(state.serving) > 1:
+                _deliver_first(self.session, state, name)
+                _await_patroni(self.session, state, name)
+
+
+def refuse_pending(session: Session) -> None:
+    """Refuse new endpoints in a task that applies the inventory, but takes no client along."""
+    cluster = session.cluster
+    changed = any(url != cluster.client_url(cluster.node(name)) for name, url in _endpoints(session).items())
+    if changed and (cluster.clients or _refresh_seconds(session)):
+        text = "the inventory has new client endpoints, and this task would lock out the clients"
+        raise unchanged(Refused(text, "run `deploy`, which takes them along; then run the task again"))
+
+
+def _endpoints(session: Session) -> dict[str, str]:
+    """Return the client URL of each member as last seen; for one that is down, by its unit."""
+    urls = {}
+    for name, host in session.contact.listening.items():
+        if host.installed and host.data is Data.MEMBER:
+            cluster = session.observer.running(name)
+            bound = urlsplit(host.installed.endpoint).hostname
+            urls[name] = cluster.client_url(replace(cluster.node(name), address=bound))
+    return urls
+
+
+def _planned_endpoints(session: Session, plan: Plan) -> dict[str, str]:
+    """Return the client URL of each member that the plan starts anew; empty for one that it removes."""
+    cluster = session.cluster
+    urls = {}
+    for step in plan.steps:
+        match step:
+            case RemoveMember(target=name):
+                urls[name] = ""
+            case MoveMember(target=name, peer_url=url):  # the inventory may not have that address yet
+                urls[name] = cluster.client_url(replace(cluster.node(name), advertise=urlsplit(url).hostname))
+            case RestartEtcd(host=name) | StartEtcd(host=name) | SwapData(host=name):
+                urls[name] = urls.get(name) or cluster.client_url(cluster.node(name))
+    return urls
+
+
+def _hosts(urls: Iterable[str]) -> set[str]:
+    return {url.lower().partition("://")[2] for url in urls}
+
+
+def _stranded(session: Session, staying: Iterable[str]) -> list[Place]:
+    """List the places whose files have none of these endpoints, or were not followed by their reload."""
+    hosts = _hosts(staying)
+    if not session.cluster.clients:
+        return []
+    places, _ = state.observe_directories(session)
+    stranded = []
+    for place, delivered in places.items():
+        if not delivered.current:
+            continue
+        awaits_reload = delivered.loaded != delivered.current
+        if awaits_reload or hosts.isdisjoint(_known_hosts(delivered)):
+            stranded.append(place)
+    return stranded
+
+
+def _known_hosts(delivered: Delivered) -> set[str]:
+    """Return the endpoints in a client's files, as `host:port`."""
+    return _hosts(delivered.texts[ENDPOINTS].decode("latin-1").strip().split(","))
+
+
+def _not_reloaded(session: Session, staying: Iterable[str]) -> Iterator[Coded]:
+    """Warn of each client that knows no staying endpoint and has no `reload`.
+
+    Prometheus follows its files by itself, and Patroni the member list.
+    """
+    stranded = {place.client for place in _stranded(session, staying)}
+    for client in session.cluster.clients:
+        if client.name in stranded and not client.reload and client.kind not in ("patroni", "prometheus"):
+            text = "knows no endpoint that stays, and has no `reload`: it is locked out until it reads its new files"
+            yield Coded("locks-out", f"{client.name} {text}")
+
+
+def _rebuild_dangers(
+    session: Session, before: Mapping[str, str], after: Mapping[str, str]
+) -> Iterator[Coded]:
+    """Warn if no endpoint is left. Blank hosts do not show the old ones, but the clients' files or certificates do."""
+    generation = session.certs.readable()
+    certified = {name for leaf in generation.leaves.values() for name in leaf.names} if generation else set()
+    stays = (
+        {*before.values()} & {*after.values()}
+        if before
+        else certified & {urlsplit(url).hostname for url in after.values()}
+    )
+    if not stays or _stranded(session, after.values()):
+        yield Coded("locks-out", f"{_NONE_STAYS}. {RESTART}")
+
+
+def _deliver_first(session: Session, state: ClusterState, name: str) -> None:
+    others = [url for other, url in _endpoints(session).items() if other != name and other in state.serving]
+    if not (stranded := _stranded(session, others)):
+        return
+    behind = deliver(allow_announced(confirmed_session(session, Plan("")), *STEPS), Job())
+    if failed := {str(place): behind[place] for place in stranded if place in behind}:
+        raise Failed(
+            f"{name} keeps its endpoint, because it may be the last that some clients know; the cluster keeps working",
+            "fix that, then run the task again: it continues from here",
+            failed,
+            rerun=True,
+        )
+
+
+def _refresh_seconds(session: Session) -> int:
+    """Return the seconds within which each Patroni reads the member list again; 0 if none runs."""
+    running = [scope for scope in patroni.in_cluster(session).values() if scope.members]
+    return max((10 * scope.seconds("ttl") + 2 * scope.seconds("loop_wait") for scope in running), default=0)
+
+
+def unknown_for(own: float, others: Collection[float], refresh: int) -> float:
+    """Return the seconds for which a member's Patroni may still know no other one, given how long each has run.
+
+    Patroni has read the member list since its own member started, so it knows every member that has run as long.
+    """
+    return 0 if max(others) + TOGETHER >= own else max(0, refresh - max(others))
+
+
+def _await_patroni(session: Session, state: ClusterState, name: str) -> None:
+    unit = state.hosts[name].unit
+    port = session.observer.running(name).ports.client
+    others = [state.hosts[other].unit.age or 0 for other in state.serving if other != name]
+    if not (seconds := unknown_for(unit.age or float("inf"), others, _refresh_seconds(session))):
+        return
+    last_used = time.monotonic()
+    end = last_used + seconds
+    with StageReporter(session, 1).stage(
+        f"wait up to {seconds:.0f} s, until Patroni knows another endpoint", name
+    ):
+        while time.monotonic() < min(end, last_used + UNUSED):
+            time.sleep(1)
+            if clients := connected(session.fleet.hosts[name], port, unit.pid):
+                last_used = time.monotonic()
+                session.announce(Waiting(f"{name} is still used by {', '.join(sorted(clients))}"))

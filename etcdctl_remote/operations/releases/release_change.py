@@ -1,0 +1,275 @@
+"""What `upgrade` and `downgrade` share before any member stops: the refusals and the preparation."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass, field, replace
+from datetime import datetime, timedelta
+from pathlib import Path
+
+from ...desired.etcd import settings
+from ...desired.host.spec import HostSpec
+from ...desired.inventory.model import ClusterSpec, Version
+from ...desired.layout import Layout
+from ...errors import Failed, Refused, unchanged
+from ...observed import rows
+from ...observed.state import ClusterState
+from ...pki.generation import Generation
+from ...plan import conditions, version_conditions
+from ...plan.quorum_gate import Risk
+from ...plan.step import Plan, Stage, Step
+from ...plan.steps.release import CheckV2Store, SaveSnapshot
+from ...releases.distribution import Source
+from ..compare.member_lists import refuse_list_mismatch
+from ..compare.refusals import refuse_different
+from ..rollout.checks.quorum_refusals import denied
+from ..rollout.checks.release import version_of
+from ..rollout.checks.safety import refuse_unsafe
+from ..rollout.desired_state import DesiredState
+from ..rollout.install import release_steps
+from ..rollout.trials.new_settings import trial_starts
+from ..session.session import Session
+
+SNAPSHOTS = "snapshots"
+"""A folder next to the inventory, with a subfolder for each cluster."""
+STAMP = "%Y%m%dT%H%M%SZ"
+RECENT = timedelta(days=1)
+"""The maximum age of the snapshot that an interrupted or paused upgrade reuses."""
+RERUN = "run the same command again: it continues where it stopped"
+
+
+@dataclass(frozen=True)
+class ReleaseChange:
+    """One upgrade or downgrade of a cluster."""
+
+    cluster: ClusterSpec
+    generation: Generation
+    releases: tuple[Version, ...] = ()
+    """The releases that all members run one after the other, the target last."""
+    archives: Mapping[tuple[str, Version], Source] = field(default_factory=dict)
+    """The archives that some host lacks, by architecture and release."""
+    agreed: tuple[Risk, ...] = ()
+    """The risks that the operator saw in the plan and accepted."""
+    pause: bool = False
+    """Whether the run ends after one restart."""
+    temporary: Mapping[str, str] = field(default_factory=dict)
+    """Settings that take the place of the inventory's."""
+
+    @property
+    def nodes(self) -> tuple[str, ...]:
+        """The names of all nodes."""
+        return tuple(node.name for node in self.cluster.nodes)
+
+    def desired(self, version: Version) -> DesiredState:
+        """Return the desired state at a release."""
+        archives = {arch: archive for (arch, release), archive in self.archives.items() if release == version}
+        cluster = settings.at_release(self.cluster, version)
+        nodes = tuple(replace(node, settings={**node.settings, **self.temporary}) for node in cluster.nodes)
+        return DesiredState(replace(cluster, nodes=nodes), self.generation, archives)
+
+    def spec(self, version: Version, state: ClusterState, node: str) -> HostSpec:
+        """Say what the host of a member holds at a release."""
+        desired = self.desired(version)
+        return desired.spec(desired.cluster.node(node), state.hosts[node], formed=True)
+
+
+def require_current_certificates(session: Session) -> Generation:
+    """Return the certificates in use; Refused where some have to be issued first.
+
+    `deploy` would issue them too, but it refuses while the members' versions differ.
+    """
+    generation = session.certs.prepare()
+    if generation.issued or generation.pending:
+        raise Refused(
+            f"{session.cluster.name} needs new certificates first; nothing was changed",
+            "run `rotate-certs`, then run the task again",
+            dict.fromkeys(generation.news, "needs new certificates"),
+        )
+    return generation
+
+
+def running_releases(cluster: ClusterSpec, state: ClusterState) -> dict[str, Version]:
+    """Return each member's version; Refused if a member is unhealthy or its version is unknown."""
+    reasons = {name: conditions.why_unhealthy(state, name) for name in sorted(state.hosts)}
+    if unhealthy := {name: reason for name, reason in reasons.items() if reason}:
+        if replaceable(cluster, state):
+            fix = "run " + " and ".join(f"`replace-node --name {name}`" for name in unhealthy)
+        else:
+            fix = (
+                "repeat the command that installed that version. This rolls the member back to the inventory's "
+                "`version`, which must be the last version that all members ran"
+            )
+        raise unchanged(
+            Refused(
+                f"not every member of {cluster.name} is healthy",
+                "check `health` and `logs`, and run `start` to start stopped members. If a member does not start with its "
+                f"etcd version, {fix}. Then run the task again",
+                unhealthy,
+                rerun=True,
+            )
+        )
+    if learners := [name for name, host in state.hosts.items() if host.health.learning]:
+        fixes = " and ".join(f"`add-node --name {name}`" for name in learners)
+        raise unchanged(
+            Refused(
+                f"{', '.join(learners)} {'is still a learner' if len(learners) == 1 else 'are still learners'}",
+                f"finish with {fixes}, or cancel with `remove-node --name NODE`; then run the task again",
+            )
+        )
+    versions = installed_versions(cluster, state)
+    if unknown := {
+        name: "its etcd version cannot be determined" for name in state.hosts if name not in versions
+    }:
+        raise unchanged(
+            Refused(f"the etcd version of some members of {cluster.name} is unknown", "see `status`", unknown)
+        )
+    return versions
+
+
+def replaceable(cluster: ClusterSpec, state: ClusterState) -> bool:
+    """Whether `replace-node` can help a member that is down: the others are a quorum, and no downgrade is half done.
+
+    During a downgrade etcd accepts no new member ("incompatible with current running cluster": seen with 3.6.14).
+    3.5 members do not report a downgrade, so a minor version below the inventory's counts as one.
+    """
+    below = any(
+        version.minor < cluster.version.minor for version in installed_versions(cluster, state).values()
+    )
+    return (
+        state.has_quorum
+        and len(cluster.nodes) > 2
+        and not (below or version_conditions.downgrade_target(state))
+    )
+
+
+def installed_versions(cluster: ClusterSpec, state: ClusterState) -> dict[str, Version]:
+    """Return the version that each member runs, or would start with if it is down. Unknown ones are left out."""
+    versions = {name: version_of(cluster.paths.etcd, host) for name, host in state.hosts.items()}
+    return {name: version for name, version in versions.items() if version}
+
+
+def refuse_unsafe_change(desired: DesiredState, state: ClusterState) -> None:
+    """Refuse whatever makes any change unsafe, except a version that differs from the inventory's."""
+    refuse_unsafe(desired, state, any_release=True)
+    if state.denied:
+        raise denied(desired, state)
+    refuse_list_mismatch(desired.cluster, state)
+
+
+def _refuse_alarmed(state: ClusterState) -> None:
+    """Refuse to start while an alarm is active: the cluster accepts no writes, and another version fixes no alarm."""
+    if alarms := rows.raised(state):
+        names = {host.member_id: name for name, host in state.hosts.items()}
+        kinds = sorted({kind for member_alarms in alarms.values() for kind in member_alarms})
+        raise Refused(
+            f"the alarm {' and '.join(kinds)} is active; nothing was changed",
+            "follow the advice of `status`, then run the task again",
+            {
+                names.get(id) or (f"{id:x}" if id else "no specific member"): ", ".join(member_alarms)
+                for id, member_alarms in alarms.items()
+            },
+        )
+
+
+def refuse_different_data(session: Session, state: ClusterState) -> None:
+    """Refuse members that hold different data. The data is compared once, before the first member has another release."""
+    if len(set(running_releases(session.cluster, state).values())) == 1:
+        refuse_different(session, state)
+
+
+def preparation(change: ReleaseChange, state: ClusterState, clock: datetime, *, has_v2: bool = False) -> Plan:
+    """Plan all that comes before the first restart: install and try the releases, save a snapshot."""
+    running = running_releases(change.cluster, state)
+    trials = [
+        step
+        for release in change.releases
+        for step in trial_starts(change.desired(release), state, change.nodes)
+    ]
+    checks = () if has_v2 else v2_checks(change, running)
+    stages = [
+        Stage("Install etcd on all hosts", tuple(_installs(change, state))),
+        Stage("Test the new binaries while the old ones keep running", (*trials, *checks)),
+    ]
+    if earlier := _earlier_snapshot(change.cluster, running, clock):
+        note = f"version change in progress: keeping the snapshot taken at its start ({earlier}); no new one is saved"
+    else:
+        _refuse_alarmed(state)
+        stages.append(Stage("Save a snapshot", (snapshot(change.cluster, state, clock),)))
+        note = ""
+    return Plan(
+        "prepare the version change", tuple(stage for stage in stages if stage.steps), (note,) if note else ()
+    )
+
+
+def _installs(change: ReleaseChange, state: ClusterState) -> Iterator[Step]:
+    """Upload all versions to every host first, so that nothing is downloaded while a member is down."""
+    for version in change.releases:
+        for host in state.hosts.values():
+            yield from release_steps(change.desired(version), host)
+
+
+def v2_checks(change: ReleaseChange, running: Mapping[str, Version]) -> Iterator[Step]:
+    """Look for v2 data in members that are upgraded to 3.6."""
+    if not any(release.line == "3.6" for release in change.releases):
+        return
+    cluster = change.cluster
+    tool = next((release for release in change.releases if release.line == "3.5"), None)
+    for name, version in running.items():
+        if version.line in ("3.4", "3.5"):
+            etcdutl = f"{Layout.release(tool or version)}/etcdutl"
+            wal = cluster.paths.log if cluster.paths.wal else ""
+            yield CheckV2Store(name, cluster.user, etcdutl, cluster.paths.data, wal)
+
+
+def snapshot(cluster: ClusterSpec, state: ClusterState, clock: datetime) -> SaveSnapshot:
+    """Save a snapshot through the leader, or else the member that has applied most; Refused if none can."""
+    for node in sorted(state.hosts, key=lambda name: (name != state.leader, state.apart(name))):
+        host = state.hosts[node]
+        if host.installed and host.endpoint and host.health.serves_reads:
+            path = (
+                snapshot_folder(cluster)
+                / f"{clock:{STAMP}}-etcd-{installed_versions(cluster, state)[node]}.db"
+            )
+            return SaveSnapshot(node, host.installed.argv, path, size=host.endpoint.db_size)
+    raise Refused(
+        f"no member of {cluster.name} can provide a snapshot; nothing was changed",
+        "check `health` and `status`, then run the task again",
+    )
+
+
+def _earlier_snapshot(cluster: ClusterSpec, running: Mapping[str, Version], clock: datetime) -> Path | None:
+    """Find the snapshot from the start of a half-done change: the newest, if it is recent and of a running version."""
+    releases = set(map(str, running.values()))
+    newest = max(snapshot_folder(cluster).glob("[0-9]*Z-etcd-*.db"), default=None)
+    if len(releases) == 1 or newest is None:
+        return None
+    stamp, _, release = newest.stem.partition("-etcd-")
+    recent = f"{clock - RECENT:{STAMP}}" < stamp <= f"{clock:{STAMP}}"
+    return newest if recent and release in releases else None
+
+
+def snapshot_folder(cluster: ClusterSpec) -> Path:
+    """Name the folder for what a change of version saves."""
+    return cluster.source.absolute().parent / SNAPSHOTS / cluster.name
+
+
+def as_installed(state: ClusterState, releases: Iterable[Version]) -> ClusterState:
+    """Return the state as if every host had these versions installed."""
+    added = frozenset(map(str, releases))
+    return replace(
+        state,
+        hosts={name: replace(host, releases=host.releases | added) for name, host in state.hosts.items()},
+    )
+
+
+def newest_etcdctl(cluster: ClusterSpec, state: ClusterState) -> tuple[str, tuple[str, ...]]:
+    """Return a node with the newest running version, preferably the leader, and that version's etcdctl.
+
+    Only 3.6 and newer can start or cancel a downgrade.
+    """
+    running = running_releases(cluster, state)
+    node = max(running, key=lambda name: (running[name], name == state.leader))
+    config = state.hosts[node].installed
+    if config is None:
+        raise Failed(f"{node}: this cluster's etcd is not installed there")
+    return node, config.paths.argv(config.endpoint, f"{Layout.release(running[node])}/etcdctl")

@@ -1,0 +1,79 @@
+"""Ask the gate whether something may be done to a member now. Only observes."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from pathlib import Path
+
+from ...desired.inventory import reader
+from ...errors import UsageError, refuse_mistakes
+from ...observed.health import MemberView
+from ...plan import conditions
+from ...plan import quorum_gate as gate
+from ...plan.quorum_gate import Act, Intent, Verdict
+from ...plan.quorum_view import QuorumView, quorum_view
+from ...values.codes import coded
+from ..rollout.stability import observe_stable
+from ..session.session import Session
+
+
+@dataclass(frozen=True)
+class GateAnswer:
+    """What was asked of the gate, what it saw, and what it said."""
+
+    cluster: str
+    act: Act
+    nodes: tuple[str, ...]
+    members: tuple[MemberView, ...]
+    verdict: Verdict
+
+    @property
+    def free(self) -> bool:
+        """Whether a plain yes is enough: no refusal, and no risk that requires the cluster's name."""
+        return not self.verdict.refusals and not self.verdict.severe
+
+
+def refuse_bad_arguments(path: Path, act: str, nodes: Sequence[str]) -> None:
+    """Refuse an unknown action and a missing --node, both in one error."""
+    mistakes = []
+    if act not in list(Act):
+        mistakes.append(UsageError(f"--act {act}: unknown action", f"use one of: {', '.join(Act)}"))
+    names = [node.name for node in reader.load(path).nodes]
+    if not nodes:
+        mistakes.append(
+            UsageError("--node is missing", f"use one of: {', '.join(names)}, or a member's hex id")
+        )
+    refuse_mistakes(mistakes)
+
+
+def may(session: Session, act: str, nodes: Sequence[str]) -> GateAnswer:
+    """Observe all members and their links, and ask the gate.
+
+    Wait for an election to end first: no member responds during one, so any action would look harmless.
+    """
+    session.require_a_host()
+    everyone = tuple(session.fleet.hosts)
+    state = observe_stable(session, dials=everyone)
+    state = session.observer.with_unusable(state)
+    action = Act(act)
+    view = quorum_view(state)
+    _refuse_unknown(session, view, nodes)
+    verdict = gate.may([Intent(action, node) for node in nodes], state)
+    start_obstacles = (
+        conditions.would_start(node)(state) for node in nodes if action in (Act.STOP, Act.RESTART)
+    )
+    verdict = replace(
+        verdict, refusals=(*verdict.refusals, *coded("needs-repair", filter(None, start_obstacles)))
+    )
+    return GateAnswer(session.cluster.name, action, tuple(nodes), view.members, verdict)
+
+
+def _refuse_unknown(session: Session, view: QuorumView, nodes: Sequence[str]) -> None:
+    """Refuse names that are neither a node nor a member. Any answer about them would mislead."""
+    known = {node.name for node in session.cluster.nodes} | {member.name for member in view.members}
+    refuse_mistakes(
+        UsageError(f"--node {node} is neither a node nor a member", f"use one of: {', '.join(sorted(known))}")
+        for node in nodes
+        if node not in known
+    )

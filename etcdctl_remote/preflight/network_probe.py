@@ -1,0 +1,231 @@
+"""Test the network as etcd will use it: every node connects to every other, before etcd exists.
+
+Each node's sshd opens a TCP connection to a listener on the other node, so the connection has the real source
+address and passes the real firewalls. We run both TLS ends, with the certificates that etcd will use. While the
+connections are open, the kernels' tables show each node's source address. That matters because etcd rejects a
+peer whose certificate does not include that address.
+
+Each handshake costs this computer 15 ms. So with many hosts, the hosts test most connections by themselves,
+without TLS (see `connections.split`).
+"""
+
+from __future__ import annotations
+
+import ssl
+import time
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import ExitStack, suppress
+from dataclasses import dataclass, field, replace
+
+from ..desired.inventory.model import ClusterSpec
+from ..errors import Problem, describe_error
+from ..observed.certificates.tls import Contexts, call, contexts
+from ..pki.generation import Generation
+from ..pki.profiles import Address
+from ..remote.fleet import HOSTS, Fleet
+from ..remote.host import Host
+from . import source_addresses
+from .bash_dial import dial, retry_with_bash, trial_from_bash
+from .connections import DIAL_SECONDS, Connection, Trial, among, split
+from .facts import Facts
+from .latency import Trips
+from .listeners import TLS_SECONDS, Listeners, open_listeners
+from .source_addresses import Sources
+
+_OTHER_NAME = (62, 64)
+"""OpenSSL's `X509_V_ERR_HOSTNAME_MISMATCH` and `X509_V_ERR_IP_ADDRESS_MISMATCH`."""
+
+
+@dataclass(frozen=True)
+class Probe:
+    """Everything the probe saw; `network_checks` says what it means."""
+
+    trials: tuple[Trial, ...] = ()
+    sources: Sources = field(default_factory=dict)
+    unprobed: Mapping[tuple[str, str], str] = field(default_factory=dict)
+    """Why a node's port of this kind could not be tried."""
+    resolved: Mapping[str, frozenset[Address]] = field(default_factory=dict)
+    """By acceptor: what DNS names in peers' certificates resolve to there."""
+    unread: Mapping[str, str] = field(default_factory=dict)
+    """By node: why its table of connections could not be read."""
+    trips: Trips = field(default_factory=dict)
+
+    def __or__(self, other: Probe) -> Probe:
+        """Join the results of two probes of different connections."""
+        return Probe(
+            trials=(*self.trials, *other.trials),
+            sources={**self.sources, **other.sources},
+            unprobed={**self.unprobed, **other.unprobed},
+            unread={**self.unread, **other.unread},
+            trips={**self.trips, **other.trips},
+        )
+
+
+Attempt = Callable[[Sequence[Connection], Mapping[str, Listeners], ExitStack], list[Trial]]
+"""Tests these connections to open ports. They stay open as long as the stack."""
+
+
+def probe(
+    cluster: ClusterSpec,
+    generation: Generation,
+    fleet: Fleet,
+    facts: Mapping[str, Facts],
+    done: Callable[[], None] = lambda: None,
+) -> Probe:
+    """Test every connection between the nodes that we have facts of. Takes about 0.3 s, and 2 s more if some fail.
+
+    `done` is called after each.
+    """
+    hosts = {name: host for name, host in fleet.hosts.items() if name in facts}
+    roles = contexts(generation, hosts)
+
+    def shake_hands(
+        conns: Sequence[Connection], listeners: Mapping[str, Listeners], stack: ExitStack
+    ) -> list[Trial]:
+        trials = _try_all(fleet, conns, listeners, roles, done)
+        stack.callback(_close, trials)
+        return retry_with_bash(fleet, hosts, trials, stack)
+
+    def connect(conns: Sequence[Connection], _: Mapping[str, Listeners], stack: ExitStack) -> list[Trial]:
+        answers = dial(fleet, hosts, conns, stack)
+        for _conn in conns:
+            done()
+        return [trial_from_bash(conn, answers.get(conn)) for conn in conns]
+
+    conns = list(among(cluster, hosts))
+    with_tls, without_tls = split(conns, list(hosts))
+    network = _Network(cluster, fleet, hosts, facts)
+    result = network.look(with_tls, roles, shake_hands)
+    if without_tls:
+        result |= network.look(without_tls, {}, connect)
+        if again := _unconfirmed(result):
+            others = tuple(trial for trial in result.trials if trial.conn not in again)
+            result = replace(result, trials=others) | network.look(again, roles, shake_hands)
+        position = {conn: number for number, conn in enumerate(conns)}
+        result = replace(result, trials=tuple(sorted(result.trials, key=lambda trial: position[trial.conn])))
+    return replace(result, resolved=source_addresses.resolve(generation, fleet, hosts, result.sources))
+
+
+def _unconfirmed(result: Probe) -> list[Connection]:
+    """List the connections that succeeded but are missing from the target's table. TLS will show what responds."""
+    conns = [trial.conn for trial in result.trials if trial.outcome == "connected"]
+    return [conn for conn in conns if (conn.source, conn.target) not in result.sources]
+
+
+@dataclass(frozen=True)
+class _Network:
+    cluster: ClusterSpec
+    fleet: Fleet
+    hosts: Mapping[str, Host]
+    facts: Mapping[str, Facts]
+
+    def look(self, conns: Sequence[Connection], roles: Mapping[str, Contexts], attempt: Attempt) -> Probe:
+        """Open all ports, try these connections, and read the hosts' TCP tables while the connections are open."""
+        with ExitStack() as stack:
+            listeners = self._open(roles, stack)
+            trials = attempt(
+                [conn for conn in conns if conn.kind in listeners[conn.target].open], listeners, stack
+            )
+            result = self._read_tables(trials)
+        unprobed = {
+            (name, kind): why for name, of_node in listeners.items() for kind, why in of_node.why.items()
+        }
+        return replace(result, trials=tuple(trials), unprobed=unprobed)
+
+    def _open(self, roles: Mapping[str, Contexts], stack: ExitStack) -> dict[str, Listeners]:
+        ports = {"client": self.cluster.ports.client, "peer": self.cluster.ports.peer}
+
+        def open_one(host: Host) -> Listeners:
+            bind = self.cluster.node(host.name).bind
+            return open_listeners(host, bind, ports, self.facts[host.name], roles.get(host.name))
+
+        answers = self.fleet.spread(self.hosts, open_one, HOSTS)
+        listeners = {
+            name: Listeners(name, why=dict.fromkeys(ports, reason(opened)))
+            if isinstance(opened, Exception)
+            else opened
+            for name, opened in answers.items()
+        }
+        stack.callback(lambda: self.fleet.spread(listeners, lambda one: one.close(), HOSTS))
+        return listeners
+
+    def _read_tables(self, trials: Sequence[Trial]) -> Probe:
+        port = self.cluster.ports.peer
+        closed = ("refused", "lost", "unknown")
+        opened = [trial.conn for trial in trials if trial.conn.kind == "peer" and trial.outcome not in closed]
+        tables = source_addresses.tables(self.fleet, self.hosts, port) if opened else {}
+        lines = {name: table for name, table in tables.items() if not isinstance(table, Exception)}
+        sources, trips = source_addresses.read(port, opened, lines, self.facts)
+        unread = {name: reason(error) for name, error in tables.items() if isinstance(error, Exception)}
+        return Probe(sources=sources, unread=unread, trips=trips)
+
+
+def reason(error: Exception) -> str:
+    """Say in one line what went wrong, whatever it was."""
+    return error.message if isinstance(error, Problem) else f"{type(error).__name__}: {error}"
+
+
+def _try_all(
+    fleet: Fleet,
+    conns: Sequence[Connection],
+    listeners: Mapping[str, Listeners],
+    roles: Mapping[str, Contexts],
+    done: Callable[[], None],
+) -> list[Trial]:
+    def try_and_count(conn: Connection) -> Trial:
+        try:
+            return _try(
+                conn, fleet.hosts[conn.source], listeners[conn.target].open[conn.kind], roles[conn.source]
+            )
+        finally:
+            done()
+
+    answers = fleet.spread({str(number): conn for number, conn in enumerate(conns)}, try_and_count)
+    return [
+        Trial(conn, "unknown", reason(result)) if isinstance(result, Exception) else result
+        for conn, result in zip(conns, answers.values(), strict=True)
+    ]
+
+
+def _try(conn: Connection, host: Host, listener: str, role: Contexts) -> Trial:
+    """Connect, then do the TLS handshake. The tunnel stays open so that the tables can be read."""
+    began = time.monotonic()
+    try:
+        tunnel = host.dial(conn.host, conn.port, DIAL_SECONDS)
+    except PermissionError as error:
+        return Trial(conn, "unknown", str(error.strerror or error))
+    except TimeoutError as error:
+        # If two channels are refused at once, paramiko gives a reason for only one. The other fails quickly.
+        late = time.monotonic() - began > DIAL_SECONDS * 0.9
+        if late:
+            return Trial(conn, "lost", f"no response in {DIAL_SECONDS:g} s")
+        return Trial(conn, "unknown", str(error))
+    except OSError as error:
+        return Trial(conn, "refused", str(error.strerror or error))
+    if listener in ("plain", "http"):
+        return Trial(conn, "tcp" if listener == "plain" else "connected", "", tunnel)
+    try:
+        call(tunnel, role.dial[conn.kind], conn.host, TLS_SECONDS)
+    except ssl.SSLCertVerificationError as error:
+        if listener == "former" and error.verify_code in _OTHER_NAME:
+            return Trial(conn, "tls", "", tunnel)
+        return Trial(conn, "certificate", error.verify_message, tunnel)
+    except ssl.SSLError as error:
+        return Trial(conn, "certificate", error.reason or str(error), tunnel)
+    except TimeoutError:
+        return Trial(
+            conn,
+            "waiting" if listener in ("etcd", "former") else "broken",
+            "the TLS handshake got no response",
+            tunnel,
+        )
+    except (OSError, EOFError) as error:
+        return Trial(conn, "broken", describe_error(error), tunnel)
+    return Trial(conn, "tls", "", tunnel)
+
+
+def _close(trials: Sequence[Trial]) -> None:
+    for trial in trials:
+        if trial.tunnel:
+            with suppress(OSError, EOFError):
+                trial.tunnel.close()

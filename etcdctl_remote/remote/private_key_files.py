@@ -1,0 +1,70 @@
+"""Read what can be known of a private key file without its passphrase."""
+
+from __future__ import annotations
+
+import base64
+import binascii
+from pathlib import Path
+
+from ..desired.inventory.encoding import read_bounded
+
+MAGIC = b"openssh-key-v1\0"
+
+
+def may_exist(path: Path) -> bool:
+    """Whether the file may exist. Any other problem is reported when it is read."""
+    try:
+        return path.exists()
+    except OSError:
+        return True
+
+
+def wants_touch(path: Path) -> bool:
+    """Whether a key is on a FIDO token, which waits to be touched."""
+    blob = public_blob(path) or b""
+    return blob[4:].startswith(b"sk-")  # the key's type follows four bytes of length
+
+
+def public_blob(path: Path) -> bytes | None:
+    """Return the public key from `<path>.pub` or from the file itself, public or private; None if neither has it.
+
+    This lets us use the agent's copy of a key that is encrypted, or that only the agent has.
+    """
+    if is_public(path):
+        return _from_pub(path)
+    return _from_pub(path.with_name(path.name + ".pub")) or _from_private(path)
+
+
+def _from_pub(path: Path) -> bytes | None:
+    try:
+        return base64.b64decode(read_bounded(path).decode("ascii").split()[1], validate=True)
+    except (OSError, ValueError, IndexError, binascii.Error):
+        return None
+
+
+def is_public(path: Path) -> bool:
+    """Whether the file is a public key: `<kind> <base64> …`, where the base64 begins with the same kind."""
+    blob = _from_pub(path)
+    if blob is None:
+        return False
+    kind = read_bounded(path).decode("ascii").split()[0].encode()
+    return blob.startswith(len(kind).to_bytes(4, "big") + kind)
+
+
+def _from_private(path: Path) -> bytes | None:
+    try:
+        text = read_bounded(path).decode("ascii")
+        body = "".join(line for line in text.splitlines() if line and not line.startswith("-----"))
+        data = base64.b64decode(body, validate=True)
+    except (OSError, ValueError, binascii.Error):
+        return None
+    return _first_public(data.removeprefix(MAGIC)) if data.startswith(MAGIC) else None
+
+
+def _first_public(data: bytes) -> bytes | None:
+    """Return the first public key of an OpenSSH key file. It follows the cipher, the KDF, the KDF's options and a count."""
+    for _ in range(3):
+        data = data[4 + int.from_bytes(data[:4], "big") :]
+    size = int.from_bytes(data[4:8], "big")
+    blob = data[8 : 8 + size]
+    return blob if size and len(blob) == size else None

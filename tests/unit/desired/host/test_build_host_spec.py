@@ -1,0 +1,196 @@
+"""What lands on a host, and what makes a running etcd restart."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import pytest
+
+from etcdctl_remote.desired.host.build_host_spec import Membership, Pki, generation, host_spec
+from etcdctl_remote.desired.host.spec import FileSpec, HostSpec, Platform
+from etcdctl_remote.desired.inventory.model import ClusterSpec
+from etcdctl_remote.values.secret import Secret
+from tests.unit.desired.inventories import fake_pki, parse_inventory
+
+UNIT = "/etc/systemd/system/etcd.service"
+
+
+def spec(cluster: ClusterSpec | None = None, files: Pki | None = None, **changed: str) -> HostSpec:
+    """Say what the first node should look like."""
+    cluster = cluster or parse_inventory()
+    return host_spec(
+        cluster,
+        cluster.nodes[0],
+        Membership(
+            changed.get("token", "t"),
+            "existing" if changed.get("state") == "existing" else "new",
+            files or fake_pki(),
+            changed["member"].encode() if "member" in changed else None,
+        ),
+        Platform(dropins=changed.get("dropins", "")),
+    )
+
+
+def file(found: HostSpec, path: str) -> FileSpec:
+    return {one.path: one for one in found.files}[path]
+
+
+def test_files_and_directories_have_the_expected_modes_and_owners() -> None:
+    found = spec(parse_inventory(extra="paths: {wal: /wal}\n"), member="{}")
+    assert [(d.path, oct(d.mode), d.owner, d.group) for d in found.dirs] == [
+        ("/opt/etcd", "0o755", "root", "root"),
+        ("/etc/etcd", "0o750", "root", "etcd"),
+        ("/etc/etcd/pki", "0o750", "root", "etcd"),
+        (f"/etc/etcd/pki/{generation(fake_pki())}", "0o750", "root", "etcd"),
+        ("/var/lib/etcd", "0o700", "etcd", "etcd"),
+        ("/wal", "0o700", "etcd", "etcd"),
+    ]
+    modes = {f.path.rpartition("/")[2]: (oct(f.mode), f.owner, f.group) for f in found.files}
+    assert modes == {
+        "etcd.service": ("0o644", "root", "root"),
+        "etcdctl.env": ("0o640", "root", "etcd"),
+        "etcdctl.sh": ("0o755", "root", "root"),
+        "identity": ("0o644", "root", "root"),
+        **{name: ("0o644", "root", "root") for name in fake_pki() if name.endswith(".crt")},
+        **{name: ("0o640", "root", "etcd") for name in fake_pki() if name.endswith(".key")},
+    }
+
+
+def test_keys_stay_secret() -> None:
+    found = spec()
+    assert {f.path.rpartition("/")[2] for f in found.files if f.secret} == {
+        "server.key",
+        "peer.key",
+        "etcdctl.key",
+    }
+    assert "key server.key" not in repr(found)
+
+
+def test_generation_name_depends_only_on_the_certificate_files() -> None:
+    assert generation(fake_pki()) == generation(dict(reversed(list(fake_pki().items()))))
+    assert generation(fake_pki()) != generation(fake_pki(peer_key=b"other"))
+    assert len(generation(fake_pki())) == 16
+    link = {one.path: one.target for one in spec().links}["/etc/etcd/pki/current"]
+    assert link == generation(fake_pki())
+
+
+def test_programs_are_links_into_the_release() -> None:
+    """Rollback is a symlink; 3.4 has no etcdutl."""
+    links = {one.path: one.target for one in spec().links}
+    assert links["/usr/local/bin/etcdutl"] == "/opt/etcd/v3.6.14/etcdutl"
+    old = {one.path for one in spec(parse_inventory(version="3.4.45")).links}
+    assert "/usr/local/bin/etcdctl" in old
+    assert "/usr/local/bin/etcdutl" not in old
+
+
+def test_no_bin_directory_changes_its_mode() -> None:
+    for place in ("/usr/local/bin", "/opt/bin", "/srv/bin"):
+        made = spec(parse_inventory(extra=f"paths: {{bin: {place}}}\n"))
+        assert place not in {d.path for d in made.dirs}
+        assert f"{place}/etcd" in {link.path for link in made.links}
+
+
+def test_identity_file_is_written_first_and_linked_once_the_member_exists() -> None:
+    born = spec(member="{}")
+    lived = spec(member="{}", state="existing")
+    assert file(born, "/etc/etcd/identity").data == b"{}"
+    assert "/etc/etcd/member" not in {link.path for link in born.links}
+    assert {link.path: link.target for link in lived.links}["/etc/etcd/member"] == "identity"
+    assert "/etc/etcd/identity" not in {f.path for f in spec().files}
+
+
+def test_paths_and_user_are_followed_everywhere() -> None:
+    where = "paths: {bin: /b/bin, config: /b/conf, data: /b/data, wal: /b/wal}\nuser: kv\n"
+    found = spec(parse_inventory(extra=where), member="{}")
+    text = "".join(f.data.decode() for f in found.files)
+    everything = text + repr(found.dirs) + repr(found.links)
+    for default in ("/usr/local/bin", "/etc/etcd/", "/var/lib/etcd"):
+        assert default not in everything
+    assert "User=kv\nGroup=kv\n" in text
+    assert "'etcd'" not in everything
+
+
+def test_same_inventory_gives_the_same_host_spec() -> None:
+    assert spec() == spec()
+
+
+def test_the_unit_carries_the_digest() -> None:
+    """The running process's environment tells what it was started with."""
+    found = spec()
+    assert f"\nEnvironment=ETCDCTL_REMOTE_DIGEST={found.digest}\n" in file(found, UNIT).data.decode()
+    assert len(found.digest) == 64
+
+
+@pytest.mark.parametrize(
+    "changed",
+    [
+        {"state": "existing"},
+        {"token": "other"},
+        {"member": "{}"},
+    ],
+)
+def test_bootstrap_only_flags_do_not_change_the_restart_digest(changed: dict[str, str]) -> None:
+    """initial-cluster-state and its kin change when a cluster has formed; a running etcd does not read them."""
+    assert spec(None, None, **changed).digest == spec().digest
+
+
+@pytest.mark.parametrize("leaf", ["server_crt", "server_key", "peer_crt", "peer_key", "etcdctl_crt"])
+def test_new_leaf_certificates_do_not_change_the_restart_digest(leaf: str) -> None:
+    """etcd reads them at every handshake."""
+    assert spec(files=fake_pki(**{leaf: b"renewed"})).digest == spec().digest
+
+
+@pytest.mark.parametrize("bundle", ["ca_crt", "peer_ca_crt"])
+def test_new_ca_bundle_changes_the_restart_digest(bundle: str) -> None:
+    """etcd reads trusted CAs once, at start."""
+    assert spec(files=fake_pki(**{bundle: b"old and new"})).digest != spec().digest
+
+
+@pytest.mark.parametrize(
+    "extra",
+    [
+        "settings: {snapshot-count: 5000}\n",
+        "service: {LimitNOFILE: 1024}\n",
+        "service: {Nice: null}\n",
+        "service: {Environment: GOGC=50}\n",
+        "paths: {data: /data/etcd}\n",
+        "paths: {wal: /wal}\n",
+        "paths: {config: /etc/kv}\n",
+        "paths: {bin: /opt/bin}\n",
+        "ports: {metrics: 2381}\n",
+        "ports: {client: 4001}\n",
+        "user: kv\n",
+    ],
+)
+def test_startup_settings_change_the_restart_digest(extra: str) -> None:
+    assert spec(parse_inventory(extra=extra)).digest != spec().digest
+
+
+def test_new_release_or_drop_in_changes_the_restart_digest() -> None:
+    cluster = parse_inventory()
+    newer = replace(cluster, version=replace(cluster.version, patch=15))
+    assert spec(newer).digest != spec().digest
+    assert spec(dropins="abc").digest != spec().digest
+
+
+def test_ssh_settings_and_node_order_do_not_change_the_restart_digest() -> None:
+    extra = "ssh: {user: ops, port: 2222}\nrelease: {url: 'https://mirror/etcd'}\npki: {leaf_days: 30}\n"
+    assert spec(parse_inventory(extra=extra)).digest == spec().digest
+    cluster = parse_inventory()
+    turned = replace(cluster, nodes=tuple(reversed(cluster.nodes)))
+    same = host_spec(turned, turned.node("n1"), Membership("t", "new", fake_pki()), Platform())
+    assert same == spec()
+
+
+def test_another_node_changes_only_bootstrap_settings() -> None:
+    """A scale-out rewrites the unit of the others, and restarts none of them."""
+    cluster = parse_inventory()
+    grown = replace(
+        cluster, nodes=(*cluster.nodes, replace(cluster.nodes[0], name="n4", address="10.0.0.14"))
+    )
+    assert spec(grown).digest == spec().digest
+    assert file(spec(grown), UNIT) != file(spec(), UNIT)
+
+
+def test_secrets_and_plain_bytes_hash_alike() -> None:
+    assert generation({"a.key": Secret(b"x")}) == generation({"a.key": b"x"})

@@ -1,0 +1,302 @@
+"""Every verdict on certificates: what leads to it, what it says, and what is advised."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from datetime import timedelta
+
+import pytest
+
+from etcdctl_remote.observed.certificates.report_model import MILD, SEVERITY, CertReport, Validity
+from etcdctl_remote.observed.certificates.report_rows import judge
+from etcdctl_remote.observed.member.member_state import Served, Wire
+from etcdctl_remote.pki.authority import Credential
+from etcdctl_remote.pki.clients.issued import Issued
+from etcdctl_remote.pki.inspect import read_leaf
+from etcdctl_remote.pki.profiles import Kind
+from tests.unit.observed.certificates.certificate_states import (
+    BORN,
+    CLUSTER,
+    DAY,
+    OTHER_CA,
+    bad_verdicts,
+    fault_text,
+    generation,
+    healthy_certificates,
+    intermediate,
+    issue_leaf,
+    judged_rows,
+    with_files,
+    with_leaf,
+    with_node,
+    with_stored_leaf,
+)
+
+
+def test_healthy_cluster_has_no_faults() -> None:
+    found = judge(healthy_certificates())
+    assert [row for row in found if row.faults] == []
+    assert len([row for row in found if row.authority]) == 2 * (1 + 3)
+    assert len([row for row in found if not row.authority]) == 9 + 9 + 6
+    assert {row.role for row in found if row.signs} == {"client CA", "peer CA"}
+    assert {row.days for row in found if not row.authority} == {365}
+    assert [row.authority for row in found] == sorted((row.authority for row in found), reverse=True)
+
+
+# -- dates -----------------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize(
+    ("days", "within", "verdict"),
+    [
+        (200, None, "ok"),
+        (250, None, "expiring"),
+        (250, 100, "ok"),
+        (250, 120, "expiring"),
+        (365, None, "expired"),
+        (400, 10, "expired"),
+    ],
+)
+def test_leaf_is_ok_expiring_or_expired_by_its_remaining_days(
+    days: int, within: int | None, verdict: str
+) -> None:
+    sight = replace(
+        healthy_certificates(now=BORN + days * DAY), within=None if within is None else within * DAY
+    )
+    for place in ("laptop", "disk", "wire:2380"):
+        row = judged_rows(sight)["n2", "peer", place]
+        assert str(row.verdict) == verdict
+        assert row.days == 365 - days
+        assert [fault.do for fault in row.faults] == (["`rotate-certs`"] if verdict != "ok" else [])
+
+
+def test_a_ca_is_due_when_its_leaves_would_be_cut_short() -> None:
+    assert not any(row.faults for row in judge(healthy_certificates(now=BORN + 200 * DAY)))
+    late = BORN + 3300 * DAY
+    young = with_leaf(
+        healthy_certificates(
+            with_stored_leaf(Kind.SERVER, c := issue_leaf(Kind.SERVER, at=late, days=900)), late
+        ),
+        Kind.SERVER,
+        c,
+    )
+    row = judged_rows(young)["n1", "server", "disk"]
+    assert str(row.verdict) == "ok"
+    ending = judged_rows(replace(young, now=late + 250 * DAY))
+    assert fault_text(ending["n1", "server", "disk"]).endswith("in 100 days → `rotate-certs --ca`")
+    assert fault_text(ending["-", "client CA", "laptop"]).endswith("→ `rotate-certs --ca`")
+    assert fault_text(judged_rows(young)["n1", "client CA", "disk"]).startswith("expiring")
+
+
+def test_lagging_node_clock_makes_certificates_not_yet_valid_there() -> None:
+    found = judged_rows(with_node(healthy_certificates(), "n2", ahead=-DAY))
+    for role, place in (("server", "disk"), ("peer", "wire:2380"), ("client CA", "disk")):
+        assert str(found["n2", role, place].verdict) == "not yet valid"
+        assert "by the clock of n2, which shows 2030-05-16 12:00 UTC → correct the clock of n2" in fault_text(
+            found["n2", role, place]
+        )
+    assert not found["n2", "server", "laptop"].faults
+    assert not found["n1", "server", "disk"].faults
+
+
+def test_node_clock_far_ahead_makes_certificates_expired_there() -> None:
+    found = judged_rows(with_node(healthy_certificates(), "n2", ahead=366 * DAY))
+    assert "expired by the clock of n2" in fault_text(found["n2", "server", "wire:2379"])
+    assert found["n2", "server", "wire:2379"].faults[0].do == "correct the clock of n2"
+    assert not found["n2", "server", "laptop"].faults
+
+
+def test_small_or_unknown_clock_skew_is_ignored() -> None:
+    assert bad_verdicts(with_node(healthy_certificates(), "n1", ahead=timedelta(seconds=-200))) == {}
+    assert bad_verdicts(with_node(healthy_certificates(), "n1", ahead=None)) == {}
+
+
+def test_certificate_dated_in_the_future_is_not_yet_valid() -> None:
+    sight = with_leaf(healthy_certificates(), Kind.SERVER, issue_leaf(Kind.SERVER, at=BORN + 2 * DAY))
+    row = judged_rows(sight)["n1", "server", "disk"]
+    assert str(row.verdict) == "not yet valid"
+    assert "check the clocks" in row.faults[0].do
+
+
+# -- what it says ----------------------------------------------------------------------------
+
+
+def test_missing_names_are_reported_and_extra_names_ignored() -> None:
+    sight = with_leaf(
+        healthy_certificates(), Kind.PEER, issue_leaf(Kind.PEER, dns=("n1", "more"), addresses=())
+    )
+    row = judged_rows(sight)["n1", "peer", "wire:2380"]
+    assert (
+        "wrong names: it lacks 10.0.0.1 → `deploy` installs the files from the certificate store"
+        in fault_text(row)
+    )
+    assert [str(fault.verdict) for fault in row.faults] == ["wrong names", "differs from laptop"]
+    assert "more" not in fault_text(row)
+    node = replace(CLUSTER.nodes[0], names=("new.example",))
+    wider = replace(healthy_certificates(), cluster=replace(CLUSTER, nodes=(node, *CLUSTER.nodes[1:])))
+    assert (
+        fault_text(judged_rows(wider)["n1", "server", "disk"])
+        == "wrong names: it lacks new.example → `rotate-certs`"
+    )
+    nameless = replace(CLUSTER.nodes[0], address=None, interface="eth0")
+    unknown = replace(healthy_certificates(), cluster=replace(CLUSTER, nodes=(nameless, *CLUSTER.nodes[1:])))
+    assert bad_verdicts(unknown) == {}, "an address that is not known cannot be missed"
+
+
+def test_peer_certificate_without_client_usage_is_reported() -> None:
+    """A peer certificate for servers only: the cluster would never form."""
+    sight = with_leaf(healthy_certificates(), Kind.PEER, issue_leaf(Kind.PEER, usages=("server",)))
+    assert "wrong usages: it cannot be used as a client certificate" in fault_text(
+        judged_rows(sight)["n1", "peer", "disk"]
+    )
+
+
+def test_untrusted_issuer_is_reported() -> None:
+    sight = with_leaf(healthy_certificates(), Kind.SERVER, issue_leaf(Kind.SERVER, ca=OTHER_CA))
+    row = judged_rows(sight)["n1", "server", "wire:2379"]
+    assert row.verdict is Validity.WRONG_ISSUER
+    assert f"{OTHER_CA.common_name} is not in the certificate store or in ca.crt of n1" in fault_text(row)
+
+
+def test_leaf_of_the_previous_ca_gets_advice_to_rotate() -> None:
+    held = generation()
+    new = replace(held.authorities, client=OTHER_CA)
+    both = held.ca_bundle + OTHER_CA.certificate
+    sight = healthy_certificates(replace(held, authorities=new, ca_bundle=both))
+    found = judged_rows(sight)
+    assert f", but the current CA is {OTHER_CA.common_name} → `rotate-certs`" in fault_text(
+        found["n1", "server", "disk"]
+    )
+    assert not found["n1", "peer", "disk"].faults
+    signing = {row.leaf.subject for row in judge(sight) if row.signs and row.role == "client CA" and row.leaf}
+    assert signing == {OTHER_CA.common_name}
+
+
+def test_an_intermediate_in_the_file_leads_to_the_ca() -> None:
+    """What stands behind it in the file counts."""
+    sight = healthy_certificates()
+    inner, chain = intermediate(generation().authorities.client)
+    leaf = issue_leaf(Kind.SERVER, ca=inner)
+    whole = Credential(leaf.certificate_pem + chain, leaf.key_pem)
+    held = with_stored_leaf(Kind.SERVER, whole)
+    held = replace(held, authorities=replace(held.authorities, client=inner))
+    found = judged_rows(with_leaf(healthy_certificates(held), Kind.SERVER, whole))
+    for place in ("laptop", "disk"):
+        assert not found["n1", "server", place].faults, fault_text(found["n1", "server", place])
+    bare = with_node(
+        with_leaf(sight, Kind.SERVER, leaf), "n1", wire=Wire(Served(leaf.certificate_pem, True), Served())
+    )
+    assert judged_rows(bare)["n1", "server", "disk"].verdict is Validity.WRONG_ISSUER
+
+
+# -- what was not seen -----------------------------------------------------------------------
+
+
+def test_unreachable_hosts_certificates_are_reported_as_not_seen() -> None:
+    sight = healthy_certificates()
+    nodes = {name: seen for name, seen in sight.nodes.items() if name != "n3"}
+    found = judged_rows(replace(sight, nodes=nodes, unreachable={"n3": "no route to host"}))
+    gone = [row for (node, _, place), row in found.items() if node == "n3" and place != "laptop"]
+    assert len(gone) == 2 + 3 + 2
+    assert {fault_text(row) for row in gone} == {"not seen: no route to host → make n3 reachable"}
+    assert not found["n3", "server", "laptop"].faults
+
+
+def test_stopped_members_disk_is_checked_and_its_ports_are_not_seen() -> None:
+    closed = Wire(Served(error="Connection refused"), Served(error="Connection refused"))
+    found = judged_rows(with_node(healthy_certificates(), "n1", running=False, wire=closed))
+    assert fault_text(found["n1", "peer", "wire:2380"]) == (
+        "not seen: etcd is not running → `logs --node n1`, then `start`"
+    )
+    assert not found["n1", "peer", "disk"].faults
+
+
+def test_host_without_etcd_gets_advice_to_deploy() -> None:
+    closed = Wire(Served(error="Connection refused"), Served(error="Connection refused"))
+    found = judged_rows(with_node(healthy_certificates(), "n1", files={}, running=False, wire=closed))
+    for role, place in (("server", "disk"), ("client CA", "disk"), ("peer", "wire:2380")):
+        assert "etcd is not installed on n1 → `deploy`" in fault_text(found["n1", role, place])
+
+
+@pytest.mark.parametrize(
+    ("error", "closed"), [("tlsv1 alert unknown ca", False), ("it closed the connection", True)]
+)
+def test_client_certificate_refused_by_a_member_is_reported(error: str, closed: bool) -> None:
+    wire = healthy_certificates().nodes["n1"].wire
+    assert wire
+    refusing = replace(wire.client, accepted=False, error=error, closed=closed)
+    sight = with_node(healthy_certificates(), "n1", wire=replace(wire, client=refusing))
+    assert bad_verdicts(sight) == {("n1", "client", "laptop"): "refused"}
+    assert f"n1 refuses it on port 2379: {error}" in fault_text(judged_rows(sight)["n1", "client", "laptop"])
+
+
+def test_without_a_local_store_issuers_are_checked_against_the_node() -> None:
+    sight = replace(healthy_certificates(), held=None)
+    assert bad_verdicts(sight) == {}
+    assert "laptop" not in {place for _, _, place in judged_rows(sight)}
+    strange = with_leaf(sight, Kind.SERVER, issue_leaf(Kind.SERVER, ca=OTHER_CA))
+    assert judged_rows(strange)["n1", "server", "disk"].verdict is Validity.WRONG_ISSUER
+
+
+def test_leaf_that_was_never_issued_is_reported_as_missing() -> None:
+    held = generation()
+    fewer = {slot: leaf for slot, leaf in held.leaves.items() if slot != ("n2", Kind.PEER)}
+    row = judged_rows(replace(healthy_certificates(), held=replace(held, leaves=fewer)))[
+        "n2", "peer", "laptop"
+    ]
+    assert fault_text(row) == "missing: it was never issued → `deploy` issues it"
+
+
+# -- the whole -------------------------------------------------------------------------------
+
+
+def test_faults_are_sorted_by_severity() -> None:
+    pair = issue_leaf(Kind.SERVER, ca=OTHER_CA, at=BORN, dns=("x",), addresses=(), days=10)
+    row = judged_rows(replace(with_leaf(healthy_certificates(), Kind.SERVER, pair), now=BORN + 20 * DAY))[
+        "n1", "server", "disk"
+    ]
+    assert [str(fault.verdict) for fault in row.faults] == [
+        "expired",
+        "wrong issuer",
+        "wrong names",
+        "differs from laptop",
+    ]
+    assert SEVERITY[Validity.EXPIRED] == max(SEVERITY.values())
+
+
+def test_application_certificates_are_judged_by_dates_and_current_ca() -> None:
+    good = issue_leaf(Kind.CLIENT, days=30)
+    strange = issue_leaf(Kind.CLIENT, ca=OTHER_CA)
+    named = [
+        Issued("", "billing", "", "", good.certificate_pem, good.key_pem, read_leaf(good.certificate_pem)),
+        Issued(
+            "", "old", "", "", strange.certificate_pem, strange.key_pem, read_leaf(strange.certificate_pem)
+        ),
+    ]
+    sight = replace(healthy_certificates(now=BORN + 25 * DAY), applications=tuple(named))
+    found = judged_rows(sight)
+    assert fault_text(found["billing", "application", "laptop"]).endswith("→ `certs.issue --name billing`")
+    old = found["old", "application", "laptop"]
+    assert (old.verdict, old.gone, old.failing(4000 * DAY)) == (Validity.RETIRED, True, False)
+    ended = judged_rows(replace(sight, now=BORN + 4000 * DAY))
+    assert ("billing", "application", "laptop") in ended
+    assert ("old", "application", "laptop") not in ended
+
+
+def test_advice_repeats_the_requested_expiry_window() -> None:
+    (fault,) = judged_rows(replace(healthy_certificates(), within=400 * DAY))["n1", "server", "disk"].faults
+    assert (fault.verdict, fault.do) == (Validity.EXPIRING, "`rotate-certs --within 400d`")
+
+
+def test_report_gives_the_first_expiry_and_the_failing_rows() -> None:
+    sight = healthy_certificates(now=BORN + 300 * DAY)
+    report = CertReport("demo", sight.now, judge(sight))
+    assert report.first
+    assert (report.first.role, report.first.days) == ("server", 65)
+    assert report.failing(64 * DAY) == ()
+    assert len(report.failing(65 * DAY)) == 24
+    assert report.verdict is Validity.EXPIRING
+    assert report.verdict in MILD
+    broken = judge(with_files(sight, "n1", {"server.crt": None}))
+    assert len(CertReport("demo", sight.now, broken).failing(timedelta())) == 1
+    assert not CertReport("demo", sight.now, ()).deployed

@@ -1,0 +1,252 @@
+"""What keeps a member from starting: how the host's facts are read, and what every task makes of them."""
+
+import os
+import subprocess
+from dataclasses import replace
+from datetime import UTC, datetime
+
+import pytest
+
+from etcdctl_remote import scripts
+from etcdctl_remote.console.terminal.style import plain
+from etcdctl_remote.console.views.reports import status_document, status_table
+from etcdctl_remote.errors import Refused
+from etcdctl_remote.etcd_files.wal import HardState, Tail
+from etcdctl_remote.observed.diagnosis.log_patterns import Topic
+from etcdctl_remote.observed.diagnosis.log_reader import Failure
+from etcdctl_remote.observed.diagnosis.next_start import NextStart, read_next_start
+from etcdctl_remote.observed.diagnosis.other_clusters import describe_clone
+from etcdctl_remote.observed.diagnosis.start_obstacles import obstacles
+from etcdctl_remote.observed.host.file_state import Disk, Marker
+from etcdctl_remote.observed.host.unit_state import UnitConfig, UnitState
+from etcdctl_remote.observed.member.member_state import Endpoint, Member
+from etcdctl_remote.observed.report import status
+from etcdctl_remote.observed.state import ClusterState, Data, HostState
+from etcdctl_remote.operations.backups.surviving_logs import Survivor
+from etcdctl_remote.operations.recovery.recover import best_undamaged, loss_note, refuse_startable
+from etcdctl_remote.operations.rollout.restart_member import restart_stages
+from etcdctl_remote.plan.steps.node import CreateUser
+from tests.shells import runs, sh
+from tests.simulation.fake_hosts import cluster_spec
+from tests.unit.memory_folders import in_memory
+
+UNIT = "/etc/systemd/system/etcd.service"
+MEMBERS = tuple(Member(i, f"n{i}", (f"https://10.0.0.{i}:2380",), ("https://x:2379",)) for i in (1, 2, 3))
+CRASHING = UnitState("activating", "auto-restart", result="exit-code")
+
+
+def member(number, *facts, **changes):
+    """A healthy member whose host has printed these facts about its next start."""
+    host = HostState(
+        f"n{number}",
+        unit=UnitState("active", "running", "enabled", pid=7, flags=("--name=x",)),
+        installed=UnitConfig("/var/lib/etcd", "", "/etc/etcd", "/usr/local/bin/etcdctl", "https://x:2379"),
+        data=Data.MEMBER,
+        marker=Marker("demo", 9, number, f"n{number}"),
+        endpoint=Endpoint(9, number, "3.6.14", 1, 2, 5, 5, 100, 100, False, 3),
+        members=MEMBERS,
+        next_start=read_next_start(["user=etcd", "group=etcd", *facts]),
+    )
+    return replace(host, **changes)
+
+
+def down(number, *facts, **changes):
+    return member(number, *facts, **{"unit": CRASHING, "endpoint": None, "members": None, **changes})
+
+
+def leaderless(number, **changes):
+    host = member(number, members=None, **changes)
+    return replace(host, endpoint=replace(host.endpoint, leader=0))
+
+
+def seen(*hosts):
+    """The cluster with these hosts in place of healthy ones."""
+    return ClusterState({host.node: host for host in (member(1), member(2), member(3), *hosts)})
+
+
+def printed(now):
+    return status_table(status(cluster_spec(), now, {})).text(plain)
+
+
+OBSTACLES = {
+    "sudo groupadd -r -g 996 etcd && sudo useradd -r -u 997 -g etcd": ["absent=user group", "owner=997 996 UNKNOWN UNKNOWN"],
+    "`sudo useradd -r -g etcd": ["absent=user", "owner=997 996 other etcd"],
+    "sudo mount -o remount,rw /data": ["read-only=/data", "denied-data=/var/lib/etcd"],
+    "sudo chmod a+x /opt`": ["denied=/opt"],
+    "`sudo chown -h etcd: /ssd/etcd && sudo -u etcd chmod u+rwx /ssd/etcd`": ["denied-data=/ssd/etcd"],
+    "sudo chown -Rh etcd: /var/lib/etcd/member &&": ["denied-data=/var/lib/etcd/member/snap/db"],
+    "/d/a.conf sets MemoryMax=8M": [f"limit={UNIT}|MemoryMax=1G", "limit=/d/a.conf|MemoryMax=8M"],
+    "LimitNOFILE=16, and etcd needs more open files": ["limit=/d/a.conf|LimitNOFILE=16"],
+    "TasksMax=3": ["limit=/d/a.conf|TasksMax=3", "limit=/d/a.conf|LimitNOFILE=16:4096"],
+    "sudo mv /d/a.conf /d/a.conf.off": ["needs=/etc/mine|/d/a.conf"],
+    "--lisen, which etcd does not know": ["flags= --name --lisen --quota-backend-bytes"],
+    "snap/db is damaged": ["database=damaged"],
+}  # fmt: skip
+
+
+@pytest.mark.parametrize("words", OBSTACLES)
+def test_an_obstacle_is_a_warning_in_status_and_refuses_a_restart(words):
+    now = seen(member(2, *OBSTACLES[words]))
+    assert len(obstacles(now.hosts["n2"])) == 1
+    first, *_, last = printed(now).splitlines()
+    assert first == "demo is degraded: see n2 below"
+    assert last.startswith("→ n2 is running but would not start again: ")
+    assert words in last
+    with pytest.raises(Refused, match="n2 would not start again") as refused:
+        restart_stages("n2", now, (), lambda _: None, lambda _: None)
+    assert words in refused.value.hosts["n2"]
+
+
+def test_an_obstacle_that_the_plan_removes_must_be_gone_before_the_restart():
+    now = seen(member(2, "denied=/etc/etcd/pki/current/peer.key"))
+    prepare, restart = restart_stages(
+        "n2", now, [CreateUser("n2", "etcd", "/")], lambda _: None, lambda _: None
+    )
+    assert prepare.gate(now) is None
+    assert "n2 would not start again" in restart.gate(now)
+    assert restart.gate(seen()) is None
+
+
+@pytest.mark.parametrize(
+    "lines",
+    [
+        ["limit=/d/a.conf|MemoryMax=8M", "limit=/c/b.conf|MemoryMax=infinity"],
+        [f"limit={UNIT}|MemoryMax=8M", "limit=/d/a.conf|MemoryMax="],
+        ["limit=/d/a.conf|MemoryMax=1%"],
+        ["limit=/d/a.conf|MemoryLow=8M"],
+        ["user=a;b", "absent=user"],
+    ],
+)
+def test_overridden_or_unknown_settings_are_no_obstacle(lines):
+    assert obstacles(member(2, *lines)) == ()
+
+
+def test_a_kill_for_memory_names_the_limit_and_its_file():
+    killed = Failure(("oom-kill",), "the kernel killed etcd", "add more", Topic.MEMORY, ended=True)
+    said = printed(seen(down(2, "limit=/d/a.conf|MemoryMax=100M", failure=killed)))
+    assert "n2 keeps crashing: /d/a.conf sets MemoryMax=100M" in said
+    assert "add more" not in said
+
+
+def test_low_inodes_are_a_warning_and_no_inodes_a_fault():
+    few, none = (printed(seen(member(2, inodes=Disk("/", 1000, free)))) for free in (30, 0))
+    assert few.startswith("demo is healthy\n")
+    assert "only 30 of 1000 inodes left (`df -i /`)" in few
+    assert "has no inodes left" in none
+
+
+def test_two_damaged_members_of_three_need_recover():
+    now = seen(leaderless(1), down(2, "database=damaged"), down(3, "database=damaged"))
+    said = printed(now)
+    assert said.startswith("demo is down\n")
+    assert "`recover --confirm demo`" in said
+    assert "`start`" not in said
+    assert "replace-node" not in said
+    refuse_startable(cluster_spec(), now, "")
+
+
+def test_three_damaged_members_are_salvaged():
+    state = seen(*(down(number, "database=damaged") for number in (1, 2, 3)))
+    assert "`recover --confirm demo`, which salvages" in printed(state)
+    assert "`restore" not in printed(state)
+
+
+def test_a_voter_outside_the_inventory_counts_without_a_quorum():
+    listed = (*MEMBERS, Member(4, "", ("https://10.0.0.4:2380",), ()))
+    lost = down(3, data=Data.EMPTY, unit=UnitState())
+    said = printed(seen(leaderless(1, own_members=listed), leaderless(2), lost))
+    assert "https://10.0.0.4:2380 is not in the inventory, but it is one of 4 voters" in said
+    assert "`recover --confirm demo`" in said
+
+
+def test_running_members_that_cannot_be_asked_are_not_called_down():
+    lacking = (member(n, endpoint=None, members=None, missing=("/usr/local/bin/etcdctl",)) for n in (1, 2, 3))
+    found = status(cluster_spec(), seen(*lacking), {})
+    assert (found.tolerates, status_document(found)["state"]) == (None, "unknown")
+    assert [line[:13] for line in found.advice] == ["n1 is running", "n2 is running", "n3 is running"]
+    refusing = (
+        member(n, endpoint=None, members=None, endpoint_error="certificate has expired") for n in (1, 2, 3)
+    )
+    assert status(cluster_spec(), seen(*refusing), {}).state == "unknown"
+
+
+def test_a_member_list_may_be_out_of_date_while_a_member_with_data_is_stopped():
+    old = (*MEMBERS, *(Member(n, f"n{n}", (f"https://10.0.0.{n}:2380",), ()) for n in (4, 5)))
+    said = printed(seen(leaderless(1, own_members=old), down(2, unit=UnitState()), down(3, data=Data.EMPTY)))
+    assert "`start`" in said
+    assert "recover" not in said
+
+
+def test_damage_in_an_old_log_leads_to_start_and_not_to_recover():
+    logged = Failure(
+        ("panic",), "its data directory is damaged", "replace it", Topic.DATA, ended=True, at=1000.0
+    )
+    fresh, old = (
+        printed(seen(leaderless(1), *(down(n, failure=logged, clock=clock) for n in (2, 3))))
+        for clock in (1004.0, 5000.0)
+    )
+    assert "`recover --confirm demo`" in fresh
+    assert "`start`" in old
+    assert "recover" not in old
+
+
+def test_etcd_starts_without_etcdctl():
+    host = member(2, missing=("/usr/local/bin/etcdctl",))
+    assert obstacles(host) == ()
+    assert "n2 is running, but /usr/local/bin/etcdctl is missing; run `deploy`" in printed(seen(host))
+
+
+def log(number, index, cluster_id=9):
+    tail = Tail(2, index, HardState(2), 0, 0, number, cluster=cluster_id)
+    return Survivor(f"n{number}", tail, "0.wal", datetime(2030, 1, 1, tzinfo=UTC), 100)
+
+
+def test_recover_picks_the_undamaged_member_and_reports_lost_entries():
+    now = seen(leaderless(1), down(2, "database=damaged"), down(3, "database=damaged"))
+    logs = {each.node: each for each in (log(1, 10), log(2, 15), log(3, 10))}
+    best = best_undamaged(cluster_spec(), now, logs)
+    assert best.node == "n1"
+    assert "still on n2 (log entries: 5); its data is damaged" in loss_note(cluster_spec(), now, logs, best)
+    with pytest.raises(Refused, match="2 different clusters"):
+        best_undamaged(cluster_spec(), now, {**logs, "n1": log(1, 10, cluster_id=8)})
+
+
+def test_under_an_alarm_no_tolerance_is_claimed():
+    full = replace(member(2).endpoint, errors=("memberID:2 alarm:NOSPACE",))
+    said = printed(seen(member(2, endpoint=full)))
+    assert said.startswith("demo is degraded: writes are refused\n")
+    assert "tolerates" not in said
+
+
+def test_cloned_host_is_called_a_copy_only_if_the_original_is_healthy():
+    clone = replace(down(1), node="n4")
+    assert describe_clone(seen(clone), "n4").startswith("is a copy of n1")
+    assert describe_clone(seen(clone), "n1") == ""
+    assert describe_clone(seen(clone, down(1, data=Data.EMPTY)), "n4") == ""
+    assert describe_clone(seen(member(2, marker=member(1).marker)), "n2") == ""
+    assert describe_clone(seen(replace(member(1), node="n3")), "n3") == "", "both nodes lead to one machine"
+    swapped = seen(replace(member(1), node="n2"), replace(member(2), node="n1"))
+    assert describe_clone(swapped, "n2") == ""
+
+
+def test_no_facts_are_no_obstacle():
+    assert read_next_start([]) == NextStart()
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="becomes another user, so it runs as root only")
+@runs("observe/denied.owner")
+@pytest.mark.parametrize(
+    "closed", [None, "bin", "bin/etcd", "pki/peer.key", "data/member", "data/member/wal/0.wal"]
+)
+def test_the_path_that_keeps_the_user_out_is_printed(tmp_path, closed):
+    """A file that is absent, as the database is here, is no matter of permission."""
+    with in_memory(tmp_path) as place:
+        for name in ("bin/etcd", "pki/peer.key", "data/member/wal/0.wal"):
+            (place / name).parent.mkdir(parents=True)
+            (place / name).touch()
+        for path in (place, *place.rglob("*")):
+            path.chmod(0o700 if closed and path == place / closed else 0o777)
+        paths = (f"{place}/{name}" for name in ("bin/etcd", "pki", "data", "data/member"))
+        command = sh(scripts.load("observe/denied.owner"), *paths)
+        done = subprocess.run(command, user=1, group=1, capture_output=True, text=True, check=True)
+        assert done.stdout == (f"{place}/{closed}\n" if closed else "")

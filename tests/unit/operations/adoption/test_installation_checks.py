@@ -1,0 +1,70 @@
+"""All that prevents an adoption is found at once, and said in sentences."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import pytest
+
+from etcdctl_remote.desired.inventory.model import Version
+from etcdctl_remote.operations.adoption.installation_checks import between_members, of_member
+from etcdctl_remote.operations.installation.discovery.config import ignored
+
+from .installations import cluster_of, installation
+
+
+def obstacles(found):
+    return list(of_member(cluster_of(installation()), found))
+
+
+def test_all_obstacles_of_a_member_are_listed_without_a_line_number():
+    found = installation(force_new_cluster="true", peer_crl_file="/crl", data_dir="/var/lib")
+    said = obstacles(replace(found, unit="etcd3.service", systemd={"RequiredBy": ["patroni.service"]}))
+    wanted = (
+        "`force-new-cluster`",
+        "`peer-crl-file`",
+        "patroni.service requires",
+        "describe it: /var/lib is a system",
+    )
+    assert [words in line for words, line in zip(wanted, said, strict=True)] == [True] * 4
+
+
+def test_a_stored_peer_url_of_localhost_gets_its_command():
+    found = installation()
+    entry = replace(found.member.members[0], peer_urls=("http://localhost:2380",))
+    (said,) = obstacles(replace(found, member=replace(found.member, members=(entry,))))
+    assert "member update 1 --peer-urls=http://10.0.0.1:2380`" in said
+
+
+def test_each_difference_between_hosts_is_a_sentence():
+    found = {"a": installation(1), "b": replace(installation(2), user="root", runtime=("GOGC=50",))}
+    assert list(between_members(found)) == [
+        "the hosts differ in `service.Environment`: a has the default, b has GOGC=50",
+        "the hosts differ in `user`: a has etcd, b has root",
+    ]
+
+
+@pytest.mark.parametrize(("written", "differences"), [("$(nproc)", 0), ("4", 1)])
+def test_a_counted_gomaxprocs_is_left_out(written, differences):
+    unit = {"ExecStart": [f"/bin/bash -c GOMAXPROCS={written} etcd"]}
+    found = {f"n{n}": replace(installation(n), systemd=unit, runtime=(f"GOMAXPROCS={n}",)) for n in (1, 2)}
+    assert len(list(between_members(found))) == differences
+
+
+@pytest.mark.parametrize(
+    ("version", "flags", "left_out"),
+    [
+        ("3.5.37", {"enable-v2": "true", "debug": "false"}, ["debug"]),
+        ("3.6.18", {"enable-v2": "true", "experimental-memory-mlock": "true"}, ["enable-v2"]),
+        ("3.7.5", {"experimental-memory-mlock": "true"}, ["experimental-memory-mlock"]),
+        ("3.7.5", {"socket-reuse-port": "true"}, ["socket-reuse-port"]),
+        (
+            "3.5.37",
+            {"auto-tls": "true", "listen-client-urls": "https://a:1", "cert-file": "/c"},
+            ["auto-tls"],
+        ),
+        ("3.5.37", {"auto-tls": "true", "listen-client-urls": "https://a:1"}, []),
+    ],
+)
+def test_what_etcd_ignores_in_a_config_file_is_left_out(version, flags, left_out):
+    assert list(ignored(flags, Version.parse(version), in_file=True)) == left_out

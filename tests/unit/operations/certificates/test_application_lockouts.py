@@ -1,0 +1,268 @@
+"""A replacement of the CAs waits for applications, and names what brings them along."""
+
+from __future__ import annotations
+
+import os
+import re
+import shlex
+from dataclasses import replace
+from datetime import UTC, datetime, timedelta
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from etcdctl_remote.errors import Refused, UsageError
+from etcdctl_remote.local.shared_files import ExistingFile
+from etcdctl_remote.operations.certificates.export import export
+from etcdctl_remote.operations.certificates.issue import issue
+from etcdctl_remote.pki.clients.applications import IssueOptions
+from etcdctl_remote.pki.clients.delivery import deliveries, holders
+from etcdctl_remote.pki.crl import Revoked, revoke
+from etcdctl_remote.pki.generation import State
+from tests.simulation.deployment import Deployment, DeploymentFactory, ca_state
+from tests.unit.operations.certificates.application_trust import mutual_trust
+from tests.unit.pki import openssl
+
+
+def issuing(deployment: Deployment, out: Path | str = "", **asked: Any) -> None:
+    issue(deployment.cluster, IssueOptions(**asked, out=str(out)), datetime.now(UTC))
+
+
+def waits(deployment: Deployment, **task: Any) -> list[str]:
+    """Run it; it has to stop for applications. Return the commands that it names."""
+    with pytest.raises(Refused) as caught:
+        deployment.replace_ca(**task)
+    return re.findall(r"`(certs\.[^`]+)`", caught.value.hint)
+
+
+def obey(deployment: Deployment, *commands: str) -> None:
+    """Run commands as they were printed."""
+    for command in commands:
+        task, *words = shlex.split(command)
+        flags = dict(zip([word.removeprefix("--") for word in words[::2]], words[1::2], strict=True))
+        out = flags.pop("out")
+        now = datetime.now(UTC)
+        if task == "certs.export":
+            export(deployment.cluster, IssueOptions(out=out, **flags), now)
+        else:
+            days = int(flags.pop("days", "0"))
+            issue(deployment.cluster, IssueOptions(**flags, days=days, out=out), now)
+
+
+def test_ca_replacement_waits_twice_for_applications_to_be_updated(
+    make_deployment: DeploymentFactory, tmp_path: Path
+) -> None:
+    deployment = make_deployment()
+    out = tmp_path / "sql"
+    issuing(deployment, out, kind="patroni", days=30)
+    before = deployment.held.credentials
+    for reached, command in (
+        (State.TRUST_BOTH, f"certs.export --name patroni --out {out}"),
+        (State.NEW_LEAVES, f"certs.issue --name patroni --kind patroni --days 30 --out {out}"),
+    ):
+        for _ in range(3):
+            assert waits(deployment) == [command]
+            assert ca_state(deployment) is reached
+            assert mutual_trust(deployment, out, "patroni") == (True, True)
+        obey(deployment, command)
+        assert mutual_trust(deployment, out, "patroni") == (True, True)
+    assert deployment.held.credentials != before
+    deployment.replace_ca()
+    assert ca_state(deployment) is None
+    assert mutual_trust(deployment, out, "patroni") == (True, True)
+    deployment.assert_never_disrupted()
+    deployment.assert_converged()
+
+
+def test_pause_message_names_the_next_command_for_applications(
+    make_deployment: DeploymentFactory, tmp_path: Path
+) -> None:
+    deployment = make_deployment()
+    out = tmp_path / "sql"
+    issuing(deployment, out, kind="patroni", days=30)
+    deployment.replace_ca(pause="before-leaves")
+    assert f"`certs.export --name patroni --out {out}`" in deployment.messages[-1]
+    obey(deployment, f"certs.export --name patroni --out {out}")
+    deployment.replace_ca(pause="before-drop")
+    assert f"`certs.issue --name patroni --kind patroni --days 30 --out {out}`" in deployment.messages[-1]
+
+
+def test_plan_ends_at_the_state_that_waits_for_applications(
+    make_deployment: DeploymentFactory, tmp_path: Path
+) -> None:
+    deployment = make_deployment()
+    issuing(deployment, tmp_path / "sql", kind="patroni")
+    todo = deployment.replace_ca(dry_run=True)
+    assert todo.title.endswith("up to state 1 of 3, trust both CAs")
+    assert {stage.title.partition(":")[0] for stage in todo.stages} == {"State 1 of 3, trust both CAs"}
+    assert "this run stops with exit code 4 after state 1 of 3" in todo.notes[-1]
+    assert any(
+        "after state 2 and before the last state, issue new certificates for: patroni (serial" in note
+        for note in todo.notes
+    )
+
+
+@pytest.mark.parametrize("begun", [False, True])
+def test_confirm_continues_without_waiting_for_applications(
+    make_deployment: DeploymentFactory, tmp_path: Path, begun: bool
+) -> None:
+    deployment = make_deployment()
+    issuing(deployment, tmp_path / "sql", kind="patroni")
+    if begun:
+        waits(deployment)
+    with pytest.raises(UsageError, match="--confirm prod is not the cluster's name"):
+        deployment.replace_ca(confirm="prod")
+    todo = deployment.replace_ca(confirm="demo")
+    assert len([note for note in todo.notes if note.startswith("will be locked out: patroni (")]) == 2
+    assert not any("this run stops" in note for note in todo.notes)
+    assert ca_state(deployment) is None
+
+
+def test_no_wait_for_a_peer_ca_or_expired_or_revoked_certificates(
+    make_deployment: DeploymentFactory, tmp_path: Path
+) -> None:
+    deployment = make_deployment()
+    now = datetime.now(UTC)
+    issuing(deployment, tmp_path / "sql", kind="patroni", days=1)
+    deployment.replace_ca(which=frozenset(("peer",)))
+    assert ca_state(deployment) is None
+    (held,) = holders(deployment.store.root, deployment.held, now)
+    assert holders(deployment.store.root, deployment.held, now + timedelta(days=2)) == ()
+    gone = Revoked(held.entry.leaf.serial, "patroni", now, None, ("client",))
+    lists = revoke(deployment.held.revocations, [gone], {"client": deployment.held.authorities.client}, now)
+    assert holders(deployment.store.root, replace(deployment.held, revocations=lists), now) == ()
+
+
+def test_each_output_folder_counts_as_a_separate_application(
+    make_deployment: DeploymentFactory, tmp_path: Path
+) -> None:
+    deployment = make_deployment()
+    folders = [tmp_path / name for name in ("one", "two", "gone")]
+    for folder in (folders[2], *folders[:2]):
+        issuing(deployment, folder, kind="patroni")
+    for path in folders[2].iterdir():
+        path.unlink()
+    folders[2].rmdir()
+    commands = waits(deployment)
+    assert commands == [f"certs.export --name patroni --out {folder}" for folder in folders[:2]]
+    obey(deployment, commands[0])
+    assert waits(deployment) == commands[1:]
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="only root can give files to others")
+def test_new_output_folder_replaces_a_folder_owned_by_another_user(
+    make_deployment: DeploymentFactory, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    deployment = make_deployment()
+    out = tmp_path / "new"
+    monkeypatch.setattr(
+        ExistingFile, "can_be_kept", property(lambda was: was.owner == os.geteuid())
+    )  # as who is not root
+    issuing(deployment, tmp_path / "sql", kind="patroni")
+    for path in (tmp_path / "sql", tmp_path / "sql" / "patroni.key"):
+        os.chown(path, 54321, 54321)
+    assert waits(deployment) == ["certs.export --name patroni --out FOLDER"]
+    obey(deployment, f"certs.export --name patroni --out {out}")
+    assert waits(deployment) == [f"certs.issue --name patroni --kind patroni --out {out}"]
+    obey(deployment, *waits(deployment))
+    deployment.replace_ca()
+    assert ca_state(deployment) is None
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="only root gives files away")
+def test_refusal_lists_every_output_folder_owned_by_another_user(
+    make_deployment: DeploymentFactory, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Two applications under one name: the later folder does not hide the earlier one."""
+    deployment = make_deployment()
+    folders = (tmp_path / "first", tmp_path / "second")
+    monkeypatch.setattr(ExistingFile, "can_be_kept", property(lambda was: was.owner == os.geteuid()))
+    for folder in folders:
+        issuing(deployment, folder, kind="patroni")
+        for path in (folder, folder / "patroni.key"):
+            os.chown(path, 54321, 54321)
+    with pytest.raises(Refused) as caught:
+        deployment.replace_ca()
+    assert f"You cannot write to {folders[0]}, {folders[1]}:" in caught.value.hint
+
+
+def test_old_register_without_folders_learns_them_from_an_export(
+    make_deployment: DeploymentFactory, tmp_path: Path
+) -> None:
+    deployment = make_deployment()
+    out = tmp_path / "billing"
+    issuing(deployment, name="billing")
+    assert waits(deployment) == ["certs.export --name billing --out FOLDER"]
+    obey(deployment, f"certs.export --name billing --out {out}")
+    assert waits(deployment) == [f"certs.issue --name billing --out {out}"]
+
+
+def test_server_only_certificate_gets_the_new_cas_through_issue(
+    make_deployment: DeploymentFactory, tmp_path: Path
+) -> None:
+    """`certs.export` gives out certificates of clients only."""
+    deployment = make_deployment()
+    issuing(deployment, tmp_path / "proxy", name="proxy", usage="server", names="proxy.example.org")
+    command = f"certs.issue --name proxy --usage server --names proxy.example.org --out {tmp_path / 'proxy'}"
+    assert waits(deployment) == [command]
+    obey(deployment, command)
+    assert waits(deployment) == [command]
+    assert ca_state(deployment) is State.NEW_LEAVES
+
+
+def test_certificate_issued_from_a_csr_needs_a_csr_again(
+    make_deployment: DeploymentFactory, tmp_path: Path
+) -> None:
+    deployment = make_deployment()
+    out = tmp_path / "app"
+    request = tmp_path / "app.csr"
+    words = (
+        "-newkey",
+        "ec",
+        "-pkeyopt",
+        "ec_paramgen_curve:P-256",
+        "-nodes",
+        "-keyout",
+        tmp_path / "app.key",
+    )
+    openssl.openssl("req", "-new", *words, "-subj", "/CN=app", "-out", request)
+    issue(deployment.cluster, IssueOptions("app", csr=str(request), out=str(out)), datetime.now(UTC))
+    obey(deployment, *waits(deployment))
+    assert waits(deployment) == [f"certs.issue --name app --out {out} --csr FILE"]
+
+
+def test_confirming_a_single_members_restart_does_not_skip_applications(
+    make_deployment: DeploymentFactory, tmp_path: Path
+) -> None:
+    deployment = make_deployment(1)
+    out = tmp_path / "sql"
+    issuing(deployment, out, kind="patroni")
+    with pytest.raises(UsageError, match="nobody to ask") as caught:
+        deployment.replace_ca()
+    assert "`rotate-certs --ca --pause-before-leaves --confirm demo`" in caught.value.hint
+    deployment.replace_ca(pause="before-leaves", confirm="demo")
+    assert ca_state(deployment) is State.TRUST_BOTH
+    obey(deployment, *waits(deployment))
+    obey(deployment, *waits(deployment))
+    with pytest.raises(UsageError, match="nobody to ask"):
+        deployment.replace_ca()
+    deployment.replace_ca(confirm="demo")
+    assert ca_state(deployment) is None
+    assert mutual_trust(deployment, out, "patroni") == (True, True)
+
+
+def test_repeated_export_is_recorded_once_and_a_damaged_record_is_named(
+    make_deployment: DeploymentFactory, tmp_path: Path
+) -> None:
+    """A timer that exports every day does not fill the store; a damaged note is named."""
+    deployment = make_deployment()
+    issuing(deployment, tmp_path / "sql", kind="patroni")
+    for _ in range(3):
+        obey(deployment, f"certs.export --name patroni --out {tmp_path / 'sql'}")
+    assert len(deliveries(deployment.store.root)) == 1
+    note = deployment.store.root / "given" / "0001" / "given.json"
+    note.write_text("[]")
+    with pytest.raises(UsageError, match=r"given\.json cannot be read") as caught:
+        deployment.replace_ca()
+    assert f"move {note.parent} aside" in caught.value.hint

@@ -1,0 +1,66 @@
+"""`may`: the gate is asked about a cluster that stands still."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from etcdctl_remote.console.views.may import verdict_document
+from etcdctl_remote.errors import UsageError
+from etcdctl_remote.observed.host.unit_state import UnitState
+from etcdctl_remote.observed.state import ClusterState, HostState
+from etcdctl_remote.operations.rollout import stability
+from etcdctl_remote.operations.status.may import may
+from etcdctl_remote.remote.fleet import Fleet
+from tests.simulation.builders import deployed_world, desired_cluster
+from tests.simulation.fake_hosts import replay_session
+
+
+def down(host: HostState) -> HostState:
+    """It has crashed."""
+    return replace(host, unit=UnitState(), endpoint=None, members=None)
+
+
+def leaderless(host: HostState) -> HostState:
+    """It tells how it is, and answers no linearizable read."""
+    return replace(host, endpoint=host.endpoint and replace(host.endpoint, leader=0), members=None)
+
+
+def test_an_election_is_waited_for(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Without a leader it looks as if nothing could be interrupted; a moment later that member is needed."""
+    monkeypatch.setattr(stability, "SETTLE", 10.0)
+    want = desired_cluster(tmp_path)
+    now = deployed_world(want).observe()
+    now = replace(now, hosts={**now.hosts, "n3": down(now.hosts["n3"])})
+    electing = replace(now, hosts={name: leaderless(host) for name, host in now.hosts.items()})
+    session = replace(replay_session(want, electing, now), fleet=Fleet(dict.fromkeys(now.hosts)))  # type: ignore[arg-type]
+    asked = may(session, "restart", ["n1"])
+    assert not asked.free
+    assert "only 1 of 3 voters would be available" in asked.verdict.refusals[0]
+
+
+def test_json_gives_codes_for_refusals_risks_and_members_that_do_not_count(tmp_path: Path) -> None:
+    want = desired_cluster(tmp_path)
+    healthy = deployed_world(want).observe()
+
+    def answer(now: ClusterState) -> tuple[object, ...]:
+        session = replace(replay_session(want, now), fleet=Fleet(dict.fromkeys(now.hosts)))  # type: ignore[arg-type]
+        found = verdict_document(may(session, "stop", ["n1"]))
+        return found["refusal_codes"], found["risk_codes"], [each["why_code"] for each in found["members"]]
+
+    assert answer(healthy) == ([], ["no-spare"], [None, None, None])
+    degraded = replace(healthy, hosts={**healthy.hosts, "n3": down(healthy.hosts["n3"])})
+    assert answer(degraded) == (["too-few-voters"], [], [None, None, "no-response"])
+
+
+@pytest.mark.parametrize("act", ["stop", "restart"])
+def test_unknown_node_name_is_a_usage_error(tmp_path: Path, act: str) -> None:
+    """A slip of the pen is no yes: who stops n1 after asking for n11 has asked nobody."""
+    want = desired_cluster(tmp_path)
+    now = deployed_world(want).observe()
+    session = replace(replay_session(want, now), fleet=Fleet(dict.fromkeys(now.hosts)))  # type: ignore[arg-type]
+    with pytest.raises(UsageError, match="--node n11 is neither a node nor a member") as caught:
+        may(session, act, ["n1", "n11"])
+    assert caught.value.hint == "use one of: n1, n2, n3"
