@@ -9,6 +9,7 @@ from dataclasses import replace
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import each
 from etcdctl_remote.plan.entries import beside
+from etcdctl_remote.tasks import namespace
 from tests.attached_commands import refused_commands
 from tests.waiting import until
 
@@ -54,10 +55,19 @@ def follow_status(lab):
     """Type the first command that `status` advises, and return it."""
     command = next_command(status(lab)["advice"], lab)
     if command.words[0] in TASKS:
-        run(lab, command.text if "--confirm" in command.words else f"{command.text} --confirm {lab.name}")
+        flags = {flag.name for flag in namespace[command.words[0]].get_arguments()}
+        asks_for_name = "confirm" in flags and "--confirm" not in command.words
+        run(lab, f"{command.text} --confirm {lab.name}" if asks_for_name else f"{command.text} -y")
     else:
         execute(lab.node(command.host) if command.host else lab.nodes[0], command.text)
     return command.text
+
+
+def save_stopped(lab):
+    """Save the data of a stopped cluster, and return the backup's name. It is unconfirmed, so the task exits 1."""
+    saved = run(lab, "backup", 1).out
+    assert "test restore passed" in saved
+    return saved.partition(":")[0]
 
 
 def forget(lab):

@@ -126,7 +126,7 @@ def _membership(cluster: ClusterSpec, state: ClusterState, all_rows: Sequence[St
             yield row, Coded("never-started", message)
         elif row.node is None:
             fix = f"Add it to the inventory, or run `remove-node --name {name}`"
-            if any(row.name in config.fellow_members for config in state.installed.values()):
+            if any(name in config.fellow_members for config in state.installed.values()):
                 fix = "It may well be healthy: tasks ask only one member on each host"
             yield row, Coded("not-in-inventory", f"{row.name}: {row.error}. {fix}")
         elif row.role == "unstarted" and not data_loss.describe_loss(cluster, state, row):

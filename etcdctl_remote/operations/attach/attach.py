@@ -222,7 +222,10 @@ def _nodes(
     for endpoint, target in targets.items():
         member = names[endpoint]
         address = (peers[member].hostname or target.host) if member in peers else target.host
-        address = "127.0.0.1" if address == "localhost" else address
+        if (
+            address == "localhost"
+        ):  # among several hosts, that default only means that its settings are unknown
+            address = "127.0.0.1" if len(targets) == 1 else target.host
         name = member
         if not words.NAME.fullmatch(member) or member in (*nodes, "default"):
             name = endpoint.replace(":", "-").replace("[", "").replace("]", "")

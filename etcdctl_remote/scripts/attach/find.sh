@@ -4,6 +4,7 @@
 # Arguments: $1 the directory of the operator's units, $2 the names of more units; then the manifests to look for.
 # Writes: nothing.
 
+. lib/as_user.sh
 . lib/etcd_processes.sh
 . lib/say.sh
 . lib/section.sh
@@ -51,28 +52,48 @@ list_services() {
   } | sed 's|.*/||'
 }
 
-# $1 a unit's program. If it is a script, prints its last command that starts a container.
-print_engine_command() {
-  [ "$(timeout 5 head -c 2 -- "$1")" = '#!' ] || return 0
-  timeout 5 sed -e ':a' -e '/\\$/{N;s/\\\n/ /;ba' -e '}' -- "$1" | grep -E '^[^#]*(docker|podman).* (run|start|up)( |$)' | tail -n 1
+# $1 the beginning of a line in `$shown`
+word_after() {
+  printf '%s\n' "$shown" | sed -n "s/^$1\\([^ ]*\\).*/\\1/p"
 }
 
-# systemd and the engine read these as root, too.
-list_variable_files() {
-  printf '%s\n' "$shown" | sed -n 's/^EnvironmentFiles=\(.*\) (ignore_errors=.*/\1/p'
-  printf '%s\n' "$shown" "$engine_command" | grep -oE -e '--env-file[= ]/[^ ]+' | sed 's/^--env-file.//'
+# $1 a unit's program. If it is a script, prints the lines that call a container engine.
+print_engine_lines() {
+  [ "$(as_user "${unit_user:-0}" head -c 2 -- "$1")" = '#!' ] || return 0
+  as_user "${unit_user:-0}" sed -e ':a' -e '/\\$/{N;s/\\\n/ /;ba' -e '}' -- "$1" | grep -E '^[^#]*(docker|podman)'
 }
 
+# systemd reads an `EnvironmentFile=` as root, too.
+describe_variable_files() {
+  printf '%s\n' "$shown" | sed -n 's/^EnvironmentFiles=\(.*\) (ignore_errors=.*/\1/p' | while IFS= read -r file; do
+    [ ! -f "$file" ] || timeout 5 cat -- "$file" | grep -vE "^[^=]*$secret=" | say "file $file"
+  done
+  printf '%s\n' "$shown" "$engine_lines" | grep -oE -e '--env-file[= ]/[^ ]+' | cut -c 12- | while IFS= read -r file; do
+    as_user "${unit_user:-0}" grep '^ETCD_' -- "$file" | grep -vE "^[^=]*$secret=" | say "env-file $file"
+  done
+}
+
+# $1 the unit of `$shown`
+is_about_etcd() {
+  # shellcheck disable=SC2086 # lists
+  printf '%s\n' $services $more_units | grep -qxF -- "$1" || printf '%s\n' "$shown" "$engine_lines" | grep -qi etcd
+}
+
+# Other applications have secrets under any name. So a unit that does not mention etcd is left out, unless it starts a
+# container that was defined elsewhere. Its variables then stay on the host.
 describe_service() {
   shown=$(systemctl show -p Id -p MainPID -p ActiveState -p User -p WorkingDirectory -p ExecStart -p Environment \
     -p EnvironmentFiles -p FragmentPath -p DropInPaths -p ExecStartPre -p ExecStop -p ExecStopPost -- "$1") || return 0
+  unit_user=$(word_after User=)
+  engine_lines=$(print_engine_lines "$(word_after 'ExecStart={ path=')")
+  if ! is_about_etcd "$1"; then
+    printf '%s\n' "$shown" "$engine_lines" | grep -qE '(docker|podman).* (start|up)( |$)' || return 0
+    shown=$(printf '%s\n' "$shown" | grep -v '^Environment')
+  fi
   section "unit $1"
   printf %s "$shown" | without_secrets | say show
-  engine_command=$(print_engine_command "$(printf '%s\n' "$shown" | sed -n 's/^ExecStart={ path=\([^ ]*\).*/\1/p')")
-  [ -z "$engine_command" ] || printf %s "$engine_command" | without_secrets | say script
-  list_variable_files | while IFS= read -r file; do
-    [ ! -f "$file" ] || timeout 5 cat -- "$file" | grep -vE "^[^=]*$secret=" | say "file $file"
-  done
+  [ -z "$engine_lines" ] || printf %s "$engine_lines" | without_secrets | say script
+  describe_variable_files
   rancher_config=/etc/rancher/${1%%[-.]*}/config.yaml
   [ ! -d "${rancher_config%/*}" ] || grep -hs data-dir "$rancher_config" "$rancher_config".d/*.y*ml | say config
 }

@@ -37,8 +37,8 @@ def test_it_is_found_and_saved_while_stopped_and_gets_first_aid_once_it_runs(hos
     execute(host.nodes[0], f"systemctl stop {distribution.unit}")
     assert distribution.data in adopting.attach(host).out
     assert "ready to serve" in attached.run(host, "logs --lines 200").out
-    assert "test restore passed" in attached.run(host, "backup").out
-    assert RESTORES[name] in attached.run(host, "restore --from latest -y", 4).err
+    backup = attached.save_stopped(host)
+    assert RESTORES[name] in attached.run(host, f"restore --from {backup} -y", 4).err
     assert distribution.unit in attached.follow_status(host)
     attached.await_healthy(host)
 

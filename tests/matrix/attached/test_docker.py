@@ -42,7 +42,7 @@ def test_a_unit_around_docker_run(host):
 
     attached.forget(host)
     assert DOCKER_RUN.data in adopting.attach(host).out
-    assert "test restore passed" in attached.run(host, "backup").out
+    attached.save_stopped(host)
 
 
 def test_compose(host):
@@ -50,6 +50,10 @@ def test_compose(host):
     containers.go_through_trouble(host, COMPOSE)
     assert list(yaml.safe_load(host.inventory.read_text())["nodes"]) == [node.address]
     containers.restart(host)
+
+    execute(node, COMPOSE.stop)
+    attached.run(host, f"recover --node {node.address} --confirm {host.name}")
+    assert containers.value(host) == "later"
 
     execute(node, f"{COMPOSE.stop}; rm -r {COMPOSE.data}/member")
     assert attached.follow_status(host) == "restore --from latest"
@@ -64,15 +68,15 @@ def test_the_data_of_a_container_that_is_gone_is_saved(host):
     adopting.attach(host)
     execute(node, "cd /home/ops && docker compose down")
     assert "create the container milvus-etcd" in attached.status(host)["advice"][0]
-    assert "test restore passed" in attached.run(host, "backup").out
-    assert "create the container" in attached.run(host, "restore --from latest -y", 4).err
+    backup = attached.save_stopped(host)
+    assert "create the container" in attached.run(host, f"restore --from {backup} -y", 4).err
 
     attached.forget(host)
     assert "--data-dir" in adopting.look(host, task="attach").err
     adopting.attach(host, "--data-dir", COMPOSE.data)
-    attached.run(host, "backup")
+    backup = attached.save_stopped(host)
     execute(node, "cd /home/ops && docker compose create")
-    attached.run(host, f"restore --from latest --confirm {host.name}")
+    attached.run(host, f"restore --from {backup} --confirm {host.name}")
     assert containers.value(host) == "kept"
 
 

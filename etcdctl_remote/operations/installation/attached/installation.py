@@ -162,7 +162,8 @@ class AttachedInstallation(Installation):
         if note.done:
             return Stage(title, tuple(self._closing(note, run)))
         return Stage(
-            title, tuple(record.write_step(self.cluster, name, run, "unfinished") for name in note.hosts)
+            title,
+            tuple(record.write_step(name, self._record_path(name, "unfinished"), run) for name in note.hosts),
         )
 
     def delete_note(self, note: RestoreNote, title: str) -> Stage:
@@ -195,10 +196,16 @@ class AttachedInstallation(Installation):
         if reasons:
             raise unchanged(Refused(message, "follow the advice for each host above", reasons))
 
+    def _record_path(self, node: str, kind: record.Kind) -> str:
+        has_own_port = isinstance(self.members[node].etcd.runner, Unit | StaticPod)
+        return record.path_of(
+            self.cluster, kind, "" if has_own_port else record.remembered_data(self.cluster, node)
+        )
+
     def _closing(self, note: RestoreNote, last: RestoreRun) -> Iterator[Step]:
-        unfinished = record.path_of(self.cluster, "unfinished")
         for name in note.hosts:
-            yield record.write_step(self.cluster, name, last, "last")
+            yield record.write_step(name, self._record_path(name, "last"), last)
+            unfinished = self._record_path(name, "unfinished")
             paths = (*self.temporary_tools, f"{self.members[name].data}/{PREPARED}", unfinished)
             yield Remove(name, "remove this task's working files", paths)
 

@@ -33,8 +33,8 @@ def owners_only(node: str, etcd: FoundEtcd) -> OwnersOnly | None:
         return OwnersOnly("nothing on the host would start etcd", f"first {etcd.runner.advise_start(node)}")
     if not etcd.has_volume:
         return OwnersOnly(_NO_VOLUME, _GIVE_VOLUME)
-    if etcd.lost_at_stop:
-        return OwnersOnly(etcd.lost_at_stop, "run `backup`, change that, and run the task again")
+    if etcd.unsafe_stop:
+        return OwnersOnly(etcd.unsafe_stop, "run `backup`, change that, and run the task again")
     if etcd.fellow_members:
         return OwnersOnly(_shares_host(etcd), WITH_ETCDUTL.format(stop="stop all members", data=etcd.data))
     return None

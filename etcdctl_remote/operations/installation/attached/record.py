@@ -9,13 +9,14 @@ from __future__ import annotations
 import json
 from collections.abc import Collection, Mapping
 from dataclasses import asdict, dataclass, field
-from typing import Annotated, Literal
+from hashlib import sha256
+from typing import Annotated, Literal, get_args
 
 from pydantic import AfterValidator, Field, TypeAdapter, ValidationError
 
 from ....backups.manifest_fields import Hex, Message, NodeName
 from ....desired.host.spec import DirSpec, FileSpec
-from ....desired.inventory.model import ClusterSpec
+from ....desired.inventory.model import ClusterSpec, MemberPlace
 from ....desired.inventory.words import NAME
 from ....desired.layout import Layout
 from ....errors import Refused, gather, split_answers
@@ -98,14 +99,17 @@ class Restores:
         )
 
 
-def path_of(cluster: ClusterSpec, kind: Kind) -> str:
-    """Name a record by the client port, because a host may run members of several clusters."""
-    return f"{Layout.OWN}/restore-{cluster.ports.client}.{kind}"
+def path_of(cluster: ClusterSpec, kind: Kind, volume: str = "") -> str:
+    """Name a record so that several clusters can share a host: by the client port, and in a container by its `volume`."""
+    suffix = f"-{sha256(volume.encode()).hexdigest()[:8]}" if volume else ""
+    return f"{Layout.OWN}/restore-{cluster.ports.client}{suffix}.{kind}"
 
 
-def write_step(cluster: ClusterSpec, node: str, run: RestoreRun, kind: Kind) -> WriteFiles:
-    """Return the step that writes a record."""
-    path = path_of(cluster, kind)
+def remembered_data(cluster: ClusterSpec, node: str) -> str:
+    return cluster.attach.members.get(node, MemberPlace()).data_dir or ""
+
+
+def write_step(node: str, path: str, run: RestoreRun) -> WriteFiles:
     text = json.dumps({**asdict(run), "ids": [f"{id:x}" for id in run.ids]})
     return WriteFiles(node, f"write {path}", (FileSpec(path, text.encode()),), (DirSpec(Layout.OWN, 0o700),))
 
@@ -120,8 +124,8 @@ def read_restores(session: Session, *, strict: bool = False) -> Restores:
         raise gather(problems, "read the record of the last restore")
 
     def newest(kind: Kind) -> RestoreRun | None:
-        runs = (each.get(path_of(cluster, kind)) for each in by_host.values())
-        ours = (run for run in runs if run and cluster.cluster_id in run.ids)
+        runs = (run for files in by_host.values() for path, run in files.items() if path.endswith(kind))
+        ours = (run for run in runs if cluster.cluster_id in run.ids)
         return max(ours, key=lambda run: len(run.ids), default=None)
 
     unfinished = newest("unfinished")
@@ -132,9 +136,9 @@ def read_restores(session: Session, *, strict: bool = False) -> Restores:
 
 def _read(cluster: ClusterSpec, host: Host) -> dict[str, RestoreRun]:
     runs = {}
-    for path, content in read_files(
-        host, "0", "whole", [path_of(cluster, "unfinished"), path_of(cluster, "last")]
-    ).items():
+    volumes = sorted({"", remembered_data(cluster, host.name)})
+    paths = [path_of(cluster, kind, volume) for volume in volumes for kind in get_args(Kind)]
+    for path, content in read_files(host, "0", "whole", paths).items():
         try:
             runs[path] = TypeAdapter(RestoreRun).validate_json(content)
         except ValidationError:

@@ -72,6 +72,8 @@ def obstacles_to_new_data(member: Located, host: HostState, facts: Mapping[str, 
     yield from _unproven_data(member, host, facts)
     if "wal-dir" in etcd.flags:
         yield "it has a wal-dir, which cannot be swapped safely. Keep that setting, and restore by hand: see `help attached`"
+    if host.data is Data.ABSENT and not (isinstance(etcd.runner, Unit | StaticPod) or etcd.container_user):
+        yield f"{data} does not exist, and only the image knows etcd's user: create that directory for that user"
     if host.data is Data.UNKNOWN:
         yield f"{data} cannot be read: see `sudo ls -lR {data}`"
     for mount in host.unmounted:
@@ -86,7 +88,14 @@ def _unproven_data(member: Located, host: HostState, facts: Mapping[str, str]) -
     if database := untrusted.line(facts.get("other_database", "")):
         source = member.etcd.source_of("data-dir")
         yield f"the running etcd uses {database}, and not the data in {member.data}: correct data-dir in {source}"
-    if member.etcd.remembered and host.written_by is None:
+    if host.written_by or facts.get("prepared"):  # the run that prepared data there had the proof
+        return
+    if member.etcd.former_data:
+        yield (
+            f"its settings lead to {member.data}, which has no log, but it was attached with {member.etcd.former_data}. "
+            "Correct its settings, or `attach.members` in the inventory"
+        )
+    if member.etcd.remembered:
         yield (
             f"only the inventory names {member.data}, and no log there proves that it is this member's. Correct "
             f"`attach.members`, or {member.etcd.runner.advise_start(host.node)} so that its directory can be seen"

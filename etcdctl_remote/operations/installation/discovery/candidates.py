@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from contextlib import suppress
+from dataclasses import replace
 
 import yaml
 
@@ -44,7 +45,7 @@ class HostScan:
         for service in self.services:
             with suppress(*UNREADABLE):
                 yield from self._of_service(service, containers)
-        yield from (container.etcd for container in containers)
+        yield from map(self._without_unit, containers)
 
     def unit_without_settings(self, name: str) -> FoundEtcd | None:
         """Return the member of a stopped unit that hides its settings in a script or a Compose file."""
@@ -67,13 +68,16 @@ class HostScan:
             label in inspected for label in ORCHESTRATED
         ):
             return "a pod or container that may move between hosts"
-        if any("/user.slice/" in cgroup for cgroup in cgroups):
+        has_rootless_unit = any(unit.is_rootless for unit in self._container_services())
+        if has_rootless_unit or any("/user.slice/" in cgroup for cgroup in cgroups):
             return "a rootless container"
         return ""
 
     def _of_service(self, service: FoundService, containers: list[FoundContainer]) -> Iterator[FoundEtcd]:
         """Yield the members of a unit, and take its containers out of the list."""
         if unit := self._container_service(service):
+            if unit.is_rootless:
+                return
             own = unit.own_containers(containers)
             for container in own:
                 containers.remove(container)
@@ -83,7 +87,19 @@ class HostScan:
         elif not service.platform and (etcd := read_service(service, self.processes)):
             yield etcd
 
+    def _without_unit(self, container: FoundContainer) -> FoundEtcd:
+        for unit in self._container_services():
+            if unit.may_start(container):
+                doubt = f"{unit.service.name} may start it again, but names neither its container nor its Compose file"
+                return replace(container.etcd, unsafe_stop=doubt)
+        return container.etcd
+
+    def _container_services(self) -> Iterator[ContainerService]:
+        return filter(None, map(self._container_service, self.services))
+
     def _container_service(self, service: FoundService) -> ContainerService | None:
+        if any(service.runs(process) for process in self.processes if "contained" not in process.facts):
+            return None
         command = engine_command_of(service)
         return ContainerService(service, command, self._volumes(command.engine)) if command else None
 

@@ -15,9 +15,12 @@ from .listeners import endpoint_of
 def choose(cluster: ClusterSpec, node: str, candidates: Sequence[FoundEtcd]) -> FoundEtcd | None:
     """Go by the inventory, then by the port, and only then by a process: a second etcd may run while the member is down."""
     if place := cluster.attach.members.get(node):
+        _refuse_namesake(node, place, candidates)
         candidates = [etcd for etcd in candidates if _is_at(etcd, place) or _has_moved(cluster, node, etcd)]
     fitting = [etcd for etcd in candidates if _has_endpoint(cluster, etcd)] or candidates
     fitting = [etcd for etcd in fitting if etcd.pid] or fitting
+    if not any(etcd.pid for etcd in fitting):
+        fitting = [etcd for etcd in fitting if etcd.has_volume] or fitting
     if place:
         fitting = [etcd for etcd in fitting if etcd.runner.key == place.run_by] or fitting
         fitting = [etcd for etcd in fitting if etcd.data == place.data_dir] or fitting
@@ -44,7 +47,26 @@ def _is_at(etcd: FoundEtcd, place: MemberPlace) -> bool:
 
 def _has_moved(cluster: ClusterSpec, node: str, etcd: FoundEtcd) -> bool:
     """Whether it runs under the node's name at the cluster's port. All etcd with default settings share their IDs."""
-    return bool(etcd.pid) and etcd.flags["name"] == node and not etcd.own_network and _has_endpoint(cluster, etcd)
+    return (
+        bool(etcd.pid)
+        and etcd.flags["name"] == node
+        and not etcd.own_network
+        and _has_endpoint(cluster, etcd)
+    )
+
+
+def _refuse_namesake(node: str, place: MemberPlace, candidates: Sequence[FoundEtcd]) -> None:
+    """Refuse if the member may have moved into a container: its old data would be saved, or started a second time."""
+    running = [etcd for etcd in candidates if etcd.pid]
+    if any(_is_at(etcd, place) for etcd in running):
+        return
+    for etcd in running:
+        if etcd.own_network and etcd.flags["name"] == node:
+            raise Refused(
+                f"{node}: the member in the inventory does not run, but one with its name runs in {etcd.runner}",
+                f'if it has moved there, set `run_by: "{etcd.runner.key}"` under `attach.members` in the inventory. If '
+                "that is another cluster, give this node another name there and under `nodes`",
+            )
 
 
 def _has_endpoint(cluster: ClusterSpec, etcd: FoundEtcd) -> bool:
@@ -67,9 +89,13 @@ def _is_ambiguous(cluster: ClusterSpec, fitting: Sequence[FoundEtcd]) -> bool:
 
 
 def _refusal(cluster: ClusterSpec, node: str, fitting: Sequence[FoundEtcd]) -> Refused:
-    listed = ", ".join(f"{etcd.runner.key} with {etcd.data if etcd.has_volume else 'no volume'}" for etcd in fitting)
+    listed = ", ".join(
+        f"{etcd.runner.key} with {etcd.data if etcd.has_volume else 'no volume'}" for etcd in fitting
+    )
     example = fitting[0].runner.key
     hint = f"choose one with --run-by or --data-dir: for example, add `--run-by {example}` to this command"
     if cluster.cluster_id is not None:
-        hint = f'choose one in the inventory, as in `attach: {{members: {{{node}: {{run_by: "{example}"}}}}}}`'
+        hint = (
+            f'choose one in the inventory, as in `attach: {{members: {{{node}: {{run_by: "{example}"}}}}}}`'
+        )
     return Refused(f"{node}: several etcd are here: {listed}", hint)

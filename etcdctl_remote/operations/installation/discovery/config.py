@@ -7,7 +7,7 @@ parsed, and whatever cannot be read raises ValueError.
 from __future__ import annotations
 
 import posixpath
-import shlex
+import re
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import dropwhile
 
@@ -62,7 +62,9 @@ def from_process(words: Sequence[str], environment: Sequence[str], *, strict: bo
 def from_command(command: Sequence[str], environment: Sequence[str]) -> dict[str, str]:
     """Read the command of a container, which may begin with the program or with `sh -c`."""
     if "-c" in command[:-1]:
-        command = shlex.split(command[command.index("-c") + 1].replace("\\\n", " "))
+        script = command[command.index("-c") + 1].replace("\\\n", " ")
+        call = re.search(r"(?:^|[\s/])etcd +(-[^;&|\n]*)", script)
+        command = re.sub("[\"']", "", call[1]).split() if call else ()
     words = list(dropwhile(lambda word: not word.startswith("-") or word == "--", command))
     return from_process(words, environment, strict=False)
 

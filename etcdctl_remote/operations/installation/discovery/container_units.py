@@ -12,16 +12,18 @@ from ....values import untrusted
 from . import config
 from .containers import FoundContainer, Volumes, container_flags, user_id
 from .engine_command import EngineCommand, read_engine_command
-from .found import FoundEtcd
+from .found import UNREACHABLE, FoundEtcd
 from .services import FoundService
 
-_DELETES_VOLUMES = re.compile(r" down\b[^;]* (-v|--volumes)\b| volume (rm|prune)\b")
+_PROJECT = "com.docker.compose.project.working_dir"
+_DELETES_VOLUMES = re.compile(r" down\b[^;\n]* (-v|--volumes)\b| volume (rm|prune)\b")
 
 
 def engine_command_of(service: FoundService) -> EngineCommand | None:
     """Find the command in the unit, or in the script that it starts."""
-    script_words = re.sub(r"""["']|\$@""", "", service.facts.get("script", "")).split()
-    return read_engine_command(service.start.words) or read_engine_command(script_words)
+    script = re.sub(r"""["']|\$@""", "", service.facts.get("script", ""))
+    lines = [service.start.words, *map(str.split, reversed(script.splitlines()))]
+    return next(filter(None, map(read_engine_command, lines)), None)
 
 
 @dataclass(frozen=True)
@@ -42,12 +44,26 @@ class ContainerService:
             and self._starts(container)
         ]
 
+    def may_start(self, container: FoundContainer) -> bool:
+        """Whether this unit runs, and hides which containers it keeps running, so that this may be one of them."""
+        command = self.command
+        if self.service.shown("MainPID") == "0" or container.runner.engine != command.engine:
+            return False
+        if command.verb == "up":
+            return _PROJECT in container.labels and self._project_folder == "/"
+        is_named = command.value("--name") or command.image
+        return self._has_variables and not is_named
+
+    @property
+    def is_rootless(self) -> bool:
+        return self.command.engine == "podman" and self.service.shown("User") not in ("", "0", "root")
+
     def around(self, container: FoundContainer) -> FoundEtcd:
         """Return the member in one of the unit's containers."""
         runner = replace(
             self._runner, container=container.runner.name, engine_has_log=container.engine_has_log
         )
-        etcd = replace(container.etcd, runner=runner, lost_at_stop=self._lost_at_stop)
+        etcd = replace(container.etcd, runner=runner, unsafe_stop=self._unsafe_stop)
         if self.command.verb == "start":
             return etcd
         mounts = {
@@ -57,11 +73,12 @@ class ContainerService:
         }
         etcd = replace(etcd, mounts=mounts, stops_others=self.command.verb == "up")
         next_start = self.next_start()
-        if next_start is None or self._has_variables:
+        if next_start is None or (self._has_variables and not _tells_data(next_start)):
             return etcd
-        if not etcd.pid:
+        differences = tuple(_differences(etcd, container.declared_flags, next_start))
+        if differences and not etcd.pid:
             return replace(next_start, runner=runner)
-        return replace(etcd, undeclared=tuple(_differences(etcd, container.declared_flags, next_start)))
+        return replace(etcd, undeclared=differences)
 
     def next_start(self) -> FoundEtcd | None:
         """Return the member that the unit would create; None if its command does not tell."""
@@ -79,7 +96,7 @@ class ContainerService:
             program=command.image,
             own_network=command.value("--net", "--network") != "host",
             container_user=user_id(command.value("-u", "--user")),
-            lost_at_stop=self._lost_at_stop,
+            unsafe_stop=self._unsafe_stop,
             mounts_unknown=self._has_variables or (has_named_volume and not self.volumes),
         )
 
@@ -89,7 +106,7 @@ class ContainerService:
             self._runner,
             {},
             mounts={},
-            lost_at_stop=self._lost_at_stop,
+            unsafe_stop=self._unsafe_stop,
             stops_others=self.command.verb == "up",
         )
 
@@ -102,8 +119,10 @@ class ContainerService:
         return any("$" in word for word in (*self.command.options, *self.command.arguments))
 
     @property
-    def _lost_at_stop(self) -> str:
-        deletes = _DELETES_VOLUMES.search(self.service.facts["show"])
+    def _unsafe_stop(self) -> str:
+        deletes = _DELETES_VOLUMES.search(
+            f"{self.service.facts['show']};{self.service.facts.get('script', '')}"
+        )
         return "its unit deletes volumes when it stops or starts" if deletes else ""
 
     def _starts(self, container: FoundContainer) -> bool:
@@ -113,14 +132,18 @@ class ContainerService:
         if command.verb == "start":
             return container.runner.name in command.options
         if command.verb == "up":
-            file = posixpath.join(self.service.cwd, command.value("-f", "--file"))
-            folder = posixpath.normpath(posixpath.dirname(file))
             stays = {"-d", "--detach", "--wait"}.isdisjoint(command.options)
-            return stays and container.labels.get("com.docker.compose.project.working_dir") == folder
+            return stays and container.labels.get(_PROJECT) == self._project_folder
         if name := command.value("--name"):
             return name == container.runner.name
         has_its_mounts = dict(self._mounts()).items() <= (container.etcd.mounts or {}).items()
         return has_its_mounts and self.next_start() is not None
+
+    @property
+    def _project_folder(self) -> str:
+        command = self.command
+        folder = command.value("--project-directory") or posixpath.dirname(command.value("-f", "--file"))
+        return posixpath.normpath(posixpath.join(self.service.cwd, command.value("cd"), folder))
 
     def _mounts(self) -> Iterator[tuple[str, str]]:
         for target, source in self.command.mounts():
@@ -134,9 +157,13 @@ class ContainerService:
         """Yield `NAME=value` entries. A bare name passes the unit's own variable on."""
         own = {given.variable: given.value for given in self.service.start.variables.values()}
         for path in self.command.values("--env-file"):
-            yield from map(str.strip, self.service.facts.get(f"file {path}", "").splitlines())
+            yield from map(str.strip, self.service.facts.get(f"env-file {path}", "").splitlines())
         for entry in self.command.values("-e", "--env"):
             yield entry if "=" in entry else f"{entry}={own.get(entry, '')}"
+
+
+def _tells_data(etcd: FoundEtcd) -> bool:
+    return "data-dir" in etcd.flags and not etcd.on_host(etcd.data).startswith(UNREACHABLE)
 
 
 def _differences(running: FoundEtcd, created_with: config.Flags, next_start: FoundEtcd) -> Iterator[str]:

@@ -20,7 +20,7 @@ Volumes = Mapping[str, str]
 """The host's directory of each volume, by its name."""
 ORCHESTRATED = {"io.kubernetes.pod.name", "com.docker.swarm.task.id", "com.hashicorp.nomad.alloc_id"}
 """The labels of containers that may move to another host."""
-_TOOL = re.compile(r"etcd(ctl|utl)")
+_TOOL = re.compile(r"(.*/)?(etcdctl|etcdutl|grpc-proxy|gateway)")
 
 
 @dataclass(frozen=True)
@@ -59,7 +59,9 @@ def read_container(
     for process in processes:
         if process.pid == details["State"]["Pid"] or details["Id"] in process.facts["cgroup"]:
             etcd = replace(process.running(declared), user="0", container_user=process.status("Uid"))
-    if not (etcd.pid or etcd.flags):
+    command = [details["Path"], *details["Args"]]
+    may_hold_data = etcd.mounts and not any(map(_TOOL.fullmatch, command))
+    if not (etcd.pid or etcd.flags or may_hold_data):
         return None
     log_driver = details["HostConfig"].get("LogConfig", {}).get("Type")
     anonymous = (mount for mount in details["Mounts"] if untrusted.SHA256.fullmatch(mount.get("Name", "")))
@@ -74,8 +76,8 @@ def read_container(
 
 
 def container_flags(image: str, command: Sequence[str], environment: Sequence[str]) -> dict[str, str]:
-    """Work out etcd's settings in a container; none if it runs etcdctl or etcdutl."""
-    if any(map(_TOOL.search, command)):
+    """Work out etcd's settings in a container; none if it runs a tool or a proxy."""
+    if any(map(_TOOL.fullmatch, command)):
         return {}
     flags = config.from_command(command, environment)
     if platform := platform_of_container(image, ()):
@@ -103,10 +105,10 @@ def _declared(runner: Container, details: Mapping[str, Any], volumes: Volumes) -
         address=untrusted.clean(addresses[0]) if addresses else "",
         program=image,
         own_network=host_settings.get("NetworkMode") != "host",
-        container_user=user_id(settings.get("User", "")),
+        container_user=user_id(settings.get("User") or "0"),
         published_ports=tuple(_published_ports(host_settings.get("PortBindings") or {})),
         platform=platform_of_container(image, settings.get("Labels") or ()),
-        lost_at_stop="a stop would delete its container (--rm)" if host_settings.get("AutoRemove") else "",
+        unsafe_stop="a stop would delete its container (--rm)" if host_settings.get("AutoRemove") else "",
     )
 
 

@@ -51,12 +51,14 @@ class FoundEtcd:
     """The ID of the user in its container, if known."""
     published_ports: tuple[int, ...] = ()
     platform: Platform | None = None
-    lost_at_stop: str = ""
-    """What a stop would delete, as a sentence."""
+    unsafe_stop: str = ""
+    """Why a task must not stop its container, as a sentence."""
     stops_others: bool = False
     """Whether its unit runs a whole Compose project."""
     fellow_members: tuple[str, ...] = ()
     """The names of the other members of its cluster on the same host."""
+    former_data: str = ""
+    """The data directory in the inventory, if it is stopped and its settings name another one."""
     remembered: bool = False
     """Whether only the inventory says where its data is."""
 

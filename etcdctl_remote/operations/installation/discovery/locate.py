@@ -73,7 +73,7 @@ def locate(cluster: ClusterSpec, host: Host) -> Located:
 def _find(cluster: ClusterSpec, host: Host) -> FoundEtcd:
     place = cluster.attach.members.get(host.name, MemberPlace())
     scan = search(host, untrusted.matching(untrusted.SERVICE, place.run_by))
-    candidates = [read_settings(host, etcd) for etcd in (*scan.candidates(), *find_on_platforms(host, scan))]
+    candidates = _read_candidates(host, scan, place)
     etcd = choose(cluster, host.name, candidates)
     if etcd is None:
         if not place.data_dir:
@@ -83,8 +83,24 @@ def _find(cluster: ClusterSpec, host: Host) -> FoundEtcd:
         etcd = _as_remembered(cluster, host.name, etcd, place.data_dir)
     elif place.data_dir and _may_use(etcd, place.data_dir):
         etcd = _as_remembered(cluster, host.name, etcd, place.data_dir)
+    elif not etcd.pid and place.data_dir and place.data_dir != etcd.data:
+        etcd = replace(etcd, former_data=place.data_dir)
     fellows = tuple(other.flags["name"] for other in fellow_members(etcd, candidates))
     return replace(etcd, host_network=scan.network, fellow_members=fellows)
+
+
+def _read_candidates(host: Host, scan: HostScan, place: MemberPlace) -> list[FoundEtcd]:
+    """Read the settings of every etcd. A stopped one with a broken config file counts only if it may be the member."""
+    unread = [*scan.candidates(), *find_on_platforms(host, scan)]
+    candidates = []
+    for etcd in unread:
+        try:
+            candidates.append(read_settings(host, etcd))
+        except Failed:
+            is_member = etcd.runner.key == place.run_by if place.run_by else etcd is unread[0]
+            if etcd.pid or is_member:
+                raise
+    return candidates
 
 
 def _may_use(etcd: FoundEtcd, data: str) -> bool:

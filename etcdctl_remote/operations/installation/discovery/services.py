@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from .platforms import Platform, platform_of_unit
 import re
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
@@ -13,7 +12,11 @@ from ....remote.runners import Unit
 from ....values import untrusted
 from . import config
 from .found import FoundEtcd
+from .platforms import Platform, platform_of_unit
 from .processes import OUR_VARIABLE, EtcdProcess, Facts
+
+_OTHER_ENGINES = ("nerdctl", "ctr", "rkt", "systemd-nspawn")
+"""Programs under which etcd's paths are not the host's."""
 
 
 @dataclass(frozen=True)
@@ -81,7 +84,7 @@ def _declared(service: FoundService) -> FoundEtcd:
     program = re.search(r"/[\w./-]*/etcd(?= )", service.shown("ExecStart"), re.ASCII)
     variable_files = re.findall(r"^EnvironmentFiles=(.*) \(", service.facts["show"], re.M)
     unit_files = f"{service.shown('FragmentPath')} {service.shown('DropInPaths')}".split()
-    has_unknown_engine = "run" in service.start.words  # as in `nerdctl run`: the paths are not the host's
+    has_unknown_engine = any(word.rpartition("/")[2] in _OTHER_ENGINES for word in service.start.words)
     return FoundEtcd(
         Unit(service.name),
         config.from_process(words, (), strict=False),
@@ -90,7 +93,9 @@ def _declared(service: FoundService) -> FoundEtcd:
         mounts={} if has_unknown_engine else None,
         program=program[0] if program else "",
         ours=OUR_VARIABLE in service.facts["show"],
-        missing_files=tuple(untrusted.line(path) for path in variable_files if f"file {path}" not in service.facts),
+        missing_files=tuple(
+            untrusted.line(path) for path in variable_files if f"file {path}" not in service.facts
+        ),
         unit_files=tuple(map(untrusted.clean, unit_files)),
         environment_files={
             flag: untrusted.line(given.source.named) for flag, given in settings.items() if given.source.named

@@ -25,7 +25,7 @@ from etcdctl_remote.operations.installation.discovery.found import FoundEtcd
 from etcdctl_remote.operations.installation.discovery.locate import Located
 from etcdctl_remote.operations.installation.discovery.platforms import BY_UNIT
 from etcdctl_remote.remote.fleet import Fleet
-from etcdctl_remote.remote.runners import KUBEADM_ETCD, Unit
+from etcdctl_remote.remote.runners import KUBEADM_ETCD, Container, Unit
 
 INVENTORY = 'cluster: k8s\nmanaged: false\ncluster_id: a\nversion: "3.6.18"\nnodes: {n1: 192.0.2.1}\n'
 CLUSTER = reader.parse(INVENTORY, Path("inventory.yaml"))
@@ -48,6 +48,8 @@ def member(runner=UNIT, flags=None, **more):
         (member(user="etcd"), {"owner": "0", "user": "101"}, "`sudo chown etcd /d`"),
         (member(KUBEADM_ETCD), {}, "kubelet does not run"),
         (member(), {"other_database": "/e/member/snap/db"}, "and not the data in /d"),
+        (member(former_data="/e"), {}, "was attached with /e"),
+        (member(Container("docker", "store")), {}, "only the image knows"),
         (member(remembered=True), {}, "no log there proves"),
         (member(), {"api_server": "1", "kubelet": "1", "strays": "/m/a b"}, "`sudo mv -b '/m/a b' /root/`"),
     ],
@@ -76,7 +78,7 @@ def read(*records):
     """Each host has an unfinished and a last run, or None."""
 
     def host(name, runs):
-        files = (write_step(CLUSTER, name, run, "last").files[0].data if run else b"" for run in runs)
+        files = (write_step(name, "/record", run).files[0].data if run else b"" for run in runs)
         answer = SimpleNamespace(text=b"\n".join(map(base64.b64encode, files)).decode())
         return SimpleNamespace(name=name, run=lambda command: answer)
 
@@ -103,3 +105,7 @@ def test_the_inventory_gets_an_id_that_looks_like_a_number(tmp_path, id):
     (path := tmp_path / "inventory.yaml").write_text(INVENTORY)
     editing.set_cluster_id(path, id)
     assert reader.load(path).cluster_id == id
+
+
+def test_data_that_an_interrupted_run_has_prepared_proves_the_directory():
+    assert list(obstacles_to_new_data(member(remembered=True), HostState("n1"), {"prepared": "yes"})) == []

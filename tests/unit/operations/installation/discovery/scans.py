@@ -38,7 +38,8 @@ def unit(command, pid=0, variables="", name="store.service", shown="", **more):
         f"Id={name}\nMainPID={pid}\nExecStart={{ path=x ; argv[]={command} ; ignore_errors=no }}\n"
         f"EnvironmentFiles=/etc/default/etcd (ignore_errors=yes)\nActiveState={'active' if pid else 'inactive'}\n{shown}"
     )
-    return section(f"unit {name}", {"show": show, "file /etc/default/etcd": variables, **more})
+    files = dict.fromkeys(("file /etc/default/etcd", "env-file /etc/default/etcd"), variables)
+    return section(f"unit {name}", {"show": show, **files, **more})
 
 
 def container(name="store", command="etcd --data-dir /d", pid=0, image="etcd", labels=None, **more):

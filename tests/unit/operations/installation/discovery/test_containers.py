@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from etcdctl_remote.errors import Refused
 from etcdctl_remote.operations.installation.attached.owners_only import owners_only
 
 from .scans import candidates, container, find, process, unit
@@ -48,6 +49,9 @@ def test_the_data_of_a_stopped_unit_is_where_its_command_mounts_it(options, data
         ("/usr/bin/docker start -a store", "", "store.service"),
         ("/usr/bin/docker compose -f /app/compose.yml up", "", "store.service"),
         ("/usr/bin/docker compose -f /app/compose.yml up -d", "", "docker:store"),
+        ("/usr/bin/docker compose --project-directory /app up", "", "store.service"),
+        ("/bin/sh -c cd /app && docker compose up", "", "store.service"),
+        ("/usr/bin/docker run etcd etcd grpc-proxy start --data-dir /p", "", "docker:store"),
         ("/usr/bin/docker run --link store app", "", "docker:store"),
         ("/usr/bin/docker run -v /srv/store:/d etcd etcdutl defrag --data-dir /d", "", "docker:store"),
     ],
@@ -88,6 +92,18 @@ REASONS = {
         + unit("docker compose up", 5, shown="WorkingDirectory=/app\nExecStop=docker compose down -v"),
         "deletes volumes",
     ),
+    "down -v in a script": (
+        container(pid=7) + unit("/run.sh", 5, script=f"docker compose down -v\n{RUN}"),
+        "deletes",
+    ),
+    "variables": (
+        container(pid=7) + unit("/run.sh", 5, script="docker run --name $NAME $IMAGE"),
+        "may start it",
+    ),
+    "unknown project": (
+        container(pid=7, labels=PROJECT) + unit("/run.sh", 5, script="docker compose up"),
+        "may start it",
+    ),
     "RKE1": (container(labels={"io.rancher.rke.container.name": "etcd"}), "RKE1"),
 }
 
@@ -96,3 +112,19 @@ REASONS = {
 def test_a_member_that_might_not_come_back_with_its_data_is_left_to_its_owner(case):
     output, reason = REASONS[case]
     assert reason in owners_only("n1", find(output + VOLUMES)).reason
+
+
+def test_an_inline_script_is_read_from_the_call_of_etcd():
+    script = "# don't fail\nmkdir -p /d/a && exec etcd --data-dir '/d/a'"
+    assert find(container(Path="sh", Args=["-c", script])).data == "/srv/store/a"
+
+
+def test_old_data_is_not_taken_while_a_member_of_that_name_runs_in_a_container():
+    output = container(command="etcd --name n1 --data-dir /d", pid=7) + unit("/usr/bin/etcd --data-dir /old")
+    with pytest.raises(Refused, match="one with its name runs"):
+        find(output, run_by="store.service", data_dir="/old")
+
+
+def test_a_plain_unit_may_start_a_container_beside_etcd():
+    output = process("etcd", "--data-dir=/d") + unit("/run.sh", 7, script="docker start exporter")
+    assert find(output).data == "/d"
