@@ -1,9 +1,17 @@
 """Members lose their data while another change is half done. That change never blocks the way back."""
 
-import pytest
+import re
+import shlex
+from pathlib import Path
 
+import pytest
+import yaml
+
+from etcdctl_remote.desired.inventory.reader import load
+from etcdctl_remote.desired.layout import Layout
+from etcdctl_remote.lab import releases
 from etcdctl_remote.lab.hosts import execute
-from tests.cluster import adopting, drive, invariants
+from tests.cluster import adopting, drive, installers, invariants
 from tests.cluster.installers import INSTALLERS, installed
 from tests.cluster.killing import CUT, KILLED
 
@@ -82,4 +90,42 @@ def test_a_killed_adoption_blocks_neither_start_nor_replace_node_nor_recover(lab
         assert "unfinished:" not in drive.must(lab3, "recover", *confirm).err
         assert adopting.managers(lab3, installer) == ["ours"] * 3
         assert "adoption" in drive.must(lab3, "etcdctl", "-c", "get during").out
+        drive.assert_converged(lab3)
+
+
+def test_an_adoption_killed_before_all_hosts_have_our_files_leads_to_a_repair(lab3, tmp_path):
+    installer = INSTALLERS["how-to"]
+    confirm = ("--confirm", lab3.name)
+    with installed(lab3, installer, tmp_path):
+        adopting.written(lab3)
+        steps = drive.must(lab3, "adopt", "-n", "-o", "json").json()["stages"][0]["steps"]
+        titles = [step["step"] for step in steps if step["host"] == "n1"]
+        assert drive.run(lab3, "n1", str(len(titles) - 1), "after", "adopt", "-y", program=CUT).code == KILLED
+        # The hosts are prepared at the same time, so the kill alone leaves no host behind for certain.
+        paths = load(lab3.inventory).paths
+        execute(lab3.node("n3"), 'sleep 1; rm -f "$@"', Layout.STAGED_UNIT, paths.identity, paths.marker)
+        installers.etcdctl(lab3.node("n2"), installer, "put", "during", "adoption")
+        lose_data(lab3.node("n1"), installer.data, installer.unit)
+        assert "attach --cluster" in drive.run(lab3, "replace-node", "--name", "n1", *confirm).err
+        lose_data(lab3.node("n3"), installer.data, installer.unit)
+
+        refused = drive.run(lab3, "recover", *confirm)
+        printed = re.search(r"`[^`]*?(attach --cluster [^`]+)`", refused.err)
+        assert printed, refused
+        *attach, _, file_name = shlex.split(printed[1])
+        attached = Path(file_name)
+        drive.must(lab3, *attach, inventory=attached)
+        with attached.open("a", encoding="utf-8") as file:
+            yaml.safe_dump({"release": {"archive": releases.pattern()}}, file)
+        status = drive.run(lab3, "status", inventory=attached)
+        assert "recover" in status.out + status.err, status
+        drive.must(lab3, "recover", *confirm, inventory=attached)
+        assert "adoption" in installers.etcdctl(lab3.node("n1"), installer, "get", "during")
+
+        drive.must(lab3, "adopt", "--undo", "-y")
+        assert adopting.managers(lab3, installer) == ["theirs"] * 3
+        assert f"move certs/{lab3.name} aside" in drive.run(lab3, "adopt", "-y").err
+        store = lab3.state / "certs" / lab3.name
+        store.rename(store.with_name(f"{lab3.name}.moved-aside.20260101T000000Z"))
+        drive.must(lab3, "adopt", "-y")
         drive.assert_converged(lab3)
