@@ -37,7 +37,7 @@ api_server=$7
 api_server_stopped=$8
 pid=$9
 print_other_database | say other_database
-ls -d -- "$data/etcdctl-remote.restored/member" | say prepared
+[ ! -d "$data/etcdctl-remote.restored/member" ] || echo yes | say prepared
 stat -L -c %u -- "$data" | say owner
 { id -u -- "$user" || echo "$user"; } | say user
 [ -z "$service" ] || systemctl show -p BoundBy --value -- "$service" | say bound
