@@ -12,7 +12,7 @@ from pydantic import AfterValidator, Field
 
 from ...values import untrusted
 from .schema_types import RemotePath, Section, Source
-from .yamltree import Finding, mapping
+from .yamltree import InventoryFault, mapping
 
 ONLY_ATTACHED = ("cluster_id", "attach")
 ONLY_MANAGED = ("settings", "service", "paths", "listen", "user", "pki", "auth", "clients")
@@ -40,7 +40,7 @@ def check_data_dir(text: str) -> str:
     """Check a directory that another tool has chosen, so it may have spaces."""
     path = posixpath.normpath(text)
     if not (path.startswith("/") and path.strip("/") and path.isprintable()):
-        raise ValueError(f"{text!r} is not a data directory; expected an absolute path such as /var/lib/etcd")
+        raise ValueError(f"{text!r} is not a data directory; expected an absolute path such as /srv/etcd")
     return path
 
 
@@ -77,21 +77,23 @@ class Attach(Section):
     members: dict[str, AttachMember] = Field({}, description="by node: where `attach` has found its member")
 
 
-def errors(data: object) -> Iterator[Finding]:
+def errors(data: object) -> Iterator[InventoryFault]:
     """Find keys that would have no effect, and keys that lack another."""
     given = data if isinstance(data, Mapping) else {}
     if given.get("managed") is not False:
         for key in given.keys() & ONLY_ATTACHED:
-            yield Finding(
+            yield InventoryFault(
                 (key,),
                 f"`{key}` needs `managed: false`; to take the cluster over, keep that and run `adopt`",
                 key=True,
             )
         return
     for key in given.keys() & ONLY_MANAGED:
-        yield Finding((key,), f"`{key}` has no effect with `managed: false`; remove it", key=True)
+        yield InventoryFault((key,), f"`{key}` has no effect with `managed: false`; remove it", key=True)
     if given.get("cluster_id") is None:
-        yield Finding(("managed",), "`managed: false` needs `cluster_id`; see `help attached`", key=True)
+        yield InventoryFault(
+            ("managed",), "`managed: false` needs `cluster_id`; see `help attached`", key=True
+        )
     attach = mapping(data, "attach")
     if (attach.get("cert") is None) != (attach.get("key") is None):
-        yield Finding(("attach",), "only one of `cert` and `key` is set; expected both", key=True)
+        yield InventoryFault(("attach",), "only one of `cert` and `key` is set; expected both", key=True)

@@ -16,7 +16,7 @@ from ..layout import Layout
 from . import attached, client_checks, pki_checks, places, words
 from .model import Version
 from .setting_checks import relations, unfit_key
-from .yamltree import Finding, Mistake, Path, Tree, mapping
+from .yamltree import InventoryFault, Mistake, Path, Tree, mapping
 
 
 def mistakes(tree: Tree) -> tuple[list[Mistake], list[Mistake]]:
@@ -37,7 +37,7 @@ def mistakes(tree: Tree) -> tuple[list[Mistake], list[Mistake]]:
     return errors, warnings
 
 
-def _errors(data: object) -> Iterator[Finding]:
+def _errors(data: object) -> Iterator[InventoryFault]:
     nodes = mapping(data, "nodes")
     for name, node in nodes.items():
         yield from _one_node(("nodes", name), node)
@@ -45,7 +45,7 @@ def _errors(data: object) -> Iterator[Finding]:
     yield from _loopback(nodes)
     yield from _ports(mapping(data, "ports"))
     if "tls" in mapping(mapping(data, "ports"), "metrics") and mapping(data, "listen").get("metrics"):
-        yield Finding(
+        yield InventoryFault(
             ("ports", "metrics", "tls"),
             "`listen.metrics` replaces this port; write `http://` there instead",
             key=True,
@@ -57,7 +57,7 @@ def _errors(data: object) -> Iterator[Finding]:
     leaf_days = _whole_number(pki.get("leaf_days", 365), "days")
     ca_days = _whole_number(pki.get("ca_days", 3650), "days")
     if leaf_days > ca_days > 0:
-        yield Finding(
+        yield InventoryFault(
             ("pki", "leaf_days"), "certificates would expire after their CA; expected at most `ca_days`"
         )
     yield from pki_checks.errors(pki)
@@ -66,35 +66,35 @@ def _errors(data: object) -> Iterator[Finding]:
     yield from places.errors(mapping(data, "backup"))
 
 
-def _one_node(path: Path, node: object) -> Iterator[Finding]:
+def _one_node(path: Path, node: object) -> Iterator[InventoryFault]:
     if isinstance(node, Mapping):
         address = node.get("address")
         interface = node.get("interface")
         if address is not None and interface is not None:
-            yield Finding(
+            yield InventoryFault(
                 (*path, "interface"), "both `address` and `interface` are set; keep only one", key=True
             )
         elif address is None and interface is None:
-            yield Finding(
+            yield InventoryFault(
                 path, f"node `{path[-1]}` has no address; expected `address` or `interface`", key=True
             )
         elif interface is not None and node.get("host") is None:
             text = "`interface` gives SSH no address to connect to; add `host` to this node"
-            yield Finding((*path, "interface"), text, key=True)
+            yield InventoryFault((*path, "interface"), text, key=True)
     elif node is None:
-        yield Finding(
+        yield InventoryFault(
             path, f"node `{path[-1]}` has no address; expected an IP address or a DNS name", key=True
         )
 
 
-def _duplicates(nodes: Mapping[str, object]) -> Iterator[Finding]:
+def _duplicates(nodes: Mapping[str, object]) -> Iterator[InventoryFault]:
     """Find nodes that share a name, an advertised address or an SSH host."""
     first_users: dict[tuple[str, str], str] = {}
     for name, node in nodes.items():
         for what, value, path in _identities(name, node):
             first = first_users.setdefault((what, value.casefold()), name)
             if first != name:
-                yield Finding(
+                yield InventoryFault(
                     path,
                     f"{what} {value} is already used by node `{first}`; it must be unique",
                     key=what == "name",
@@ -115,28 +115,28 @@ def _identities(name: str, node: object) -> Iterator[tuple[str, str, Path]]:
         yield "host", host + (f" port {port}" if port else ""), (*path, "host")
 
 
-def _loopback(nodes: Mapping[str, object]) -> Iterator[Finding]:
+def _loopback(nodes: Mapping[str, object]) -> Iterator[InventoryFault]:
     for name, node in nodes.items():
         parts = node if isinstance(node, Mapping) else {"address": node}
         address = parts.get("address")
         if len(nodes) > 1 and isinstance(address, str) and words.is_loopback(address):
             text = f"{words.loopback_refused(address)}. To move a member that is already running, use `readdress`"
-            yield Finding(("nodes", name, "address"), text)
+            yield InventoryFault(("nodes", name, "address"), text)
 
 
-def _ports(ports: Mapping[str, object]) -> Iterator[Finding]:
+def _ports(ports: Mapping[str, object]) -> Iterator[InventoryFault]:
     given = {key: _whole_number(mapping(ports, key).get("port", port)) for key, port in ports.items()}
     taken = {"client": 2379, "peer": 2380} | {key: port for key, port in given.items() if port}
     for key, port in taken.items():
         other = next(other for other, same in taken.items() if same == port)
         if other != key:
             path = ("ports", key if key in ports else other)
-            yield Finding(
+            yield InventoryFault(
                 path, f"port {port} is used for both `{other}` and `{key}`; expected different ports"
             )
 
 
-def _paths(data: object) -> Iterator[Finding]:
+def _paths(data: object) -> Iterator[InventoryFault]:
     paths = mapping(data, "paths")
     given = _directories(data)
     for key, path in given.items():
@@ -146,7 +146,9 @@ def _paths(data: object) -> Iterator[Finding]:
                 inside = f"{path}/".startswith(f"{outer}/member/")
             if key in paths and (inside or (key > other and path == outer)):
                 where = "the same as" if path == outer else "inside"
-                yield Finding(("paths", key), f"{path} is {where} `{other}`; expected a separate directory")
+                yield InventoryFault(
+                    ("paths", key), f"{path} is {where} `{other}`; expected a separate directory"
+                )
 
 
 def _directories(data: object) -> dict[str, str]:
@@ -155,7 +157,7 @@ def _directories(data: object) -> dict[str, str]:
     return {"config": Layout().config, "data": Layout().data} | named
 
 
-def _release(data: object) -> Iterator[Finding]:
+def _release(data: object) -> Iterator[InventoryFault]:
     release = mapping(data, "release")
     version = _version(data)
     url = release.get("url")
@@ -164,7 +166,7 @@ def _release(data: object) -> Iterator[Finding]:
     pinned = any(version and name.startswith(f"etcd-v{version}-linux-") for name in sums)
     unused = sorted(release.keys() & {"url", "fetch", "archive", "sha256"})
     if release.get("from") == "distribution" and unused:
-        yield Finding(
+        yield InventoryFault(
             ("release", unused[0]),
             f"`{unused[0]}` has no effect with `from: distribution`; keep only one",
             key=True,
@@ -174,7 +176,7 @@ def _release(data: object) -> Iterator[Finding]:
             "a download over plain http can be forged; use https, or put the archive's checksum under `release.sha256`"
             + (f", as etcd-v{version}-linux-ARCH.tar.gz" if version else "")
         )
-        yield Finding(("release", "url"), text)
+        yield InventoryFault(("release", "url"), text)
 
 
 def _settings(data: object) -> Iterator[tuple[Path, Complaint]]:
@@ -199,17 +201,19 @@ def _settings(data: object) -> Iterator[tuple[Path, Complaint]]:
             yield (*path, complaint.flag), complaint
 
 
-def _warnings(data: object) -> Iterator[Finding]:
+def _warnings(data: object) -> Iterator[InventoryFault]:
     nodes = mapping(data, "nodes")
     version = _version(data)
     if len(nodes) > 1 and len(nodes) % 2 == 0:
         text = f"{len(nodes)} members tolerate no more failures than {len(nodes) - 1}; use an odd number"
-        yield Finding(("nodes",), text, key=True)
+        yield InventoryFault(("nodes",), text, key=True)
     if len(nodes) > 7:
-        yield Finding(("nodes",), f"{len(nodes)} members make every write slow; use at most 7", key=True)
+        yield InventoryFault(
+            ("nodes",), f"{len(nodes)} members make every write slow; use at most 7", key=True
+        )
     if version:
         for advice in versions.advice(version):
-            yield Finding(("version",), advice)
+            yield InventoryFault(("version",), advice)
     yield from _exposed_logins(data)
     yield from client_checks.warnings(data)
     yield from _sandboxed(data, refused=False)
@@ -219,14 +223,14 @@ def _warnings(data: object) -> Iterator[Finding]:
             for node in nodes.values()
         )
         if len({_whole_number(value, "ms") for value in written}) > 1:
-            yield Finding(
+            yield InventoryFault(
                 ("nodes",), f"`{flag}` differs between nodes; use the same value on all nodes", key=True
             )
     if isinstance(data, Mapping) and data.get("user") == "root":
-        yield Finding(("user",), "etcd does not need root; use a system user such as etcd")
+        yield InventoryFault(("user",), "etcd does not need root; use a system user such as etcd")
 
 
-def _sandboxed(data: object, *, refused: bool) -> Iterator[Finding]:
+def _sandboxed(data: object, *, refused: bool) -> Iterator[InventoryFault]:
     """Find directories that the unit's sandbox keeps from etcd: the errors if `refused`, else the warnings.
 
     Some are only warnings because a drop-in on the hosts may allow them. Such a cluster may be running, and must
@@ -236,21 +240,23 @@ def _sandboxed(data: object, *, refused: bool) -> Iterator[Finding]:
         text = service.hidden(path, mapping(data, "service"), writes=key in ("data", "wal"))
         if text and path.startswith(("/home/", "/root/", "/tmp/")) is refused:  # noqa: S108 (names, not used)
             if key in mapping(data, "paths"):
-                yield Finding(("paths", key), text)
+                yield InventoryFault(("paths", key), text)
             else:
-                yield Finding(("service",), f"{path}: {text}")
+                yield InventoryFault(("service",), f"{path}: {text}")
 
 
-def _exposed_logins(data: object) -> Iterator[Finding]:
+def _exposed_logins(data: object) -> Iterator[InventoryFault]:
     """Find logins that others could read: on the network to the mirror, or in the unit."""
     url = mapping(data, "release").get("url")
     if isinstance(url, str) and url.startswith("http://") and split_login(url)[1]:
-        yield Finding(("release", "url"), "others can read a login that is sent over plain http; use https")
+        yield InventoryFault(
+            ("release", "url"), "others can read a login that is sent over plain http; use https"
+        )
     for section in ("service", "settings"):
         for key, value in mapping(data, section).items():
             if redacted(str(value)) != str(value):
                 text = f"every user on the hosts can read the login in `{key}`; move it to a file that only root can read"
-                yield Finding((section, key), text, key=True)
+                yield InventoryFault((section, key), text, key=True)
 
 
 def _version(data: object) -> Version | None:

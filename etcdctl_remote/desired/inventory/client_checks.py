@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 
 from . import words
-from .yamltree import Finding, Path, mapping
+from .yamltree import InventoryFault, Path, mapping
 
 PATRONI_PREFIX = "/service/"
 """Patroni's default `namespace`."""
@@ -20,7 +20,7 @@ _WITH_PASSWORDS = (
 )
 
 
-def errors(data: object) -> Iterator[Finding]:
+def errors(data: object) -> Iterator[InventoryFault]:
     """Find what could not be delivered, and clients that `auth` would lock out."""
     auth = isinstance(data, Mapping) and data.get("auth") is True
     settings = [
@@ -28,7 +28,7 @@ def errors(data: object) -> Iterator[Finding]:
         *(mapping(node, "settings") for node in mapping(data, "nodes").values()),
     ]
     if auth and any(layer.get("auth-token") is not None for layer in settings):
-        yield Finding(
+        yield InventoryFault(
             ("auth",), "`auth: true` sets up JWT tokens itself; remove `auth-token` from `settings`", key=True
         )
     without_tls = mapping(data, "tls").get("clients") in (False, "off")
@@ -37,29 +37,31 @@ def errors(data: object) -> Iterator[Finding]:
         _, name = path
         kind = client.get("kind")
         if name in mapping(data, "nodes"):
-            yield Finding(
+            yield InventoryFault(
                 path, f"`{name}` is the name of a node; choose another name for the client", key=True
             )
         if auth and kind == "apiserver" and (without_tls or without_certificates):
-            yield Finding((*path, "kind"), f"{_WITH_PASSWORDS}; turn on TLS and `client-cert-auth` first")
+            yield InventoryFault(
+                (*path, "kind"), f"{_WITH_PASSWORDS}; turn on TLS and `client-cert-auth` first"
+            )
         if auth and kind not in _WITHOUT_PREFIX and client.get("prefix") in (None, []):
-            yield Finding(
+            yield InventoryFault(
                 path,
                 'with `auth`, a client may use only the keys under its `prefix`; add one, or "" for all',
                 key=True,
             )
         if client.get("reload") == STATIC_POD and not client.get("ready"):
-            yield Finding((*path, "reload"), _NEEDS_READY)
+            yield InventoryFault((*path, "reload"), _NEEDS_READY)
         yield from _destination(path, client)
     yield from _duplicates(data)
 
 
-def warnings(data: object) -> Iterator[Finding]:
+def warnings(data: object) -> Iterator[InventoryFault]:
     """Find prefixes that allow more than they seem to."""
     for path, client in _clients(data):
         given = client.get("prefix")
         if given and client.get("kind") == "apiserver":
-            yield Finding(
+            yield InventoryFault(
                 (*path, "prefix"),
                 "an API server compacts, so it gets the role root: `prefix` has no effect",
                 key=True,
@@ -70,23 +72,23 @@ def warnings(data: object) -> Iterator[Finding]:
                 text = (
                     f"the prefix {prefix} also allows keys such as {prefix}-other/x; did you mean {prefix}/?"
                 )
-                yield Finding((*path, "prefix"), text)
+                yield InventoryFault((*path, "prefix"), text)
 
 
-def _destination(path: Path, client: Mapping[str, object]) -> Iterator[Finding]:
+def _destination(path: Path, client: Mapping[str, object]) -> Iterator[InventoryFault]:
     directory = client.get("to")
     if client.get("hosts") and isinstance(directory, str):
         try:
             words.own_path(directory)
         except ValueError as error:
-            yield Finding((*path, "to"), str(error).replace("only etcd uses", "only this client uses"))
+            yield InventoryFault((*path, "to"), str(error).replace("only etcd uses", "only this client uses"))
     if not client.get("hosts") and client.get("group"):
-        yield Finding(
+        yield InventoryFault(
             (*path, "group"), "`group` needs `hosts`: on this computer, only you can read the files", key=True
         )
 
 
-def _duplicates(data: object) -> Iterator[Finding]:
+def _duplicates(data: object) -> Iterator[InventoryFault]:
     """Find a host that is described in two ways, and a directory of two clients."""
     described: dict[str, object] = {}
     used: dict[tuple[str, str], str | int] = {}
@@ -94,7 +96,7 @@ def _duplicates(data: object) -> Iterator[Finding]:
         for name, host in mapping(client, "hosts").items():
             if described.setdefault(name, host) != host:
                 text = f"another client describes the host {name} differently; write the same for both"
-                yield Finding((*path, "hosts", name), text, key=True)
+                yield InventoryFault((*path, "hosts", name), text, key=True)
         directory = client.get("to")
         if not isinstance(directory, str):
             continue
@@ -102,7 +104,7 @@ def _duplicates(data: object) -> Iterator[Finding]:
         for name in mapping(client, "hosts") or [""]:
             first = used.setdefault((name, directory.rstrip("/")), client_name)
             if first != client_name:
-                yield Finding(
+                yield InventoryFault(
                     (*path, "to"), f"the client `{first}` has this directory too; expected one for each"
                 )
 

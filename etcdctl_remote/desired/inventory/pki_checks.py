@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 
-from .yamltree import Finding
+from .yamltree import InventoryFault
 
 
-def errors(pki: Mapping[str, object]) -> Iterator[Finding]:
+def errors(pki: Mapping[str, object]) -> Iterator[InventoryFault]:
     """List contradictions under `pki`. Values of the wrong type are left to the schema."""
     key = pki.get("ca_key")
     external = pki.get("external")
@@ -18,41 +18,43 @@ def errors(pki: Mapping[str, object]) -> Iterator[Finding]:
     yield from _external(external, separate=pki.get("peer_ca", "separate") == "separate")
     if isinstance(key, Mapping) and key.get("protect", "none") != "none":
         text = "with `external` there is no CA key on this computer to protect; remove one of the two"
-        yield Finding(("pki", "ca_key", "protect"), text, key=True)
+        yield InventoryFault(("pki", "ca_key", "protect"), text, key=True)
 
 
-def _ca_key(key: Mapping[str, object]) -> Iterator[Finding]:
+def _ca_key(key: Mapping[str, object]) -> Iterator[InventoryFault]:
     """Check `ca_key`. `passphrase` and `identity` are always allowed: they decrypt keys that were encrypted earlier."""
     protect = key.get("protect", "none")
     place = ("pki", "ca_key")
     if "recipients" in key and protect != "age":
         text = f"`recipients` has no effect with `protect: {protect}`; expected `protect: age`"
-        yield Finding((*place, "recipients"), text, key=True)
+        yield InventoryFault((*place, "recipients"), text, key=True)
     if protect == "age":
         if not key.get("recipients"):
             text = "`protect: age` needs keys to encrypt for; add `recipients`: age1… or SSH public keys"
-            yield Finding((*place, "protect"), text)
+            yield InventoryFault((*place, "protect"), text)
         if not key.get("identity"):
             text = "`protect: age` needs a key to decrypt with; add `identity`: a file with an age identity or SSH key"
-            yield Finding((*place, "protect"), text)
+            yield InventoryFault((*place, "protect"), text)
 
 
-def _external(external: Mapping[str, object], *, separate: bool) -> Iterator[Finding]:
+def _external(external: Mapping[str, object], *, separate: bool) -> Iterator[InventoryFault]:
     place = ("pki", "external")
     if separate and not external.get("peer_trust"):
         text = "peers use a separate CA; add `peer_trust`, or set `peer_ca: same`"
-        yield Finding(place, text, key=True)
+        yield InventoryFault(place, text, key=True)
     for name in ("peer_trust", "peer_command"):
         if not separate and external.get(name):
-            yield Finding(
+            yield InventoryFault(
                 (*place, name),
                 f"`{name}` needs a separate CA for peers; expected `peer_ca: separate`",
                 key=True,
             )
     if external.get("folder") and external.get("command"):
-        yield Finding((*place, "folder"), "both `folder` and `command` are set; keep only one", key=True)
+        yield InventoryFault(
+            (*place, "folder"), "both `folder` and `command` are set; keep only one", key=True
+        )
     if external.get("peer_command") and not external.get("command"):
-        yield Finding(
+        yield InventoryFault(
             (*place, "peer_command"),
             "`peer_command` signs only peer certificates; add `command` for the others",
             key=True,

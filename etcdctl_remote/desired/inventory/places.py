@@ -10,7 +10,7 @@ from urllib.parse import parse_qsl, unquote, urlsplit
 
 from . import words
 from .model import KeepSpec
-from .yamltree import Finding
+from .yamltree import InventoryFault
 
 KINDS = {
     "sftp": "sftp://[user@]host[:port]/path",
@@ -128,14 +128,14 @@ def copy_command(address: str, name: str) -> str:
     return shlex.join((*tool, "cp", f"{store.kind}://{store.host}/{file}", ".", *options))
 
 
-def errors(backup: Mapping[str, object]) -> Iterator[Finding]:
+def errors(backup: Mapping[str, object]) -> Iterator[InventoryFault]:
     """List contradictions under `backup`. Values of the wrong type are left to the schema."""
     keep = backup.get("keep")
     defaults = asdict(KeepSpec())
     if isinstance(keep, Mapping) and not any(
         words.number(keep.get(period, default)) for period, default in defaults.items()
     ):
-        yield Finding(
+        yield InventoryFault(
             ("backup", "keep"),
             "this would keep no backups; set at least one count above 0, such as `last: 7`",
             key=True,
@@ -145,4 +145,4 @@ def errors(backup: Mapping[str, object]) -> Iterator[Finding]:
     for number, location in enumerate(given):
         earlier = [str(other).rstrip("/") for other in given[:number]]
         if isinstance(location, str) and location.rstrip("/") in earlier:
-            yield Finding(("backup", "to", number), f"{location} is given twice; remove one")
+            yield InventoryFault(("backup", "to", number), f"{location} is given twice; remove one")

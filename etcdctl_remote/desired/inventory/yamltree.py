@@ -24,7 +24,7 @@ FLOAT = re.compile(r"[+-]?[0-9]+\.[0-9]*")
 
 
 @dataclass(frozen=True)
-class Finding:
+class InventoryFault:
     """A mistake whose line and column have not been looked up yet."""
 
     path: Path
@@ -76,7 +76,7 @@ class Tree:
         """Build a mistake at this place."""
         return Mistake(*self.at(path, key=key), text)
 
-    def locate(self, finding: Finding) -> Mistake:
+    def locate(self, finding: InventoryFault) -> Mistake:
         """Give a finding its line and column."""
         return self.mistake(finding.path, finding.text, key=finding.key)
 

@@ -107,8 +107,9 @@ def launch(units: Sequence[StartSource], sources: Sequence[StartSource]) -> Laun
     commands = option(units, "ExecStart")
     words = [word for command in commands for word in _expanded(command, environment)]
     for word in words:  # as in `env NAME=value etcd`
-        name, _, value = word.value.partition("=")
-        environment[name] = Given(value, word.source, name)
+        name, equals, value = word.value.partition("=")
+        if equals:
+            environment[name] = Given(value, word.source, name)
     variables = {
         name.removeprefix("ETCD_").lower().replace("_", "-"): given
         for name, given in environment.items()

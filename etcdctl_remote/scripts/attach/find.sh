@@ -68,7 +68,7 @@ describe_variable_files() {
   printf '%s\n' "$shown" | sed -n 's/^EnvironmentFiles=\(.*\) (ignore_errors=.*/\1/p' | while IFS= read -r file; do
     [ ! -f "$file" ] || timeout 5 cat -- "$file" | grep -vE "^[^=]*$secret=" | say "file $file"
   done
-  printf '%s\n' "$shown" "$engine_lines" | grep -oE -e '--env-file[= ]/[^ ]+' | cut -c 12- | while IFS= read -r file; do
+  printf '%s\n' "$shown" "$engine_lines" | grep -oE -e '--env-file[= ]/[^ ]+' | sed 's/^--env-file.//' | while IFS= read -r file; do
     as_user "${unit_user:-0}" grep '^ETCD_' -- "$file" | grep -vE "^[^=]*$secret=" | say "env-file $file"
   done
 }
@@ -105,7 +105,9 @@ describe_containers() {
     timeout 10 "$1" inspect "$container" | without_secrets | say inspect
   done
   section "volumes $1"
-  timeout 10 "$1" volume ls -q | xargs -r timeout 10 "$1" volume inspect \
+  volumes=$(timeout 10 "$1" volume ls -q)
+  # shellcheck disable=SC2086 # a list
+  [ -z "$volumes" ] || timeout 10 "$1" volume inspect $volumes \
     --format '{{.Name}}|{{.Driver}}|{{.Mountpoint}}|{{index .Options "type"}}|{{index .Options "device"}}'
 }
 

@@ -85,6 +85,7 @@ ELSEWHERE = {
     "units.restart": "the command of RestartEtcd",
     "units.stop": "the command of StopEtcd",
     "Unit": "it gives StopEtcd its command",
+    "ContainerUnit": "it gives StopEtcd and RestartByRunner their commands",
     "StopApiServer": "stops a client",
     "ByEtcdctl": "it makes the requests of those steps",
     "ByApi": "the same",

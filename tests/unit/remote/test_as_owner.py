@@ -166,3 +166,12 @@ def test_root_neither_follows_the_link_of_a_user_nor_works_among_that_users_file
     (data / "volume/member").mkdir(parents=True)
     os.chown(data / "volume/member", ETCD.pw_uid, ETCD.pw_gid)
     assert write_as_data_owner(data / "volume") is None
+
+
+@runs("files/remove.owner")
+def test_prepared_data_is_removed_below_a_closed_directory(data):
+    (data / "prepared").mkdir()
+    os.chown(data / "prepared", ETCD.pw_uid, ETCD.pw_gid)
+    data.parent.chmod(0o700)
+    assert run(scripts.load("files/remove"), "", data / "prepared", "--").returncode == 0
+    assert list(data.iterdir()) == []

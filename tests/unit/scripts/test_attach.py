@@ -189,8 +189,9 @@ def test_the_open_database_proves_the_data_directory(tmp_path):
 @runs("attach/container")
 def test_a_container_does_not_inherit_the_lock_and_a_failure_is_passed_on(tmp_path):
     engine = program(tmp_path / "podman", "[ -e /proc/self/fd/9 ] || exit 3")
-    script = f"exec 9</dev/null\n{scripts.load('attach/container')}"
-    assert subprocess.run(sh(script, engine, "start", "store"), check=False).returncode == 3
+    with_lock = ("sh", "-c", '"$@" 9</dev/null', "sh")
+    start = sh(scripts.load("attach/container"), engine, "start", "store")
+    assert subprocess.run([*with_lock, *start], check=False).returncode == 3
 
 
 @runs("attach/stop_container_unit")

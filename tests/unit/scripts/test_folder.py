@@ -98,8 +98,8 @@ def test_there_are_two_ways_to_start_a_program_over_ssh() -> None:
         if ast.unparse(call.func).endswith(("link.session", "link.shell"))
     ]
     assert sorted(ast.unparse(call.args[0]) for call in opened) == [
+        "command_line",
         "f'sha256sum -- {shlex.quote(path)}'",
-        "shown",
     ]
 
 

@@ -9,7 +9,7 @@ from pathlib import PurePosixPath
 from ....observed.host.addresses import Addresses, HostNetwork
 from ....remote.runners import Runner
 from . import config
-from .platforms import Platform
+from .platforms import KnownPlatform
 
 UNREACHABLE = "/proc/0/"
 """How the path of a file begins that lies inside a stopped container."""
@@ -50,7 +50,7 @@ class FoundEtcd:
     container_user: str = ""
     """The ID of the user in its container, if known."""
     published_ports: tuple[int, ...] = ()
-    platform: Platform | None = None
+    platform: KnownPlatform | None = None
     unsafe_stop: str = ""
     """Why a task must not stop its container, as a sentence."""
     stops_others: bool = False

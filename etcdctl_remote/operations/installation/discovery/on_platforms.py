@@ -14,7 +14,7 @@ from ....values import untrusted
 from .candidates import UNREADABLE, HostScan
 from .files import read_files
 from .found import FoundEtcd
-from .platforms import Platform
+from .platforms import KnownPlatform
 from .pods import read_pod
 from .processes import EtcdProcess
 from .services import FoundService
@@ -30,7 +30,7 @@ def find_on_platforms(host: Host, scan: HostScan) -> Iterator[FoundEtcd]:
 
 
 def _find(
-    host: Host, service: FoundService, platform: Platform, processes: Sequence[EtcdProcess]
+    host: Host, service: FoundService, platform: KnownPlatform, processes: Sequence[EtcdProcess]
 ) -> FoundEtcd | None:
     if process := next(filter(service.runs, processes), None):
         return process.running(FoundEtcd(Unit(service.name), {}))
@@ -51,7 +51,7 @@ def _find(
     return FoundEtcd(runner, flags, cwd=data)
 
 
-def _root(service: FoundService, platform: Platform) -> str:
+def _root(service: FoundService, platform: KnownPlatform) -> str:
     """Return the platform's own `data-dir`. A flag wins over the config files, and a later file over an earlier one."""
     flags = service.start.flags
     paths = [platform.root, *_DATA_DIR.findall(service.facts.get("config", ""))]

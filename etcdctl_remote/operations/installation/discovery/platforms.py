@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Collection
 from dataclasses import dataclass, replace
-import shlex
 
 WITH_ETCDUTL = (
     'on each host, run "etcdutl snapshot restore FILE --data-dir NEW" with that member\'s --name and '
@@ -24,7 +24,7 @@ _ROTATE = (
 
 
 @dataclass(frozen=True)
-class Platform:
+class KnownPlatform:
     """A product that brings its own etcd."""
 
     name: str
@@ -63,7 +63,7 @@ class Platform:
 
 
 PLATFORMS = (
-    Platform(
+    KnownPlatform(
         "k3s",
         unit="k3s.service",
         root="/var/lib/rancher/k3s",
@@ -73,7 +73,7 @@ PLATFORMS = (
         renew=_ROTATE,
         has_api_server=True,
     ),
-    Platform(
+    KnownPlatform(
         "RKE2",
         unit="rke2-server.service",
         root="/var/lib/rancher/rke2",
@@ -84,7 +84,7 @@ PLATFORMS = (
         renew=_ROTATE,
         has_api_server=True,
     ),
-    Platform(
+    KnownPlatform(
         "k0s",
         unit="k0scontroller.service",
         root="/var/lib/k0s",
@@ -94,7 +94,7 @@ PLATFORMS = (
         renew="sudo systemctl restart {unit}",
         has_api_server=True,
     ),
-    Platform(
+    KnownPlatform(
         "the snap",
         unit="snap.etcd.etcd.service",
         root="/var/snap/etcd",
@@ -102,26 +102,26 @@ PLATFORMS = (
         config="common/etcd.conf.yml",
         restore=WITH_ETCDUTL,
     ),
-    Platform(
+    KnownPlatform(
         "RKE1",
         label="io.rancher.rke.container.name",
         data="/var/lib/rancher/etcd",
         restore='put the snapshot into /opt/rke/etcd-snapshots, and run "rke etcd snapshot-restore --name NAME" beside '
         "your cluster.yml",
     ),
-    Platform("Bitnami", image="bitnami", data="/bitnami/etcd/data"),
+    KnownPlatform("Bitnami", image="bitnami", data="/bitnami/etcd/data"),
 )
 BY_UNIT = {platform.unit: platform for platform in PLATFORMS if platform.unit}
 
 
-def platform_of_container(image: str, labels: Collection[str]) -> Platform | None:
+def platform_of_container(image: str, labels: Collection[str]) -> KnownPlatform | None:
     for platform in PLATFORMS:
         if platform.label in labels or (platform.image and platform.image in image):
             return platform
     return None
 
 
-def platform_of_unit(name: str, program: str) -> Platform | None:
+def platform_of_unit(name: str, program: str) -> KnownPlatform | None:
     """Recognise k3s by its program too, because its installer lets users name the unit."""
     if program.endswith("/k3s"):
         return replace(BY_UNIT["k3s.service"], unit=name)

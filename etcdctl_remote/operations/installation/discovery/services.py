@@ -12,7 +12,7 @@ from ....remote.runners import Unit
 from ....values import untrusted
 from . import config
 from .found import FoundEtcd
-from .platforms import Platform, platform_of_unit
+from .platforms import KnownPlatform, platform_of_unit
 from .processes import OUR_VARIABLE, EtcdProcess, Facts
 
 _OTHER_ENGINES = ("nerdctl", "ctr", "rkt", "systemd-nspawn")
@@ -55,7 +55,7 @@ class FoundService:
         return launch([self._loaded], files)
 
     @property
-    def platform(self) -> Platform | None:
+    def platform(self) -> KnownPlatform | None:
         return platform_of_unit(self.name, next(iter(self.start.words), ""))
 
     def runs(self, process: EtcdProcess) -> bool:

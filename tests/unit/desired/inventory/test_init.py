@@ -69,7 +69,8 @@ def test_the_example_shows_every_key() -> None:
     guide = (Path(__file__).parents[4] / "docs/attached.md").read_text(
         "utf-8"
     )  # its keys exclude most others
-    written |= _written(yaml.safe_load(guide.split("```yaml")[1].partition("```")[0]))
+    attached = yaml.safe_load(guide.split("```yaml")[1].partition("```")[0])
+    written |= _written(attached) | _written(attached["attach"]["members"]["n1"], "attach.members.")
     assert len(keys) > 35
     assert keys - written == set()
 

@@ -353,7 +353,7 @@ def test_remove_leaves_certificates_of_others(tmp_path: Path, linked: bool) -> N
     assert {path.name for path in pki.iterdir()} == {"ca.pem", "0123456789abcdeg"}
 
 
-@runs("files/remove", "files/remove.owner")
+@runs("files/remove")
 def test_a_mount_point_is_emptied_not_removed(tmp_path: Path) -> None:
     data = tmp_path / "var/lib/etcd"
     (data / "member/wal").mkdir(parents=True)

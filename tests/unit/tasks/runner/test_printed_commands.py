@@ -118,7 +118,7 @@ def offline(tmp_path, monkeypatch):
     for module, name in (
         (open_session, "_record_run"),
         (Fleet, "connect"),
-        (fetch, "located"),
+        (fetch, "locate_backup"),
         (lab, "_lab_nodes"),
     ):
         monkeypatch.setattr(module, name, end)
