@@ -23,7 +23,7 @@ class Gateways:
     _locks: dict[tuple[Server, ...], threading.Lock] = field(default_factory=dict)
     _lock: threading.Lock = field(default_factory=threading.Lock)
 
-    def reach(self, hops: tuple[Server, ...], host: str) -> Link | None:
+    def reach(self, hops: tuple[Server, ...]) -> Link | None:
         """The link to the last hop, opening what is not open yet; None without hops."""
         if not hops:
             return None
@@ -32,20 +32,20 @@ class Gateways:
         with lock:
             outcome = self._links.get(hops)
             if outcome is None:
-                outcome = self._open(hops, host)
+                outcome = self._open(hops)
                 self._links[hops] = outcome
         if isinstance(outcome, Problem):
             raise outcome
         return outcome
 
-    def _open(self, hops: tuple[Server, ...], host: str) -> Link | Problem:
+    def _open(self, hops: tuple[Server, ...]) -> Link | Problem:
         try:
             return open_link(
                 hops[-1],
                 f"jump host {hops[-1].host}",
                 self.keyring,
                 self.patience,
-                via=self.reach(hops[:-1], host),
+                via=self.reach(hops[:-1]),
                 hops=hops[:-1],
             )
         except Problem as problem:
@@ -59,5 +59,5 @@ class Gateways:
 
 def open_route(ssh_route: Route, host: str, gateways: Gateways, patience: Timeouts) -> Link:
     """Connect to a host through its hops."""
-    via = gateways.reach(ssh_route.hops, host)
+    via = gateways.reach(ssh_route.hops)
     return open_link(ssh_route.target, host, gateways.keyring, patience, via=via, hops=ssh_route.hops)

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 
 from ...plan.permit import dangers, risks
 from ...plan.step import Detail, Loss, PlainLines, Plan, Stage, as_shown
+from ...values.codes import code_of
 from ...values.quantities import counted
 from ..terminal.clean import clean, one_line
 from ..terminal.lines import wrapped
@@ -123,8 +124,9 @@ def losses(plan: Plan) -> list[str]:
     severe = [risk.value for risk in risks(plan) if risk.severe]
     notes = [note for note in plan.notes if isinstance(note, Loss)]
     standalone = [note for note in notes if note.restates not in dangers(plan)]
+    destruction_last = sorted(plan.dangers, key=lambda danger: code_of(danger) == "destroys")
     lines: list[str] = []
-    for loss in (*severe, *standalone, *plan.dangers):
+    for loss in (*severe, *standalone, *destruction_last):
         if restatements := [note for note in notes if note.restates == loss]:
             lines += restatements
         else:

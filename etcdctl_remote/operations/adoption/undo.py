@@ -12,7 +12,7 @@ from posixpath import dirname
 from ...desired.host import schedule
 from ...desired.inventory.model import ClusterSpec, Version
 from ...desired.layout import Layout
-from ...errors import Refused
+from ...errors import Refused, unchanged
 from ...observed.host.disk import hidden_data
 from ...observed.state import ClusterState, Data, HostState
 from ...plan.step import Plan, Stage, Step
@@ -20,6 +20,7 @@ from ...plan.steps.adoption import EndRecord, RestorePrograms
 from ...plan.steps.node import Remove
 from ...values.codes import Coded
 from ..carry_out import carry_out
+from ..rollout.checks.identity import advise_attached_repair
 from ..rollout.checks.safety import refuse_unreachable
 from ..rollout.restart_member import order
 from ..session.consent import Consent
@@ -48,15 +49,21 @@ def undo(session: Session, consent: Consent) -> Plan:
     refuse_unreachable(state)
     _refuse_changed(session, state)
     refuse_forced_start(session.fleet, state, {})
+    if refusal := _empty_start_refusal(state):
+        raise unchanged(refusal)
     turns = _turns(state)
     removal = tuple(
         step for _, host in sorted(state.hosts.items()) if old_unit(host) for step in _removal(cluster, host)
     )
     cleaning = (*login.deletion(session, state), Stage("Remove our files", removal)) if removal else ()
-    plan = Plan(f"undo the adoption of {cluster.name}", (*turns, *cleaning))
+    plan = Plan(f"undo the adoption of {cluster.name}", (*turns, *cleaning)).then(
+        _left_stopped(cluster, state)
+    )
 
     def run(session: Session) -> None:
         for name, current in in_turn(session, Plan("", turns).hosts):
+            if refusal := _empty_start_refusal(current):
+                raise refusal
             turn = tuple(stage for stage in _turns(current) if name in stage.hosts)
             session.execute(Plan(plan.title, turn), current)
         session.execute(Plan(plan.title, cleaning))
@@ -80,6 +87,44 @@ def _pending(host: HostState, state: ClusterState) -> bool:
         return True
     all_prepared = all(other.installed for other in state.hosts.values())
     return bool(all_prepared and host.old_unit and host.data is Data.MEMBER and not host.unit.running)
+
+
+def _lacks_data(host: HostState) -> bool:
+    """Whether the old unit would find no log. It does not need our link to a separate log directory."""
+    return host.data is not Data.MEMBER and not host.unlinked_log
+
+
+def _empty_start_refusal(state: ClusterState) -> Refused | None:
+    """Return the refusal if a member that would be given back has no data."""
+    names = [
+        name for name, host in sorted(state.hosts.items()) if _pending(host, state) and _lacks_data(host)
+    ]
+    if not names:
+        return None
+    if state.has_quorum:
+        repair = " and ".join(f"`replace-node --name {name}`" for name in names)
+    else:
+        repair = "`status` and the repair that it names"
+    return Refused(
+        Coded("not-adoptable", "a member without its data cannot be given back"),
+        f"run {repair}, then `adopt --undo` again",
+        dict.fromkeys(names, "its data was not found, so its old unit would start an empty member"),
+    )
+
+
+def _left_stopped(cluster: ClusterSpec, state: ClusterState) -> Plan:
+    """Name the stopped members without data as left out, so that the task exits 1."""
+    units = {
+        name: old_unit(host)
+        for name, host in sorted(state.hosts.items())
+        if old_unit(host) and not host.unit.running and _lacks_data(host)
+    }
+    notes = tuple(
+        f"{name} stays stopped, because its data was not found. Keep {unit} off on that host, also at a reboot: it "
+        f"would start an empty member. After the undo, {advise_attached_repair(cluster)}"
+        for name, unit in units.items()
+    )
+    return Plan("", notes=notes, left_out=tuple(units), incomplete=bool(units))
 
 
 def _refuse_changed(session: Session, state: ClusterState) -> None:

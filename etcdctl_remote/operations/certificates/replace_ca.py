@@ -28,7 +28,7 @@ from ...pki import rotation
 from ...pki.generation import Generation, State
 from ...pki.renewal import renew_leaves
 from ...pki.rotation import Which
-from ...plan.step import Detail, Plan, Stage
+from ...plan.step import Detail, Loss, Plan, Stage
 from ...values.codes import Coded
 from ..auth import node_users
 from ..carry_out import carry_out
@@ -98,7 +98,7 @@ def replace_ca(session: Session, consent: Consent, task: CaRequest) -> Plan:
     plan = replace(plan, stages=(*user_plan.stages, *plan.stages))
     if route.states[0].shared != stored.shared:
         plan = plan.with_notes(
-            ["the members' secrets for etcd's auth are replaced too, and `--back` cannot undo that"]
+            [Loss("the members' secrets for etcd's auth are replaced too, and `--back` cannot undo that")]
         )
     if route.waits and not plan:
         applications.refuse_lockout(route.states[-1])

@@ -22,7 +22,12 @@ RENEW = "`rotate-certs`"
 def rows(session: Session, survey: Survey) -> Iterator[Row]:
     """Judge the certificate at every place of every client."""
     delivered, problems = observe_directories(session)
-    stored = {entry.name: entry for entry in survey.applications if entry.declared and not entry.carried_over}
+    revoked = survey.held.revocations.serials if survey.held else ()
+    stored = {
+        entry.name: entry
+        for entry in survey.applications
+        if entry.declared and not entry.carried_over and entry.leaf.serial not in revoked
+    }
     for client in survey.cluster.clients:
         for place in places_of(client):
             row = Row(client.name, APPLICATION, f"{DISK}@{place.host}", renew_by="rotate-certs")

@@ -32,6 +32,7 @@ from .past_destroys import half_moved
 from .unlisted_members import refuse_unlisted, unlisted_members, with_unlisted
 
 NOT_ETCD = {Data.OTHER: "files that are not etcd's; any `moved-aside.*` there is kept too"}
+DATA_DELETED = "data directories are DELETED"
 STAYS = "it KEEPS ALL DATA and its private keys, and may still run. If its host exists, stop etcd and wipe it by hand"
 
 
@@ -55,18 +56,21 @@ def destroy(session: Session, consent: Consent, *, delete_data: bool, outdated: 
         destroy_plan = replace(destroy_plan, notes=(_only_record_note(cluster, generation),))
     elif not destroy_plan:
         return destroy_plan
-    destroy_plan = replace(
-        destroy_plan,
-        dangers=(
-            Coded("destroys", f"this permanently stops {cluster.name} and removes it from all its hosts"),
-        ),
-    )
+    destroy_plan = _with_dangers(cluster, destroy_plan)
     if not carry_out(session, consent, destroy_plan, state, canary=False):
         return destroy_plan
     if remaining := plan_for(session.observe(installed_paths(cluster))):
         raise Failed("not everything was removed", "run the task again to remove the rest", remaining.by_host)
     session.certs.save(generation.with_new_token())
     return destroy_plan
+
+
+def _with_dangers(cluster: ClusterSpec, destroy_plan: Plan) -> Plan:
+    """Make the plan ask for the cluster's name. A deletion of data stands last, just above the question."""
+    dangers = [Coded("destroys", f"this permanently stops {cluster.name} and removes it from all its hosts")]
+    if DATA_DELETED in destroy_plan.notes:
+        dangers.append(Coded("destroys", DATA_DELETED))
+    return replace(destroy_plan, dangers=tuple(dangers))
 
 
 def _only_record_note(cluster: ClusterSpec, generation: Generation) -> str:
@@ -105,7 +109,7 @@ def plan(
         Stage("Remove what was installed", removals, gate=conditions.none_runs(tuple(our_hosts))),
     )
     note = (
-        Loss("data directories are DELETED")
+        DATA_DELETED
         if delete_data
         else "data directories are moved aside with a date; the CAs on this computer are kept. "
         "`destroy --undo` brings the cluster back"

@@ -63,7 +63,7 @@ def resume(session: Session) -> Plan:
 
 
 def with_resume_notes(session: Session, plan: Plan) -> Plan:
-    """Add to the plan of a dry run what `resume` would do."""
+    """Add to a plan what `resume` would do."""
     try:
         records, paused = ask(session, _read, again=False)
     except Failed:

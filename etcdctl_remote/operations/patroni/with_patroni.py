@@ -24,11 +24,18 @@ def with_patroni(operation: Operation, *, revives: bool) -> Operation:
 
     def run(session: Session, consent: Consent) -> Plan:
         outage = PlannedOutage(session)
+        announced = False
+
+        def forecast(plan: Plan) -> Plan:
+            nonlocal announced
+            announced = True
+            plan = outage.forecast(plan)
+            replaces_keys = any(isinstance(step, SwapData | PutBack) for step in plan.steps)
+            return with_resume_notes(session, plan) if revives and not replaces_keys else plan
+
         if consent.dry_run:
-            forecast = outage.forecast(operation(session, consent))
-            replaces_keys = any(isinstance(step, SwapData | PutBack) for step in forecast.steps)
-            return with_resume_notes(session, forecast) if revives and not replaces_keys else forecast
-        announcing = replace(consent, extend=lambda plan: consent.extend(outage.forecast(plan)))
+            return forecast(operation(session, consent))
+        announcing = replace(consent, extend=lambda plan: consent.extend(forecast(plan)))
         pausing = before_each_stage(session, outage.before_stage)
         try:
             result = operation(pausing, announcing).with_notes(outage.notes)
@@ -43,6 +50,9 @@ def with_patroni(operation: Operation, *, revives: bool) -> Operation:
                 session.ui.warn(MAY_BE_PAUSED)
             raise
         expected = outage.may_have_paused or any(isinstance(step, EditSnapshot) for step in result.steps)
+        if revives and not announced:  # no host had to change, so no plan was shown
+            for note in with_resume_notes(session, Plan("")).notes:
+                session.ui.tell(note)
         if expected or revives:
             return result.then(_resume(session, expected=expected))
         resume_led(session)

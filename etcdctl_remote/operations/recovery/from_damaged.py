@@ -72,7 +72,11 @@ def recover_salvaged(session: Session, consent: Consent, job: Rebuild, member: S
     plan = Plan(
         f"recover {job.cluster.name} from the salvaged data of {member.node}",
         (*_before_stop(job), *_switch(job)),
-        notes=(f"the damaged files are kept in {job.note.aside}, in the data directory", outcome),
+        notes=(
+            f"the damaged files are kept in {job.note.aside}, in the data directory",
+            *rebuild.lost_undo_notes(job),
+            outcome,
+        ),
         dangers=(Coded("rebuilds", outcome),),
     )
     plan = rebuild.with_warnings(job, plan)

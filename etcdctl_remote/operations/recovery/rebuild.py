@@ -22,7 +22,7 @@ from ...errors import Problem
 from ...observed.state import ClusterState, Data, quorum
 from ...plan import conditions
 from ...plan.permit import permit_for_steps
-from ...plan.step import Gate, Plan, Stage, Step
+from ...plan.step import Gate, Loss, Plan, Stage, Step
 from ...plan.steps.data import ASIDE
 from ...plan.steps.edit_snapshot import EditSnapshot
 from ...plan.steps.node import Remove
@@ -265,9 +265,13 @@ def undo_note(job: Rebuild) -> str:
         note += ", and `restore --undo` brings it back"
     elif with_data and job.task == "restore":
         note += f"; to keep using the data that is still on {', '.join(with_data)}, run `recover` instead"
-    if former := job.installation.read_note(job.state):
-        note += f". The data from before {former} stays in {former.aside}, but no undo reaches it any more"
     return note
+
+
+def lost_undo_notes(job: Rebuild) -> Iterator[Loss]:
+    """Warn that the last finished restore or recovery can no longer be undone after this one."""
+    if not job.earlier and (former := job.installation.read_note(job.state)):
+        yield Loss(f"the data from before {former} stays in {former.aside}, but no undo reaches it any more")
 
 
 # -- running the plan --------------------------------------------------------------------------

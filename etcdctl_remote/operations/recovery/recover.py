@@ -176,7 +176,7 @@ def plan(job: Rebuild, choice: Choice, cost: str) -> Plan:
             *rebuild.stop(job.installation, job.state),
             *_after_stop(job, choice.best),
         ),
-        (*notes, cost, rebuild.undo_note(job)),
+        (*notes, cost, rebuild.undo_note(job), *rebuild.lost_undo_notes(job)),
         dangers=(Coded("rebuilds", cost),),
     )
     return rebuild.with_warnings(job, recovery)

@@ -112,6 +112,7 @@ def plan(job: Rebuild, backup: FetchedBackup, trial: Restored | None) -> Plan:
             f"{rebuild.undo_note(job)}",
             restates=Risk.OUTAGE.value,
         ),
+        *rebuild.lost_undo_notes(job),
         *backup_checks.notes(cluster, job.state, backup),
         *trial_notes(backup, trial),
         *revisions.restart_notes(cluster),

@@ -105,7 +105,7 @@ def plan(installation: Installation, state: ClusterState, at: datetime) -> Plan:
         f"undo {note} in {cluster.name}",
         stages,
         notes if kept else (nothing_to_move,),
-        dangers=(danger,),
+        dangers=(danger,) if kept else (),
     ).as_outline()
 
 

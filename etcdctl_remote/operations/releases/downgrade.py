@@ -22,7 +22,7 @@ from ...desired.inventory.model import Version
 from ...observed.state import ClusterState
 from ...plan import conditions, version_conditions
 from ...plan.permit import risks
-from ...plan.step import Plan, Stage
+from ...plan.step import Loss, Plan, Stage
 from ...plan.steps.release import EnableDowngrade
 from ..carry_out import carry_out
 from ..clients import endpoint_change
@@ -98,7 +98,7 @@ def plan(change: ReleaseChange, preparation: Plan, state: ClusterState) -> Plan:
         (*preparation.stages, *restarts.stages),
         (
             undo,
-            f"etcd {target.line} cannot restore backups of {highest.line}: run `backup` afterwards",
+            Loss(f"etcd {target.line} cannot restore backups of {highest.line}: run `backup` afterwards"),
             *advisories.known(target),
             *preparation.notes,
         ),

@@ -8,17 +8,19 @@ from pathlib import Path
 
 import pytest
 
+from etcdctl_remote.console.run.plans import losses
 from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.errors import Refused, Unreachable
 from etcdctl_remote.observed.host.file_state import PathState
 from etcdctl_remote.observed.state import Data
-from etcdctl_remote.operations.deploy.destroy import plan
+from etcdctl_remote.operations.deploy.destroy import _with_dangers, plan
 from etcdctl_remote.operations.rollout import planner
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.operations.rollout.uninstall import installed_paths
-from etcdctl_remote.plan.step import Loss, Plan
+from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.plan.steps.data import MoveAside
 from etcdctl_remote.plan.steps.node import ForgetUnit, Remove, StopEtcd
+from etcdctl_remote.values.codes import Coded
 from tests.simulation.builders import blank_world, deployed_world, desired_cluster, foreign_world
 from tests.simulation.cluster import IDENTITY, MARKER, ClusterWorld, Crash, Machine, run
 from tests.simulation.kills import killed_runs
@@ -61,7 +63,12 @@ def test_data_is_deleted_only_with_delete_data(tmp_path: Path) -> None:
     world = deployed_world(want)
     todo = planned(want, world, delete_data=True)
     assert todo.notes[0] == "data directories are DELETED"
-    assert isinstance(todo.notes[0], Loss)
+    shown = _with_dangers(want.cluster, todo).with_dangers([Coded("outage", "added by a shared duty")])
+    assert losses(shown)[-2:] == [
+        "this permanently stops demo and removes it from all its hosts",
+        "data directories are DELETED",
+    ]
+    assert "DELETED" not in str(losses(_with_dangers(want.cluster, planned(want, world))))
     run(todo, world)
     assert all(machine.deleted == [["first"]] and not machine.aside for machine in world.machines.values())
 

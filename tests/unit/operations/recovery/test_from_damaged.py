@@ -4,6 +4,7 @@ import pytest
 
 from etcdctl_remote.backups.drill import Restored
 from etcdctl_remote.backups.manifest import Content
+from etcdctl_remote.console.run.plans import losses
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.operations.backups.damaged_members import SalvagedMember
 from etcdctl_remote.operations.recovery import from_damaged
@@ -11,7 +12,7 @@ from etcdctl_remote.operations.recovery.recover import recover
 from etcdctl_remote.salvage.method import Outcome
 from etcdctl_remote.salvage.salvage import Salvaged
 from tests.simulation.consent import unattended_consent
-from tests.simulation.rebuilds import WORLDS, new_operator
+from tests.simulation.rebuilds import WORLDS, Operator, new_operator
 
 
 def simulated_salvage(session, state, folder, request):
@@ -47,3 +48,12 @@ def test_a_plain_recover_continues_a_killed_salvage(operator):
 def test_a_cluster_with_a_quorum_is_not_salvaged(operator):
     with pytest.raises(Refused, match="has a quorum"):
         salvage(operator)
+
+
+@pytest.mark.parametrize("task", [Operator.restore, lambda operator: operator.recover("n1"), salvage])
+def test_the_lost_undo_stands_with_the_losses_and_before_the_loss_of_data(operator, task):
+    assert "no undo reaches" not in str(operator.restore("other").notes)
+    operator.world.stop("n1")
+    *earlier_losses, last_loss = losses(task(operator))
+    assert sum("no undo reaches" in loss for loss in earlier_losses) == 1
+    assert "no undo reaches" not in last_loss

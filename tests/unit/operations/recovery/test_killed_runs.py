@@ -169,7 +169,9 @@ def test_a_record_that_was_written_before_any_change_hides_no_earlier_restore(op
         last = json.loads(machine.paths[RECORD.replace("unfinished", "last")].text)
         begun = last | {"stamp": "20990101T000000", "ids": [*last["ids"], "abc"]}
         machine.paths[RECORD] = PathState("file", text=json.dumps(begun))
-    assert "that run had not changed any data yet" in operator.undo().notes
+    undone = operator.undo()
+    assert "that run had not changed any data yet" in undone.notes
+    assert not undone.dangers
     operator.undo()
     operator.assert_serves("first", "second")
 
