@@ -131,3 +131,9 @@ def _in_key(character: str) -> str:
 def typed_key(text: str) -> bytes:
     """Read a name from the command line, as `key` writes it."""
     return re.sub(rb"\\x([0-9a-f]{2})", lambda escape: bytes([int(escape[1], 16)]), os.fsencode(text))
+
+
+def name_and_value(text: str, separator: str = "=") -> tuple[str, str]:
+    """Split a text such as `--name=value` at the first separator. Without one, the value is empty."""
+    name, _, value = text.partition(separator)
+    return name, value

@@ -6,6 +6,7 @@ import re
 from dataclasses import replace
 
 from ...desired.inventory.model import NodeSpec
+from ...values import untrusted
 from ..diagnosis.remedies import Remedy, wording_on
 from ..member import metrics
 from ..state import HostState
@@ -32,7 +33,7 @@ def quota(setting: str) -> int | None:
 
 def quota_of(node: NodeSpec, host: HostState) -> int | None:
     """Return the quota that a member runs with; where its command line is not seen, the inventory's."""
-    flags = dict(flag.lstrip("-").partition("=")[::2] for flag in host.unit.flags or ())
+    flags = dict(untrusted.name_and_value(flag.lstrip("-")) for flag in host.unit.flags or ())
     return quota(flags.get(FLAG, "0") if flags else node.settings.get(FLAG, "0"))
 
 

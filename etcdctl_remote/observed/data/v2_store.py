@@ -56,7 +56,7 @@ def leaving_v2(cluster: ClusterSpec, state: ClusterState) -> list[str]:
     """Name the members that still run with the settings which `upgrade` gave them to leave the v2 API."""
     names = []
     for name, host in state.hosts.items():
-        flags = dict(flag.partition("=")[::2] for flag in host.unit.flags or ())
+        flags = dict(untrusted.name_and_value(flag) for flag in host.unit.flags or ())
         low = "--enable-v2" in flags and flags.get("--snapshot-count") == str(SNAPSHOT_COUNT)
         if low and cluster.node(name).settings.get("snapshot-count") != str(SNAPSHOT_COUNT):
             names.append(name)

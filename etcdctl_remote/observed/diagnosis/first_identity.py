@@ -10,6 +10,7 @@ from dataclasses import dataclass
 
 from ...desired.host import identity
 from ...remote.runners import Runner, Unit
+from ...values import untrusted
 from ...values.codes import Coded, code_of
 from ...values.quantities import counted
 from ..state import ClusterState, HostState
@@ -28,7 +29,7 @@ def started_alone(host: HostState) -> bool:
     if host.written_by is None or len(host.own_members) > 1:
         return False
     cluster_id, member_id = host.written_by
-    flags = dict(flag.partition("=")[::2] for flag in host.unit.flags or ())
+    flags = dict(untrusted.name_and_value(flag) for flag in host.unit.flags or ())
     names = {entry.partition("=")[0] for entry in flags.get("--initial-cluster", "").split(",") if entry}
     return len(names) > 1 and cluster_id == identity.cluster_id([member_id])
 

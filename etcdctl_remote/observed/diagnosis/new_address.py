@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from ...desired.inventory.model import ClusterSpec, NodeSpec
+from ...values import untrusted
 from ...values.codes import Coded
 from ..host.addresses import addresses_in
 from ..member.matching import advise_peer_url, member_of, other_port, peer_url
@@ -16,7 +17,7 @@ def lost_address(host: HostState) -> str:
 
     Only then does `lib/listens.sh` choose the last client URL instead of the first.
     """
-    flags = dict(flag.partition("=")[::2] for flag in host.unit.flags or ())
+    flags = dict(untrusted.name_and_value(flag) for flag in host.unit.flags or ())
     first, *others = flags.get("--listen-client-urls", "").split(",")
     if not host.installed or others[-1:] != [host.installed.endpoint]:
         return ""

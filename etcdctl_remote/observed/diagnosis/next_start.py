@@ -88,7 +88,7 @@ def read_next_start(lines: Sequence[str]) -> NextStart:
         in_data="denied-data" in facts,
         read_only=facts.get("read-only", ""),
         limits=_limits(value for key, value in pairs if key == "limit"),
-        needs=tuple(value.partition("|")[::2] for key, value in pairs if key == "needs"),
+        needs=tuple(untrusted.name_and_value(value, "|") for key, value in pairs if key == "needs"),
         flags=tuple(flag.lstrip("-") for flag in facts.get("flags", "").split()),
         damaged="database" in facts,
     )

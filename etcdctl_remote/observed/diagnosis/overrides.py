@@ -102,7 +102,7 @@ def _expected(cluster: ClusterSpec, host: HostState, unit: Sequence[StartSource]
 def _as_written(host: HostState, unit: Sequence[StartSource]) -> dict[str, str]:
     """Return what the unit said when we wrote it: by a process with its digest, or else by its guard and the marker."""
     if host.unit.flags and host.unit.digest and host.unit.digest in unit[0].text:
-        running = dict(flag.lstrip("-").partition("=")[::2] for flag in host.unit.flags)
+        running = dict(untrusted.name_and_value(flag.lstrip("-")) for flag in host.unit.flags)
         written = {name: running.get(name, "") for name in FIXED}
         if host.installed and written["data-dir"] == host.installed.data:
             del written["data-dir"]  # the same directory, though the unit may reach it by a link

@@ -10,6 +10,7 @@ from __future__ import annotations
 from dataclasses import replace
 from itertools import combinations, permutations
 
+from ...values import untrusted
 from ...values.codes import Coded, code_of
 from ..state import ClusterState, HostState
 
@@ -84,7 +85,7 @@ def _has_left(host: HostState, other: HostState) -> bool:
 
 def lists_only_itself(host: HostState) -> bool:
     """Whether a member's settings would create a cluster of one if it had no data, and only then."""
-    flags = dict(flag.partition("=")[::2] for flag in host.unit.flags or ())
+    flags = dict(untrusted.name_and_value(flag) for flag in host.unit.flags or ())
     names = {entry.partition("=")[0] for entry in flags.get("--initial-cluster", "").split(",")}
     return bool(flags) and len(names) == 1 and flags.get("--force-new-cluster") != "true"
 

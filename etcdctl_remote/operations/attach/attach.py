@@ -203,7 +203,9 @@ def _peers(members: Members, state: ClusterState) -> dict[str, SplitResult]:
     if not urls:
         flags = [member.etcd.flags for member in members.values()]
         urls = dict(
-            pair.partition("=")[::2] for each in flags for pair in each.get("initial-cluster", "").split(",")
+            untrusted.name_and_value(pair)
+            for each in flags
+            for pair in each.get("initial-cluster", "").split(",")
         )
         urls |= {
             each["name"]: each.get("initial-advertise-peer-urls", "http://localhost:2380") for each in flags
