@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from etcdctl_remote.console.views.audit import Run, newest_first
-from etcdctl_remote.plan.entries import lines
+from etcdctl_remote.plan.entries import read_lines
 
 
 def runs(lines: Sequence[str]) -> list[Run]:
@@ -16,4 +16,4 @@ def runs(lines: Sequence[str]) -> list[Run]:
 
 def read(path: Path) -> list[str]:
     """Read all lines of a journal."""
-    return list(lines(path))
+    return list(read_lines(path))

@@ -29,7 +29,7 @@ from ..local.extras import extra_install_command
 from ..remote.fleet import Fleet
 from .cloud_credentials import S3_ENDPOINT, drop_empty_variables, read_store_options
 from .cloud_errors import CREDENTIALS, Missing, describe, wants_sums
-from .local_files import name_taken_error, piece_writer, writing
+from .local_files import name_taken_error, open_new_file, piece_writer
 from .store import Check, Sent, visible_files
 
 if TYPE_CHECKING:
@@ -111,7 +111,7 @@ class Bucket:
         metadata = self._head(name)
         if metadata is None:
             raise Failed(f"{self.url}: {name} was not found")
-        with writing(into) as file:
+        with open_new_file(into) as file:
             self._read(name, metadata["size"], piece_writer(file, into, sent, check))
 
     def remove(self, name: str) -> None:

@@ -74,7 +74,7 @@ def read_store_options(place: StoreAddress, environ: Mapping[str, str] = os.envi
     """Return what the library does not find by itself; UsageError at once if it has no credentials that it can use."""
     home = Path(environ.get("HOME") or "~").expanduser()
     if place.kind == "s3":
-        return _amazon_options(place, environ, home)
+        return _read_amazon_options(place, environ, home)
     if place.kind == "gs":
         _check_google(place, environ, home)
     else:
@@ -113,7 +113,7 @@ def _check_azure(place: StoreAddress, environ: Mapping[str, str]) -> None:
         raise _refusal(place)
 
 
-def _amazon_options(place: StoreAddress, environ: Mapping[str, str], home: Path) -> dict[str, str]:
+def _read_amazon_options(place: StoreAddress, environ: Mapping[str, str], home: Path) -> dict[str, str]:
     """Read the profile of `aws configure`. The environment overrides it, and the address overrides both."""
     profile_variable = _first_set(("AWS_PROFILE", "AWS_DEFAULT_PROFILE"), environ)
     name = environ[profile_variable] if profile_variable else "default"
@@ -130,7 +130,7 @@ def _amazon_options(place: StoreAddress, environ: Mapping[str, str], home: Path)
     profile: dict[str, str] = {}
     for section in sections:
         profile |= section or {}
-    settings = _amazon_keys(place, environ, name, profile)
+    settings = _choose_amazon_keys(place, environ, name, profile)
     if "region" in place.options:
         settings["region"] = place.options["region"]
     elif "region" in profile and not _first_set(("AWS_REGION", "AWS_DEFAULT_REGION"), environ):
@@ -144,7 +144,7 @@ def _amazon_options(place: StoreAddress, environ: Mapping[str, str], home: Path)
     return settings
 
 
-def _amazon_keys(
+def _choose_amazon_keys(
     place: StoreAddress, environ: Mapping[str, str], name: str, profile: Mapping[str, str]
 ) -> dict[str, str]:
     """Choose the keys as Amazon's tools do: from the environment, else the profile, else the container.

@@ -55,7 +55,7 @@ class NoRoom(Failed):
 
 
 @dataclass(frozen=True)
-class Restored:
+class DrillResult:
     """What a snapshot turned out to be."""
 
     content: Content
@@ -68,7 +68,7 @@ class Restored:
     seconds: float
 
 
-def drill_locally(programs: Path, snapshot: Path, place: Path, compact: int = 0) -> Restored:
+def drill_locally(programs: Path, snapshot: Path, place: Path, compact: int = 0) -> DrillResult:
     """Restore on this computer, in a `place` that all runs share. The caller checks the snapshot's checksum."""
     values = (
         str(programs),
@@ -106,7 +106,7 @@ def drill_on_node(
     snapshot: Path,
     compact: int = 0,
     sent: Callable[[int], None] | None = None,
-) -> Restored:
+) -> DrillResult:
     """Restore on a node at low priority, and only if that leaves free space for the node's own member."""
     need = _space_needed(snapshot) + snapshot.stat().st_size + MARGIN
     values = (programs, temporary_root(), "-", str(need), Layout.OWN, str(compact), Layout.FORMER_DRILLS)
@@ -141,7 +141,7 @@ def _explain_failure(where: str, snapshot: Path, code: int, stderr: str) -> Fail
     )
 
 
-def content_at(host: Host, client: Client, revision: int, *, hashed: bool) -> Content:
+def read_content_at(host: Host, client: Client, revision: int, *, hashed: bool) -> Content:
     """Ask a member what it holds at a revision. Without `hashed` the hash is 0: hashing blocks the member's writes.
 
     Raises Compacted if it has compacted that revision, and CommandFailed if it has not reached it.
@@ -157,7 +157,7 @@ def content_at(host: Host, client: Client, revision: int, *, hashed: bool) -> Co
         raise
 
 
-def _parse_output(text: str, where: str, seconds: float) -> Restored:
+def _parse_output(text: str, where: str, seconds: float) -> DrillResult:
     """Parse the script's output: the revision, two JSON lines, one line per alarm, and whether auth is enabled.
 
     The JSON lines may have a later revision than the snapshot, because leases expire in the temporary member too.
@@ -173,7 +173,7 @@ def _parse_output(text: str, where: str, seconds: float) -> Restored:
         ) from error
     alarms = tuple(untrusted.clean(line) for line in other_lines if not line.startswith(_AUTH))
     has_auth = any(line.startswith(_AUTH) for line in other_lines)
-    return Restored(content, alarms, auth=has_auth, where=where, seconds=round(seconds, 3))
+    return DrillResult(content, alarms, auth=has_auth, where=where, seconds=round(seconds, 3))
 
 
 def _parse_content(hashed: str, keys: str) -> Content:

@@ -13,7 +13,15 @@ from ..desired.inventory import places
 from ..desired.inventory.model import ClusterSpec
 from ..errors import Failed
 from ..local import durable, gitignore
-from .local_files import PIECE, explain_errors, name_taken_error, piece_writer, sweep, write_error, writing
+from .local_files import (
+    PIECE,
+    explain_errors,
+    name_taken_error,
+    open_new_file,
+    piece_writer,
+    sweep,
+    write_error,
+)
 from .store import Check, Sent, visible_files
 
 _READING = os.O_RDONLY | os.O_CLOEXEC | os.O_NOFOLLOW | os.O_NONBLOCK
@@ -55,7 +63,7 @@ class Folder:
             sweep(self.path)
             if os.path.lexists(target):
                 return self._require_identical(target, source)
-            with source.open("rb") as origin, writing(target) as file:
+            with source.open("rb") as origin, open_new_file(target) as file:
                 while piece := origin.read(PIECE):
                     file.write(piece)
                     sent(len(piece))
@@ -95,7 +103,7 @@ class Folder:
 
     def get(self, name: str, into: Path, sent: Sent, check: Check | None = None) -> None:
         """Copy a file out; see `BackupStore.get`."""
-        with writing(into) as file, explain_errors(f"{self.url}: {name} cannot be read"):
+        with open_new_file(into) as file, explain_errors(f"{self.url}: {name} cannot be read"):
             take = piece_writer(file, into, sent, check)
             with os.fdopen(os.open(self.path / name, _READING), "rb") as origin:
                 while piece := origin.read(PIECE):

@@ -16,7 +16,7 @@ from pathlib import Path
 
 from ..errors import Damaged, Failed, Problem, Refused, Unreachable
 from ..remote.fleet import Fleet
-from .manifest import LARGEST, PKI, STAMP, SUFFIX, Manifest, NoManifest, name_of
+from .manifest import MAX_MANIFEST_BYTES, PKI, STAMP, SUFFIX, Manifest, NoManifest, name_of
 from .provenance import Provenance
 from .store import BackupStore, at_most
 
@@ -193,7 +193,7 @@ def read(store: BackupStore, name: str) -> Manifest:
     with tempfile.TemporaryDirectory() as folder:
         file = Path(folder) / name
         try:
-            store.get(name, file, at_most(LARGEST, name, lambda count: None))
+            store.get(name, file, at_most(MAX_MANIFEST_BYTES, name, lambda count: None))
         except Damaged as error:
             raise NoManifest(f"{name} is not a backup manifest: it is too large") from error
         return Manifest.decode(file.read_bytes(), name)

@@ -17,7 +17,7 @@ from .store import Check, Sent
 
 PIECE = 1 << 20
 """Bytes that are read and written at a time."""
-ABANDONED = 86400.0
+ABANDONED_AFTER_SECONDS = 86400.0
 """Seconds after which an unchanged partial file counts as abandoned."""
 FORBIDDEN = (errno.EACCES, errno.EPERM, errno.EROFS)
 _PARTIAL = re.compile(r"\..+-[0-9]{8}T[0-9]{6}Z\.db.*\.part")
@@ -26,11 +26,11 @@ _PARTIAL = re.compile(r"\..+-[0-9]{8}T[0-9]{6}Z\.db.*\.part")
 
 def is_abandoned(name: str, changed: float) -> bool:
     """Whether a file is a partial backup that a killed run left; `changed` is in seconds since 1970."""
-    return _PARTIAL.fullmatch(name) is not None and changed < time.time() - ABANDONED
+    return _PARTIAL.fullmatch(name) is not None and changed < time.time() - ABANDONED_AFTER_SECONDS
 
 
 @contextmanager
-def writing(path: Path) -> Iterator[BufferedRandom]:
+def open_new_file(path: Path) -> Iterator[BufferedRandom]:
     """Open a new private file. It gets its name when the block succeeds, and never replaces another file.
 
     Refused if the name is taken. Failed if the write fails: then no file has that name.

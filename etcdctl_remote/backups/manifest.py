@@ -37,14 +37,14 @@ from .manifest_fields import (
     format_time,
     having,
     matching,
-    with_keys,
+    require_keys,
 )
 
 PLAIN = 1
 WITH_SIGNATURE = 2
 WITH_AGREEMENT = 3
 FORMAT = 4
-LARGEST = 1 << 20
+MAX_MANIFEST_BYTES = 1 << 20
 """The most bytes of a manifest. A real one has a few thousand."""
 SUFFIX = ".json"
 """Added to the name of a backup to name its manifest."""
@@ -229,9 +229,9 @@ class Manifest:
     def decode(cls, text: bytes, where: str) -> Manifest:
         """Read what `encode` wrote. Raises `NoManifest` if `where` is damaged or not one of our manifests."""
         try:
-            if len(text) > LARGEST:
+            if len(text) > MAX_MANIFEST_BYTES:
                 raise ValueError("it is too large")
-            document = with_keys(_parse_json(text), "format", *_REQUIRED_KEYS)
+            document = require_keys(_parse_json(text), "format", *_REQUIRED_KEYS)
             if number(document.pop("format")) > FORMAT:
                 raise NoManifest(
                     f"{where} was written by a newer version of etcdctl-remote", "use that version"

@@ -21,7 +21,7 @@ def matching(pattern: str) -> StringConstraints:
     return StringConstraints(pattern=re.compile(rf"\A(?:{pattern})\Z"))
 
 
-def with_keys(document: object, *keys: str) -> dict[str, Any]:
+def require_keys(document: object, *keys: str) -> dict[str, Any]:
     """Return the document; ValueError unless it is a JSON object with these keys."""
     if not isinstance(document, dict):
         raise ValueError("it is not a JSON object")
@@ -32,7 +32,7 @@ def with_keys(document: object, *keys: str) -> dict[str, Any]:
 
 def having(*keys: str) -> BeforeValidator:
     """Require these keys in a document, although its class has defaults for them."""
-    return BeforeValidator(lambda document: with_keys(document, *keys))
+    return BeforeValidator(lambda document: require_keys(document, *keys))
 
 
 def _in_utc(time: datetime) -> datetime:

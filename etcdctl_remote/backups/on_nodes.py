@@ -21,7 +21,7 @@ from ..scripts import sections
 from ..values.untrusted import digits, line
 from .manifest import Manifest
 
-LATEST = 253402300799
+MAX_TIMESTAMP = 253402300799
 """The last second of the year 9999, since 1970: no date goes beyond."""
 
 
@@ -131,6 +131,6 @@ def _last_log_line(lines: list[str]) -> tuple[str, datetime | None]:
 
 def _time(seconds: str) -> datetime | None:
     try:
-        return datetime.fromtimestamp(digits(seconds, LATEST), UTC)
+        return datetime.fromtimestamp(digits(seconds, MAX_TIMESTAMP), UTC)
     except ValueError:
         return None

@@ -23,11 +23,11 @@ from .raw_database import has_magic
 from .spool import refuse_full
 from .store import Sent
 
-LARGEST = 16 << 30
+MAX_UNPACKED_BYTES = 16 << 30
 """Bytes after unpacking: twice the largest database that etcd recommends."""
 ENTRIES = 10_000
 """The most files and folders in an archive."""
-NAMED = 5
+MAX_NAMES_SHOWN = 5
 """How many names from an archive a message shows."""
 SPARE = 64 << 20
 """Bytes that stay free on this computer."""
@@ -133,8 +133,8 @@ def _replace(path: Path, content: IO[bytes] | gzip.GzipFile, sent: Sent) -> None
     path.touch(0o600)
     with path.open("wb") as file:
         while piece := content.read(1 << 20):
-            if file.tell() + len(piece) > LARGEST:
-                raise _unreadable(path, f"unpacks to more than the limit of {size(LARGEST)}")
+            if file.tell() + len(piece) > MAX_UNPACKED_BYTES:
+                raise _unreadable(path, f"unpacks to more than the limit of {size(MAX_UNPACKED_BYTES)}")
             refuse_full(path.parent, SPARE)
             sent(file.write(piece))
 
@@ -145,8 +145,8 @@ def _head(path: Path) -> bytes:
 
 
 def _first_names(files: Sequence[_File]) -> str:
-    names = ", ".join(line(file.name, 100) for file in files[:NAMED])
-    return f"{names}, …" if len(files) > NAMED else names
+    names = ", ".join(line(file.name, 100) for file in files[:MAX_NAMES_SHOWN])
+    return f"{names}, …" if len(files) > MAX_NAMES_SHOWN else names
 
 
 def _unreadable(path: Path, why: str) -> Refused:

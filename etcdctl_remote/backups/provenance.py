@@ -15,7 +15,7 @@ from ..errors import UsageError
 from ..pki import backup_key
 from ..pki.backup_key import Signer
 from ..pki.reading import root_of
-from ..plan.entries import beside, lines, recorded_backups
+from ..plan.entries import beside, read_lines, recorded_backups
 from .manifest import Manifest
 
 
@@ -57,7 +57,7 @@ def read_provenance(cluster: ClusterSpec) -> Provenance:
     """Read the key and the journal. An unreadable file counts as absent, so that a restore is still possible."""
     journal = Provenance()
     with suppress(UsageError):
-        made, noted = recorded_backups(lines(beside(cluster.source)))
+        made, noted = recorded_backups(read_lines(beside(cluster.source)))
         journal = Provenance(noted=noted, made=made)
     try:
         return replace(journal, signer=backup_key.read(root_of(cluster)))

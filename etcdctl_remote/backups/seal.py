@@ -15,8 +15,8 @@ from typing import BinaryIO
 import pyrage
 
 from ..errors import Failed, UsageError
-from ..pki.keyring import identities, recipient
-from .local_files import PIECE, writing
+from ..pki.keyring import parse_recipient, read_identities
+from .local_files import PIECE, open_new_file
 from .store import Check, Sent
 
 SUFFIX = ".age"
@@ -24,9 +24,9 @@ SUFFIX = ".age"
 
 def seal(source: Path, into: Path, recipients: Iterable[str], sent: Sent) -> str:
     """Encrypt a file, and return the SHA-256 of the result in hex. On failure no file is left."""
-    public_keys = [recipient(text) for text in recipients]
+    public_keys = [parse_recipient(text) for text in recipients]
     checksum = hashlib.sha256()
-    with source.open("rb", buffering=PIECE) as plain, writing(into) as file:
+    with source.open("rb", buffering=PIECE) as plain, open_new_file(into) as file:
         streams = _Streams(plain, file, sent, checksum.update)
         try:
             pyrage.encrypt_io(streams, streams, public_keys)
@@ -42,8 +42,8 @@ def unseal(source: Path, into: Path, identity: Path | None, sent: Sent, check: C
             f"{source.name} is encrypted, but the inventory names no key to decrypt it",
             "set `backup.identity` to the file of an age identity or an SSH private key",
         )
-    private_keys = identities(identity)
-    with source.open("rb", buffering=PIECE) as sealed, writing(into) as file:
+    private_keys = read_identities(identity)
+    with source.open("rb", buffering=PIECE) as sealed, open_new_file(into) as file:
         streams = _Streams(sealed, file, sent, check)
         try:
             pyrage.decrypt_io(streams, streams, private_keys)
@@ -88,4 +88,4 @@ class _Streams:
             raise
 
     def flush(self) -> None:
-        """Do nothing: pyrage calls this at the end, and `writing` flushes."""
+        """Do nothing: pyrage calls this at the end, and `open_new_file` flushes."""

@@ -27,7 +27,7 @@ from ..remote.sftp import RemoteFile, Sftp
 from ..remote.ssh_config import route
 from ..remote.wire import Timeouts
 from ..values.secret import Secret
-from .local_files import PIECE, explain_errors, is_abandoned, name_taken_error, piece_writer, writing
+from .local_files import PIECE, explain_errors, is_abandoned, name_taken_error, open_new_file, piece_writer
 from .store import Check, Sent, visible_files
 
 T = TypeVar("T")
@@ -36,7 +36,7 @@ PAUSES = (0.5, 2.0, 5.0, 15.0)
 """Seconds before each retry after a lost connection. The sequence restarts whenever the transfer has advanced."""
 RESENT_BYTES = 32 << 20
 """Bytes that are sent again after a lost connection: more than can be in flight at a time."""
-HASHING = 600.0
+HASH_SECONDS = 600.0
 """Seconds that a server may take to hash a file. After that, the file is read back instead."""
 ANSWER = 1 << 16
 """Bytes of output that are read: a checksum, and whatever the login shell prints before it."""
@@ -76,7 +76,7 @@ class SftpFolder:
 
     def get(self, name: str, into: Path, sent: Sent, check: Check | None = None) -> None:
         """Fetch a file; see `BackupStore.get`. After a lost connection it resumes where it stopped."""
-        with writing(into) as file, self._reporting(f"{name} cannot be fetched"):
+        with open_new_file(into) as file, self._reporting(f"{name} cannot be fetched"):
             take = piece_writer(file, into, sent, check)
             path = posixpath.join(self.folder, name)
             self._run_with_retries(lambda server: server.read(path, file.tell(), take), file.tell)
@@ -123,7 +123,7 @@ class SftpFolder:
         assert self._link is not None  # noqa: S101 (there is a session)
         try:
             channel = self._link.session(f"sha256sum -- {shlex.quote(path)}")
-            channel.settimeout(HASHING)
+            channel.settimeout(HASH_SECONDS)
             channel.shutdown_write()
             with channel.makefile("rb") as output:
                 match = _SUM.search(output.read(ANSWER).decode("utf-8", "replace"))

@@ -24,7 +24,7 @@ _VERSION = re.compile(r"[!-~]{1,1024}")
 
 
 @dataclass(frozen=True)
-class Hidden:
+class HiddenBackup:
     """A backup that is still stored, behind delete markers."""
 
     name: str
@@ -56,7 +56,7 @@ def keeps_deleted(store: BackupStore, name: str) -> bool:
     return store.version(name) not in (None, "null")
 
 
-def hidden_backups(store: BackupStore, cluster: str) -> tuple[Hidden, ...]:
+def hidden_backups(store: BackupStore, cluster: str) -> tuple[HiddenBackup, ...]:
     """Find the deleted backups of a cluster that are still stored, newest first."""
     hidden = _find_hidden(store, f"{cluster}-")
     return tuple(
@@ -64,12 +64,12 @@ def hidden_backups(store: BackupStore, cluster: str) -> tuple[Hidden, ...]:
     )
 
 
-def hidden_backup(store: BackupStore, name: str) -> Hidden | None:
+def hidden_backup(store: BackupStore, name: str) -> HiddenBackup | None:
     """Find one deleted backup, whatever it is called."""
     return _find_hidden(store, name.removesuffix(".age")).get(name)
 
 
-def _find_hidden(store: BackupStore, prefix: str) -> dict[str, Hidden]:
+def _find_hidden(store: BackupStore, prefix: str) -> dict[str, HiddenBackup]:
     """Find the files that are deleted, or whose manifests all are."""
     if not isinstance(store, Bucket):
         return {}
@@ -88,14 +88,14 @@ def _find_hidden(store: BackupStore, prefix: str) -> dict[str, Hidden]:
         if file.deleted or lost_manifests:
             parts = (name, *own_manifests, pki_of(name))
             deleted = {part: files[part] for part in parts if part in files and files[part].deleted}
-            hidden[name] = Hidden(name, file.size or 0, _undelete_command(store, deleted))
+            hidden[name] = HiddenBackup(name, file.size or 0, _undelete_command(store, deleted))
     return hidden
 
 
 def _list_files(store: Bucket, prefix: str) -> dict[str, _File]:
     """List the files that have data, deleted or not; ValueError if the answer is not usable."""
     files: dict[str, _File] = {}
-    for page in _pages(store, prefix):
+    for page in _fetch_pages(store, prefix):
         for entry in (*page.iterfind("{*}Version"), *page.iterfind("{*}DeleteMarker")):
             _, _, name = entry.findtext("{*}Key", "").rpartition("/")
             file = files.setdefault(name, _File())
@@ -109,7 +109,7 @@ def _list_files(store: Bucket, prefix: str) -> dict[str, _File]:
     return {name: files[name] for name in visible_files(sizes)}
 
 
-def _pages(store: Bucket, prefix: str) -> Iterator[Element]:
+def _fetch_pages(store: Bucket, prefix: str) -> Iterator[Element]:
     after: dict[str, str] = {}
     for _ in range(PAGES):
         page = store.query({"versions": "", "prefix": _key(store, prefix), **after})

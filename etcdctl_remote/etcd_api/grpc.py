@@ -31,7 +31,7 @@ LOGIN_SECONDS = 5.0
 """The timeout of a login: etcd checks a password slowly on purpose."""
 WINDOW = 4 << 20
 """Bytes that a member may send ahead. With HTTP/2's 64 KiB, a large answer would take many round trips."""
-SLOWEST = 8000
+MIN_BYTES_PER_SECOND = 8000
 """Bytes a second on the slowest line. A call gets more time for each byte, and a trickle still times out."""
 _FRAME_HEADER = 9
 """Bytes before each frame of HTTP/2. The first three are the length of the rest."""
@@ -118,7 +118,9 @@ class Grpc:
         }
         if token:
             headers["token"] = token
-        upload_seconds = len(request) / SLOWEST  # the member may be silent until it has the whole request
+        upload_seconds = (
+            len(request) / MIN_BYTES_PER_SECOND
+        )  # the member may be silent until it has the whole request
         login_seconds = LOGIN_SECONDS if path == AUTHENTICATE else 0
         self._tunnel.settimeout(upload_seconds + max(self._patience, login_seconds))
         try:
@@ -169,10 +171,10 @@ class Grpc:
                         return response_headers, bytes(data)
                     case h2.events.ConnectionTerminated() | h2.events.StreamReset():
                         raise Closing(CLOSED)
-            allowed = max(self._patience, DEADLINE_FACTOR * DIAL_SECONDS) + transferred / SLOWEST
+            allowed = max(self._patience, DEADLINE_FACTOR * DIAL_SECONDS) + transferred / MIN_BYTES_PER_SECOND
             if time.monotonic() - began > allowed:
                 raise TimeoutError(
-                    f"not finished after {allowed:.0f} s: it sends less than {SLOWEST} bytes a second"
+                    f"not finished after {allowed:.0f} s: it sends less than {MIN_BYTES_PER_SECOND} bytes a second"
                 )
         raise ConnectionError(f"its response is larger than {self._limit >> 20} MiB")
 

@@ -23,7 +23,7 @@ def fields(message: bytes) -> Iterator[tuple[int, int | bytes]]:
             return
 
 
-def whole(message: bytes) -> dict[int, int | bytes]:
+def parse_whole(message: bytes) -> dict[int, int | bytes]:
     """Return the last value of each field; ValueError unless the fields fill the message exactly."""
     values: dict[int, int | bytes] = {}
     offset = 0

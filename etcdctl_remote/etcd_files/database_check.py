@@ -52,7 +52,7 @@ _MEMBER_ID = re.compile(rb"[0-9a-f]{1,16}")
 
 
 @dataclass(frozen=True)
-class Applied:
+class AppliedPosition:
     """How much of the log a sound state contains."""
 
     index: int
@@ -67,7 +67,7 @@ class Applied:
     """Whether `last_put` is the last revision, and no compaction can have removed a later one."""
 
 
-def check_state(path: Path, state: DatabaseState, sent: Callable[[int], None]) -> Applied:
+def check_state(path: Path, state: DatabaseState, sent: Callable[[int], None]) -> AppliedPosition:
     """Raise Malformed unless the state is sound. `sent` gets the size of each page."""
     history = _History()
     small_buckets: dict[bytes, dict[bytes, bytes]] = {name: {} for name in _SMALL_BUCKETS}
@@ -87,8 +87,8 @@ def check_state(path: Path, state: DatabaseState, sent: Callable[[int], None]) -
     if history.last_missing > compacted:
         raise Malformed(f"revision {history.last_missing} is missing")
     minor = _MINOR.match(small_buckets[b"cluster"].get(b"clusterVersion", b""))
-    last_put = protobuf.whole(history.last_put)
-    return Applied(
+    last_put = protobuf.parse_whole(history.last_put)
+    return AppliedPosition(
         index=meta[b"consistent_index"],
         term=meta.get(b"term", 0),
         members=frozenset(int(id, 16) for id in small_buckets[b"members"] if _MEMBER_ID.fullmatch(id)),
@@ -101,7 +101,7 @@ def check_state(path: Path, state: DatabaseState, sent: Callable[[int], None]) -
 def key_of(name: bytes, message: bytes) -> bytes:
     """Return the key of an entry in the bucket `key`; Malformed unless etcd can read the entry."""
     try:
-        fields = protobuf.whole(message)
+        fields = protobuf.parse_whole(message)
     except ValueError as error:
         raise Malformed("a key cannot be decoded") from error
     key = fields.get(_KEY)

@@ -30,11 +30,11 @@ _SIZE_BITS = (1 << 56) - 1
 _TYPE_BYTE = 1
 """The offset of a record's type."""
 _SECTOR = 512
-LONGEST = 1 << 28
+MAX_FILE_BYTES = 1 << 28
 """The most bytes to read of one file. etcd starts a new one after 64 MiB, so a much longer file is not valid."""
 
 
-NAMED = re.compile(r"[0-9a-f-]{1,40}\.wal")
+FILE_NAME = re.compile(r"[0-9a-f-]{1,40}\.wal")
 """The name of a log file."""
 
 
@@ -110,7 +110,7 @@ class Reading:
             size = length & _SIZE_BITS
             padding = length >> 56 & 7 if length < 0 else 0
             frame_size = _FRAME + size + padding
-            if self._ends + frame_size > LONGEST:
+            if self._ends + frame_size > MAX_FILE_BYTES:
                 self.ended = True
                 break
             if length and offset + frame_size > len(self._unread):

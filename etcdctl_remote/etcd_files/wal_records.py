@@ -14,7 +14,7 @@ from typing import BinaryIO, NamedTuple
 
 from ..etcd_api import protobuf
 from ..etcd_api.protobuf import bytes_at, number_at
-from .wal import CRC, LONGEST, crc32c
+from .wal import CRC, MAX_FILE_BYTES, crc32c
 
 DAMAGE = 0
 """The kind of a record that stands for bytes which cannot be read."""
@@ -54,7 +54,7 @@ def read_data(file: BinaryIO, offset: int) -> bytes:
     """Read the data of a record that `read_records` has listed."""
     file.seek(offset)
     size = int.from_bytes(file.read(_FRAME)[:7], "little")
-    return bytes_at(dict(protobuf.fields(file.read(min(size, LONGEST)))), 3)
+    return bytes_at(dict(protobuf.fields(file.read(min(size, MAX_FILE_BYTES)))), 3)
 
 
 def has_unused_end(path: Path) -> bool:
@@ -67,7 +67,7 @@ def has_unused_end(path: Path) -> bool:
 def _written_part(path: Path) -> tuple[bytes, int]:
     """Return the start of the file, and how much of it comes before the zeros at its end."""
     with path.open("rb") as file:
-        for start in reversed(range(0, min(path.stat().st_size, LONGEST), _BLOCK)):
+        for start in reversed(range(0, min(path.stat().st_size, MAX_FILE_BYTES), _BLOCK)):
             block = os.pread(file.fileno(), _BLOCK, start)
             if block != bytes(len(block)):
                 return file.read(start + 2 * _BLOCK), start + len(block.rstrip(b"\0"))

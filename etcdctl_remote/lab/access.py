@@ -17,7 +17,7 @@ from . import releases
 from .hosts import execute, write
 from .model import Lab, LabNode, each
 
-GIVEN = "/root/.password"
+PASSWORD_FILE = "/root/.password"  # noqa: S105 (a path)
 """The file from which a node reads a password. On a command line, other users of this computer could see it."""
 
 
@@ -44,8 +44,8 @@ def give_password(lab: Lab) -> str:
     password = secrets.token_urlsafe(18)
 
     def set_password(node: LabNode) -> None:
-        write(node, GIVEN, f"admin:{password}\n".encode(), 0o600)
-        execute(node, 'chpasswd <"$1"; failed=$?; rm -f "$1"; exit $failed', GIVEN)
+        write(node, PASSWORD_FILE, f"admin:{password}\n".encode(), 0o600)
+        execute(node, 'chpasswd <"$1"; failed=$?; rm -f "$1"; exit $failed', PASSWORD_FILE)
 
     each(lab.hosts, set_password)
     disk.put(lab.password, f"{password}\n".encode())

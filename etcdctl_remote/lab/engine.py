@@ -23,16 +23,16 @@ START_SECONDS = 60.0
 
 def connect(say: Say = quiet) -> DockerClient:
     """Give a client of a running engine; installs and starts one where none answers."""
-    client = answering()
+    client = connect_if_running()
     if client is None:
         start(say)
-        client = answering()
+        client = connect_if_running()
     if client is None:
         raise Failed("the container engine stopped responding", f"see its log: {LOG}")
     return client
 
 
-def answering() -> DockerClient | None:
+def connect_if_running() -> DockerClient | None:
     """Give a client if an engine answers where the environment says (DOCKER_HOST), else None."""
     with contextlib.suppress(DockerException, RequestException):
         client = _client()
@@ -88,7 +88,7 @@ def _spawn(daemon: str) -> subprocess.Popen[bytes]:
 
 def _await_engine(process: subprocess.Popen[bytes] | None) -> None:
     deadline = time.monotonic() + START_SECONDS
-    while answering() is None:
+    while connect_if_running() is None:
         if process is not None and process.poll() is not None:
             raise Failed(
                 f"dockerd exited with code {process.returncode}: {_last_error()}", f"see its log: {LOG}"

@@ -18,7 +18,7 @@ from docker.models.containers import Container
 from ..errors import Failed, Refused, UsageError
 from ..values.quantities import counted
 from . import access, image
-from .engine import answering
+from .engine import connect_if_running
 from .hosts import LABEL, STATE, await_boot, execute, remove_network, start_all
 from .machine import Say, make_room, quiet
 from .model import Lab, LabNode, Shape, each
@@ -69,7 +69,7 @@ def find(name: str, state: Path = DEFAULT_STATE) -> Lab | None:
 
 def list_labs() -> list[Lab]:
     """Give every lab the engine holds, running or not, of whatever folder; none where no engine answers."""
-    client = answering()
+    client = connect_if_running()
     if client is None:
         return []
     labs: dict[tuple[str, str], list[Container]] = {}
@@ -85,7 +85,7 @@ def belongs(state: Path, folder: Path) -> bool:
 
 def down(name: str, say: Say = quiet, *, state: Path = DEFAULT_STATE) -> bool:
     """Remove the lab of this name whose files are in `state`: containers, network, files. False if there was none."""
-    client = answering()
+    client = connect_if_running()
     if client is None:
         return False
     folder = (state / name).resolve()

@@ -85,7 +85,7 @@ def remove(path: Path) -> None:
 
 
 @contextmanager
-def writing(what: str, place: Path, hint: str) -> Iterator[None]:
+def explain_write_errors(what: str, place: Path, hint: str) -> Iterator[None]:
     """Turn an error of the disk into Failed, with the file, the cause and `hint`."""
     try:
         yield
@@ -94,7 +94,7 @@ def writing(what: str, place: Path, hint: str) -> Iterator[None]:
 
 
 @contextmanager
-def exclusive(path: Path) -> Iterator[None]:
+def hold_lock(path: Path) -> Iterator[None]:
     """Hold the lock file `path`; the kernel drops the lock when its holder dies."""
     descriptor = os.open(path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
     try:

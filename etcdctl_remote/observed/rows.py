@@ -6,7 +6,7 @@ from collections.abc import Mapping
 
 from ..desired.inventory.model import ClusterSpec, NodeSpec
 from ..values.codes import Coded
-from .data.quota import quota_of
+from .data.quota import running_quota
 from .diagnosis.first_identity import keeps_first_identity
 from .diagnosis.remedies import runner_on
 from .health import Role, StatusRow
@@ -107,7 +107,7 @@ def _row(
         alarms=alarms.get(endpoint.member_id, ()),
         cert_days=cert_days,
         error=_complaint(host),
-        quota=quota_of(node, host) if host else None,
+        quota=running_quota(node, host) if host else None,
         endpoint=url,
     )
 

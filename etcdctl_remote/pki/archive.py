@@ -19,9 +19,9 @@ from ..local import disk, durable, gitignore
 from ..local.disk import PARTIAL
 from ..values.secret import Secret
 
-LARGEST = 256 << 20
+MAX_BYTES = 256 << 20
 """Bytes; a store of 250 nodes has about twenty million."""
-MOST = 100_000
+MAX_FILES = 100_000
 """Files; a store of 250 nodes has about six thousand."""
 _LINK = "current"
 _LOCK = ".lock"
@@ -90,8 +90,8 @@ def unpack(content: Secret, place: str) -> StoreArchive:
                 cluster, name = _split(entry.name)
                 clusters.add(cluster)
                 files[name] = _content(tar, entry, name)
-                if len(files) > MOST:
-                    raise ValueError(f"more than {MOST} files")
+                if len(files) > MAX_FILES:
+                    raise ValueError(f"more than {MAX_FILES} files")
     except (tarfile.TarError, ValueError, OverflowError, RecursionError) as error:
         raise UsageError(f"{place} is not a backup of certificates: {error}; nothing was changed") from error
     if len(clusters) != 1:

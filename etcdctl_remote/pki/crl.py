@@ -26,7 +26,7 @@ Port = Literal["client", "peer"]
 
 FILES: Mapping[Port, str] = {"client": "ca.crl", "peer": "peer-ca.crl"}
 """The file of each port, beside its bundle of CAs."""
-FAR = timedelta(days=36500)
+NEXT_UPDATE_AFTER = timedelta(days=36500)
 """The time until a list's next update. etcd ignores it; other readers must not treat the list as outdated."""
 
 
@@ -101,7 +101,7 @@ class Revocations:
         This compares serials, not CRL numbers. An external CA numbers its lists differently, and a list with a
         higher number may come from a store that lacks a revocation.
         """
-        in_our_list = serials(self.files[FILES[port]]) if FILES[port] in self.files else frozenset()
+        in_our_list = parse_serials(self.files[FILES[port]]) if FILES[port] in self.files else frozenset()
         return on_node - in_our_list - {entry.serial for entry in self.entries if port in entry.ports}
 
 
@@ -122,7 +122,7 @@ def _sign_list(signer: Authority, listed: Mapping[str, Revoked], now: datetime) 
         x509.CertificateRevocationListBuilder()
         .issuer_name(signer.parsed.subject)
         .last_update(start)
-        .next_update(start + FAR)
+        .next_update(start + NEXT_UPDATE_AFTER)
         .add_extension(x509.CRLNumber(int(now.timestamp() * 1_000_000)), critical=False)
         .add_extension(
             x509.AuthorityKeyIdentifier.from_issuer_subject_key_identifier(signer.identifier), critical=False
@@ -134,12 +134,12 @@ def _sign_list(signer: Authority, listed: Mapping[str, Revoked], now: datetime) 
             revoked.revocation_date(entry.when.replace(microsecond=0)).build()
         )
     der = signer.sign_list(builder).public_bytes(Encoding.DER)
-    if serials(der) != frozenset(listed):
+    if parse_serials(der) != frozenset(listed):
         raise ValueError("the signed revocation list does not contain the expected serials")
     return der
 
 
-def serials(der: bytes) -> frozenset[str]:
+def parse_serials(der: bytes) -> frozenset[str]:
     """Parse a list as strictly as etcd does; ValueError says why etcd would refuse every connection."""
     if not _is_version_2(der):
         raise ValueError("not a version 2 CRL in DER format, the only format that etcd 3.6 reads")
@@ -182,7 +182,7 @@ def import_list(
         pem = b"-----BEGIN" in content
         revocation_list = x509.load_pem_x509_crl(content) if pem else x509.load_der_x509_crl(content)
         der = revocation_list.public_bytes(Encoding.DER)
-        serials(der)
+        parse_serials(der)
     except ValueError as error:
         raise UsageError(
             f"{source} is not a revocation list that etcd can read: {error}",
@@ -223,7 +223,7 @@ def read(directory: Path, document: object) -> Revocations:
             )
     for name, der in files.items():
         try:
-            serials(der)
+            parse_serials(der)
         except ValueError as error:
             raise UsageError(f"{directory / name} is damaged: {error}", RESTORE) from error
     return Revocations(entries, files)

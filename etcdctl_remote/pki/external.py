@@ -16,7 +16,7 @@ from pathlib import Path
 from ..desired.inventory.model import ExternalSpec
 from ..errors import Failed, Refused, UsageError
 from ..local import disk, gitignore
-from ..local.disk import exclusive, writing
+from ..local.disk import explain_write_errors, hold_lock
 from ..values.secret import Secret
 from . import formats
 from .authority import Credential
@@ -29,7 +29,7 @@ TIMEOUT = 60.0
 _DISK_HINT = "fix the disk problem, then run the task again; nothing else was changed"
 
 
-def by_command(
+def sign_by_command(
     spec: ExternalSpec, requests: Sequence[Request], home: Path, now: datetime
 ) -> Mapping[str, Credential]:
     """Run the command for each request in turn; Failed names each one that is not signed as requested."""
@@ -38,7 +38,7 @@ def by_command(
     for request in requests:
         keyed_csr = KeyedCsr.make(request.profile)
         try:
-            answer = formats.certificates(_run(spec, request, keyed_csr, home))
+            answer = formats.parse_certificates(_run(spec, request, keyed_csr, home))
             signed[request.label] = accept_answer(keyed_csr, request, answer, now)
         except ValueError as error:
             errors[request.label] = str(error)
@@ -153,11 +153,11 @@ class RequestFolder:
 
     def _write(self, unanswered: Mapping[str, KeyedCsr]) -> None:
         """Save each key before its request: a request is useless without its key."""
-        with writing("the requests", self.path, _DISK_HINT):
+        with explain_write_errors("the requests", self.path, _DISK_HINT):
             for folder in (self.store / PENDING, self.path):
                 disk.make_directory(folder)
             gitignore.ignore(self.store)
-            with exclusive(self.store / ".lock"):
+            with hold_lock(self.store / ".lock"):
                 for label, keyed_csr in unanswered.items():
                     disk.put(self.store / PENDING / f"{label}.key", keyed_csr.key.reveal)
                     disk.put(self.store / PENDING / f"{label}.csr", keyed_csr.csr)
@@ -167,7 +167,7 @@ class RequestFolder:
         """Remove answered requests and their pending keys, which are now stored with the certificates."""
         keys = {each.key_pem for each in saved}
         folder = self.store / PENDING
-        with writing("the requests", folder, _DISK_HINT):
+        with explain_write_errors("the requests", folder, _DISK_HINT):
             for path in sorted(folder.glob("*.key")):
                 if Secret(path.read_bytes()) in keys:
                     for name in (self.path / f"{path.stem}.csr", path.with_suffix(".csr"), path):

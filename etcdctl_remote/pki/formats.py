@@ -32,12 +32,12 @@ warnings.filterwarnings("ignore", "PKCS#7 certificates could not be parsed as DE
 def read(path: Path) -> tuple[x509.Certificate, ...]:
     """Read the certificates of a file; ValueError says why there are none."""
     try:
-        return certificates(read_bounded(path))
+        return parse_certificates(read_bounded(path))
     except OSError as error:
         raise ValueError(f"cannot be read: {error.strerror}") from error
 
 
-def certificates(content: bytes) -> tuple[x509.Certificate, ...]:
+def parse_certificates(content: bytes) -> tuple[x509.Certificate, ...]:
     """Read every certificate, each once, in the order of the file; ValueError if there is none."""
     content = as_ascii(content)
     try:

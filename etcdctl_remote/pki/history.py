@@ -100,5 +100,7 @@ def extend(root: Path, states: Iterable[Stamp] = (), copies: Iterable[str] = ())
     longer = StoreHistory(known.states.union(states), known.copies.union(copies))
     if longer != known:
         fields = {"format": reading.FORMAT, "states": sorted(longer.states), "copies": sorted(longer.copies)}
-        with disk.writing("the store's history", root, "fix the disk problem, then run the task again"):
+        with disk.explain_write_errors(
+            "the store's history", root, "fix the disk problem, then run the task again"
+        ):
             disk.put(root / FILE, json.dumps(fields).encode() + b"\n")

@@ -199,7 +199,7 @@ def encrypt(content: Secret, to: Secret | Sequence[str]) -> bytes:
     """Encrypt for a passphrase (age's scrypt, about a second of work) or for recipients."""
     if isinstance(to, Secret):
         return _passphrase_encrypt(content, _decode(to))
-    return bytes(pyrage.encrypt(content.reveal, [recipient(one) for one in to]))
+    return bytes(pyrage.encrypt(content.reveal, [parse_recipient(one) for one in to]))
 
 
 def _passphrase_encrypt(content: Secret, passphrase: str) -> bytes:
@@ -226,7 +226,7 @@ def decrypt(content: bytes, place: str, by: Secret | Path, ask: Ask | None = Non
     try:
         if isinstance(by, Secret):
             return _passphrase_decrypt(content, place, _decode(by))
-        return Secret(pyrage.decrypt(content, identities(by, ask)))
+        return Secret(pyrage.decrypt(content, read_identities(by, ask)))
     except pyrage.DecryptError as error:
         how = "the passphrase" if isinstance(by, Secret) else f"the identity {by}"
         raise UsageError(
@@ -258,7 +258,7 @@ def _decode(passphrase: Secret) -> str:
         raise UsageError("the passphrase is not UTF-8 text; nothing was changed") from None
 
 
-def recipient(text: str) -> object:
+def parse_recipient(text: str) -> object:
     """Parse an age recipient or an SSH public key; UsageError says what is expected."""
     kind = pyrage.x25519.Recipient if text.startswith("age1") else pyrage.ssh.Recipient
     try:
@@ -274,7 +274,7 @@ def _recipient_hint(text: str) -> str:
     return "give an age recipient (age1…, from `age-keygen -y`) or an SSH public key (ssh-ed25519 AAAA… or ssh-rsa AAAA…)"
 
 
-def identities(path: Path, ask: Ask | None = None) -> list[object]:
+def read_identities(path: Path, ask: Ask | None = None) -> list[object]:
     """Read a file as `age-keygen` writes it, or an SSH private key. Its passphrase is asked for, if it has one."""
     try:
         content = read_bounded(path)

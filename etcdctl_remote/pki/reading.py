@@ -49,7 +49,7 @@ def load(root: Path, opener: Opener) -> Generation | None:
     Encrypted keys stay encrypted; `opener` decrypts them when something has to be signed.
     """
     with explain_disk_errors():
-        directory = current(root)
+        directory = find_current(root)
         sets = numbered(root / "ca")
         if directory is None and not sets:
             return None
@@ -74,7 +74,7 @@ def explain_disk_errors() -> Iterator[None]:
 
 def former(root: Path, opener: Opener) -> tuple[str, Generation] | None:
     """Return the name and content of the newest earlier generation whose certificates differ from the current."""
-    directory = current(root)
+    directory = find_current(root)
     if directory is None:
         return None
     present = _read_generation(root, directory, opener)
@@ -121,11 +121,11 @@ def _content(generation: Generation) -> tuple[object, ...]:
 
 def change_marker(root: Path) -> tuple[str, ...]:
     """Return what a concurrent change would alter: the CA sets and the current generation."""
-    directory = current(root)
+    directory = find_current(root)
     return (*numbered(root / "ca"), directory.name if directory else "-")
 
 
-def current(root: Path) -> Path | None:
+def find_current(root: Path) -> Path | None:
     """Find the current generation; None if there is none yet."""
     link = root / "current"
     numbers = numbered(root / "generations")
@@ -245,14 +245,14 @@ def _read_bundle(path: Path, signer: Authority) -> bytes:
 
 def authorities(directory: Path, opener: Opener) -> Authorities:
     """Read the CAs of one directory under `ca/`."""
-    client = authority(directory / "ca.crt", opener)
+    client = read_authority(directory / "ca.crt", opener)
     peer = None
     if any(directory.glob("peer-ca.*")):
-        peer = authority(directory / "peer-ca.crt", opener)
+        peer = read_authority(directory / "peer-ca.crt", opener)
     return Authorities(client, peer, directory.name)
 
 
-def authority(path: Path, opener: Opener) -> Authority:
+def read_authority(path: Path, opener: Opener) -> Authority:
     """Read one CA. An unencrypted key is checked against the certificate now, an encrypted one on decryption."""
     key, key_file = _ca_key(path, opener)
     ca = Authority(read_required(path), key, str(key_file), path.with_suffix(f".{OUTSIDE}").exists())

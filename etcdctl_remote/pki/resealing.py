@@ -11,7 +11,7 @@ from pathlib import Path
 
 from ..errors import Failed
 from ..local import disk
-from ..local.disk import exclusive, writing
+from ..local.disk import explain_write_errors, hold_lock
 from ..values.secret import Secret
 from . import reading
 from .clients import passwords
@@ -85,7 +85,7 @@ def _protections(path: Path) -> set[str]:
 def reseal(store: Store, paths: tuple[Path, ...]) -> None:
     """Store each key as the inventory says, and encrypt the `plain_copies`; Failed if writing fails."""
     hint = "no key was lost; fix the disk problem, then run the task again"
-    with writing("the CA key", store.root, hint), exclusive(store.root / ".lock"):
+    with explain_write_errors("the CA key", store.root, hint), hold_lock(store.root / ".lock"):
         for path in paths:
             _reseal_key(store, path)
         for path in plain_copies(store):
@@ -96,7 +96,7 @@ def _reseal_key(store: Store, path: Path) -> None:
     plain = path.with_suffix(".key")
     sealed = path.with_suffix(f".{reading.SEALED}")
     key = passwords.content(store) if path.name == passwords.FILE else None
-    key = key or reading.authority(path, store.keys.open).opened
+    key = key or reading.read_authority(path, store.keys.open).opened
     if store.keys.spec.protect == "none":
         disk.put(plain, key.reveal)
         disk.forget(sealed)

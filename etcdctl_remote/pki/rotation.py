@@ -43,7 +43,7 @@ def unfinished_ca_notes(generation: Generation | None) -> tuple[str, ...]:
     )
 
 
-def of(generation: Generation) -> Rotation:
+def require_rotation(generation: Generation) -> Rotation:
     """Return the replacement in progress; ValueError if there is none."""
     if generation.rotation is None:
         raise ValueError("no CA is being replaced")
@@ -52,14 +52,14 @@ def of(generation: Generation) -> Rotation:
 
 def ca_state_title(generation: Generation) -> str:
     """Name the state that a replacement is in."""
-    return title(of(generation).state)
+    return title(require_rotation(generation).state)
 
 
 def trust_both(
     generation: Generation, cluster: ClusterSpec, now: datetime, which: Collection[Which] = BOTH
 ) -> Generation:
     """Create new CAs and trust them in addition to the old ones, which keep signing."""
-    successors = _successors(generation.authorities, cluster, now, which)
+    successors = _create_successors(generation.authorities, cluster, now, which)
     lines = [
         f"{_describe(ca)} (new, trusted in addition to the old one)"
         for ca in _added_cas(generation.authorities, successors)
@@ -94,7 +94,7 @@ def next_ca_state(generation: Generation) -> Generation:
 
     The leaves of the new CAs are issued by `renewal.renewed`, as those of any changed issuer.
     """
-    state = of(generation).state
+    state = require_rotation(generation).state
     old, new = old_and_new(generation)
     if state is State.TRUST_BOTH:
         lines = [f"{_describe(ca)} (signs from now on)" for ca in _added_cas(old, new)]
@@ -117,7 +117,7 @@ def replace_at_once(generation: Generation, cluster: ClusterSpec, now: datetime)
     if generation.rotation and generation.rotation.state is State.TRUST_BOTH:
         successors = generation.rotation.other
     if ended := expired(successors, now):
-        successors = _successors(successors, cluster, now, ended)
+        successors = _create_successors(successors, cluster, now, ended)
     lines = [
         f"{_describe(ca)} (new, used immediately because the old CA has expired)"
         for ca in _added_cas(generation.authorities, successors)
@@ -144,13 +144,13 @@ def under_way(generation: Generation) -> frozenset[Which]:
 
 def old_and_new(generation: Generation) -> tuple[Authorities, Authorities]:
     """Return the CAs before and after the replacement; ValueError where there is none."""
-    rotation = of(generation)
+    rotation = require_rotation(generation)
     if rotation.state is State.TRUST_BOTH:
         return generation.authorities, rotation.other
     return rotation.other, generation.authorities
 
 
-def _successors(
+def _create_successors(
     present: Authorities, cluster: ClusterSpec, now: datetime, which: Collection[Which]
 ) -> Authorities:
     """Create the new CAs. For an external CA, the inventory must name a new root by now."""

@@ -33,7 +33,7 @@ from pathlib import Path
 from ..desired.inventory.model import ClusterSpec
 from ..errors import Refused, UsageError
 from ..local import disk, gitignore
-from ..local.disk import PARTIAL, exclusive, writing
+from ..local.disk import PARTIAL, explain_write_errors, hold_lock
 from ..values.secret import Secret
 from . import backup_key, external, reading, shared_secrets
 from .authority import Authority, Credential
@@ -170,7 +170,7 @@ class Store:
                 "put `pki.external` back, and keep it until the CA is replaced",
             )
         if spec.command or spec.folder is None:
-            return external.by_command(spec, requests, cluster.source.absolute().parent, now)
+            return external.sign_by_command(spec, requests, cluster.source.absolute().parent, now)
         # A killed run may have saved an answer but left its request, which would be mistaken for a renewal.
         if current := self.load():
             self.tidy(cluster, tuple(current.credentials.values()))
@@ -198,14 +198,14 @@ class Store:
         """Record, once and durably, that the cluster with this token was seen running."""
         place = reading.formed_at(self.root, token)
         content = {"cluster_id": f"{formed.cluster_id:x}", "seen": formed.seen.isoformat()}
-        with self._writing(), exclusive(self.root / ".lock"):
+        with self._writing(), hold_lock(self.root / ".lock"):
             if not place.exists():
                 disk.make_directory(place.parent)
                 disk.write_tree(place, {reading.FORMED: json.dumps(content, indent=1).encode() + b"\n"})
 
     def append(self, files: Mapping[str, bytes], folder: str = issued.FOLDER) -> str:
         """Add a numbered record to the register, durably; return its number. See `issued.entry_files`, `delivery.record`."""
-        with self._writing(), exclusive(self.root / ".lock"):
+        with self._writing(), hold_lock(self.root / ".lock"):
             self._sweep()
             return self._add(folder, dict(files))
 
@@ -226,19 +226,19 @@ class Store:
         with self._writing():
             disk.make_directory(self.root)
             gitignore.ignore(self.root)
-        with self._writing(), exclusive(self.root / ".lock"):
+        with self._writing(), hold_lock(self.root / ".lock"):
             if not (self.root / backup_key.FILE).exists():
                 disk.put(self.root / backup_key.FILE, backup_key.new())
         return backup_key.read(self.root)
 
     def _writing(self) -> AbstractContextManager[None]:
         hint = "the previous certificates are still in use; fix the disk problem, then run the task again"
-        return writing("the certificates", self.root, hint)
+        return explain_write_errors("the certificates", self.root, hint)
 
     def _save(self, generation: Generation) -> None:
         files = _files(generation)
         disk.make_directory(self.root)
-        with exclusive(self.root / ".lock"):
+        with hold_lock(self.root / ".lock"):
             if reading.change_marker(self.root) != generation.seen:
                 raise Refused(
                     f"{self.root} was changed by another run in the meantime",
@@ -314,8 +314,8 @@ class Store:
         disk.link(self.root / "current", f"generations/{name}")
 
     def _restore_link(self) -> None:
-        with exclusive(self.root / ".lock"):
-            if directory := reading.current(self.root):
+        with hold_lock(self.root / ".lock"):
+            if directory := reading.find_current(self.root):
                 self._make_current(directory.name)
 
     def _prune(self) -> None:

@@ -65,7 +65,7 @@ def beside(inventory: Path) -> Path:
     return inventory.with_suffix(".journal.jsonl")
 
 
-def lines(path: Path) -> Iterator[str]:
+def read_lines(path: Path) -> Iterator[str]:
     """Read a journal line by line; none if nothing was ever done. UsageError if it cannot be read."""
     try:
         if path.exists():
@@ -131,7 +131,7 @@ def entry(line: str) -> Entry | None:
     return parsed if isinstance(parsed, dict) and _is_valid_entry(parsed) else None
 
 
-def backwards(path: Path) -> Iterator[str]:
+def read_backwards(path: Path) -> Iterator[str]:
     """Yield a file's lines, the last one first, without loading the whole file; none if there is no file."""
     try:
         if not path.exists():

@@ -15,7 +15,7 @@ from functools import partial
 from ..errors import Overdue, Problem, Refused, TimedOut, TooSoon, Unreachable, in_full
 from ..observed.host.disk import full
 from ..observed.state import FRESH, AllLinks, ClusterState, HostState, clock
-from ..remote.fence import Fenced, StartBy
+from ..remote.fence import FencedHost, StartBy
 from ..remote.fleet import Fleet
 from ..remote.host import Host
 from ..values.codes import Coded, quoting
@@ -296,4 +296,4 @@ def with_start_deadline(host: Host, state: ClusterState | None) -> Host:
         return host
     asked_later = max(0.0, state.taken_at - host_state.read_at)
     start_by = StartBy(host_state.up + asked_later + START_WITHIN, halting=bool(host_state.halting))
-    return Fenced(host.name, host, start_by)
+    return FencedHost(host.name, host, start_by)

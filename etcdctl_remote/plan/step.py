@@ -21,7 +21,7 @@ class Progress(Protocol):
     def __call__(self, done: int, total: int, remark: str = "") -> None: ...
 
 
-def silently(done: int, total: int, remark: str = "") -> None:
+def ignore_progress(done: int, total: int, remark: str = "") -> None:
     """The progress of a step that runs outside a plan."""
 
 
@@ -119,7 +119,7 @@ class Detail(str):
     """A note that no decision depends on. A terminal shows it only with --diff."""
 
 
-class Loss(str):
+class LossNote(str):
     """A note on data, access or service that the plan can cost. It is shown last, with the plan's dangers.
 
     Unlike a danger, it does not make the plan ask for the cluster's name.
@@ -128,7 +128,7 @@ class Loss(str):
     restates: str
     """A danger that this note says in other words. The screen then shows only the note; JSON has both."""
 
-    def __new__(cls, text: str, *, restates: str = "") -> Loss:
+    def __new__(cls, text: str, *, restates: str = "") -> LossNote:
         note = super().__new__(cls, text)
         note.restates = restates
         return note

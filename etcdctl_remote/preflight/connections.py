@@ -11,10 +11,10 @@ from ..remote.host import Tunnel
 DIAL_SECONDS = 2.0
 """Enough for a SYN and one retransmission. A slower network is not suitable for etcd."""
 
-MANY = 9
+MAX_HOSTS_FOR_ALL_PAIRS = 9
 """With more hosts than this, only some connections are tested over TLS. etcd advises seven members at most."""
 WITNESSES = 2
-"""How many other hosts test each host over TLS in a cluster of more than `MANY`."""
+"""How many other hosts test each host over TLS in a cluster of more than `MAX_HOSTS_FOR_ALL_PAIRS`."""
 
 
 @dataclass(frozen=True)
@@ -60,7 +60,7 @@ def among(cluster: ClusterSpec, nodes: Collection[str]) -> Iterator[Connection]:
 
 def split(conns: Sequence[Connection], nodes: Sequence[str]) -> tuple[list[Connection], list[Connection]]:
     """Choose the connections to test over TLS: all, or with many nodes each node's own and those from two others."""
-    if len(nodes) <= MANY:
+    if len(nodes) <= MAX_HOSTS_FOR_ALL_PAIRS:
         return list(conns), []
     position = {name: number for number, name in enumerate(nodes)}
     with_tls = [

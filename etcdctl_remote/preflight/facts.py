@@ -54,7 +54,7 @@ class DataDirOverride:
 
 
 @dataclass(frozen=True)
-class Occupied:
+class OccupiedDirectory:
     """A directory that we would use, and that holds files that are not ours."""
 
     path: str
@@ -102,7 +102,7 @@ class Facts:
     """Whether the wanted release is unpacked there already."""
     foreign: tuple[str, ...] = ()
     """Files that we did not install, at paths that we would use: the unit and the binaries."""
-    occupied: tuple[Occupied, ...] = ()
+    occupied: tuple[OccupiedDirectory, ...] = ()
     """`paths.config` and its `pki` if they hold other files, unless one of our links marks them as ours."""
     token: str | None = None
     data_dir_overrides: tuple[DataDirOverride, ...] = ()
@@ -300,11 +300,11 @@ def _owners(lines: list[str]) -> dict[int, Process]:
     return by_inode
 
 
-def _occupied(line: str) -> Occupied:
+def _occupied(line: str) -> OccupiedDirectory:
     """Read `0755 root:root /etc/ssl//certs/private/`."""
     mode, owner, rest = line.split(" ", 2)
     path, _, names = rest.partition("//")
-    return Occupied(path, f"{mode} {owner}", tuple(name for name in names.split("/") if name))
+    return OccupiedDirectory(path, f"{mode} {owner}", tuple(name for name in names.split("/") if name))
 
 
 def _places(cluster: ClusterSpec, by_section: Mapping[str, list[str]]) -> dict[str, FileSystem]:

@@ -19,7 +19,7 @@ CHECK = "latency"
 BEAT = 100
 ELECTION = 1000
 """etcd's defaults, in milliseconds."""
-LONGEST = 50_000
+MAX_ELECTION_TIMEOUT_MS = 50_000
 """Milliseconds; the longest election timeout that etcd accepts."""
 STEP = 50
 """Milliseconds. The proposal is the measured time plus a tenth, rounded up to a multiple of this."""
@@ -81,7 +81,7 @@ def too_far(cluster: ClusterSpec, round_trip: float) -> bool:
 
 def heartbeat_for(round_trip: float) -> int:
     """Propose a heartbeat interval. The election timeout should be ten times as long."""
-    return min(math.ceil(round_trip * 1.1 / STEP) * STEP, LONGEST // 10)
+    return min(math.ceil(round_trip * 1.1 / STEP) * STEP, MAX_ELECTION_TIMEOUT_MS // 10)
 
 
 def _number(text: str | None, otherwise: int) -> int:

@@ -15,7 +15,7 @@ from .. import scripts
 from ..errors import ConnectionLost, Problem
 from ..local.background import start_thread
 from ..observed.certificates.tls import Contexts, answer
-from ..remote.host import Command, Held, Host, Listener, Tunnel
+from ..remote.host import Command, HeldCommand, Host, Listener, Tunnel
 from ..values import untrusted
 from .facts import Facts
 
@@ -33,7 +33,7 @@ class Listeners:
     """By port kind: `tls` (ends at our TLS server), `plain` (TCP only), `etcd` (our running etcd), `http` (the
     same without TLS), or `former` (our running etcd, whose certificates do not have its new names yet)."""
     why: dict[str, str] = field(default_factory=dict)
-    _resources: list[Held | Listener | Tunnel] = field(default_factory=list)
+    _resources: list[HeldCommand | Listener | Tunnel] = field(default_factory=list)
     _closed: threading.Event = field(default_factory=threading.Event)
 
     def close(self) -> None:

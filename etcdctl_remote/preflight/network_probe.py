@@ -153,7 +153,7 @@ class _Network:
         port = self.cluster.ports.peer
         closed = ("refused", "lost", "unknown")
         opened = [trial.conn for trial in trials if trial.conn.kind == "peer" and trial.outcome not in closed]
-        tables = source_addresses.tables(self.fleet, self.hosts, port) if opened else {}
+        tables = source_addresses.read_tables(self.fleet, self.hosts, port) if opened else {}
         lines = {name: table for name, table in tables.items() if not isinstance(table, Exception)}
         sources, trips = source_addresses.read(port, opened, lines, self.facts)
         unread = {name: reason(error) for name, error in tables.items() if isinstance(error, Exception)}

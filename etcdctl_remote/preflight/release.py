@@ -10,7 +10,7 @@ from ..desired.inventory.model import ClusterSpec
 from ..errors import Problem
 from ..observed.host.findings import Finding, Grade
 from ..releases import acquire
-from ..releases.distribution import Offer, offer
+from ..releases.distribution import Offer, ask_for_offer
 from ..remote.fleet import Fleet
 from .facts import Facts
 
@@ -22,7 +22,7 @@ def check_offers(cluster: ClusterSpec, fleet: Fleet, facts: Mapping[str, Facts])
     """Say which etcd each host's package mirror offers. A host that has the version needs no package."""
     hosts = {name: host for name, host in fleet.hosts.items() if name in facts}
     findings = []
-    for name, answer in fleet.spread(hosts, lambda host: offer(host, refresh=True)).items():
+    for name, answer in fleet.spread(hosts, lambda host: ask_for_offer(host, refresh=True)).items():
         fits = isinstance(answer, Offer) and answer.version == str(cluster.version)
         mismatch = "" if fits else f", but the inventory asks for {cluster.version}"
         if fits:

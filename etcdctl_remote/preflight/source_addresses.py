@@ -20,7 +20,7 @@ Sources = Mapping[tuple[str, str], Source]
 """Under which address a node (first) is seen by another (second) on its peer port."""
 
 
-def tables(fleet: Fleet, hosts: Mapping[str, Host], port: int) -> dict[str, list[str] | Exception]:
+def read_tables(fleet: Fleet, hosts: Mapping[str, Host], port: int) -> dict[str, list[str] | Exception]:
     """Read every host's table of connections, while those to the peer port are open."""
     args = (sockets.grep([port]), str(port))
     command = Command(

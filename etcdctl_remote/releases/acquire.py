@@ -231,7 +231,7 @@ def _fetch_sum(sums: Download, path: Path) -> str:
 def _download(download: Download, path: Path, sha256: str) -> Archive:
     """Download to a temporary file and rename it once the checksum is right, so parallel runs do not collide."""
     download.say(f"downloading {download.url}")
-    with disk.writing("the archive", path.parent, NO_ROOM), durable.atomic(path) as file:
+    with disk.explain_write_errors("the archive", path.parent, NO_ROOM), durable.atomic(path) as file:
         download.into(file)
         file.seek(0)
         archive = Archive(path, hashlib.file_digest(file, "sha256").hexdigest(), file.tell())

@@ -55,7 +55,7 @@ class Offer:
         return f"{offer}; {self.trouble}" if self.trouble else offer
 
 
-def offer(host: Host, has: str = "", *, refresh: bool = False) -> Offer:
+def ask_for_offer(host: Host, has: str = "", *, refresh: bool = False) -> Offer:
     """Ask which build a host offers. `has` is its present build, if any. `refresh` first updates its package lists."""
     words = (has, "refresh" if refresh else "")
     about = "ask the package manager for etcd"
@@ -89,7 +89,7 @@ def choose_packages(
     `has` is each host's build: None without the version, and empty if that did not come from a package.
     """
     offers = fleet.each(
-        lambda host: offer(host, has[host.name] or "", refresh=refresh),
+        lambda host: ask_for_offer(host, has[host.name] or "", refresh=refresh),
         tuple(has),
         doing="look for etcd packages",
     )

@@ -25,7 +25,7 @@ def ask(
     headers = {"User-Agent": "etcdctl-remote"}
     if start:
         headers["Range"] = f"bytes={start}-"
-    request = urllib.request.Request(url, headers=headers)  # noqa: S310 (see `words.release_url`)
+    request = urllib.request.Request(url, headers=headers)  # noqa: S310 (see `words.check_release_url`)
     opener = urllib.request.build_opener(_BasicAuth(url, login, visit))
     answer: http.client.HTTPResponse = opener.open(request, timeout=timeout)
     return answer

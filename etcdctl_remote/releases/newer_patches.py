@@ -25,7 +25,7 @@ AHEAD = 3
 
 
 @dataclass(frozen=True)
-class Published:
+class PublishedPatches:
     """What the release site said."""
 
     url: str
@@ -35,10 +35,10 @@ class Published:
     """Why the site was not asked, or its answer is incomplete."""
 
 
-def ask(release: ReleaseSpec, in_use: Collection[Version], seconds: float = SECONDS) -> Published:
+def ask(release: ReleaseSpec, in_use: Collection[Version], seconds: float = SECONDS) -> PublishedPatches:
     """Search all maintained minor versions and the next one side by side. Never raises, and ends in time."""
     if release.archive:
-        return Published(
+        return PublishedPatches(
             release.url, error=f"{release.url} is not asked, because the inventory has `release.archive`"
         )
     known = [_newest_known(line, in_use) for line in versions.SAFE]
@@ -70,7 +70,7 @@ def ask(release: ReleaseSpec, in_use: Collection[Version], seconds: float = SECO
         thread.join(deadline - time.monotonic())
     newer = tuple(sorted(newest_by_line.values()))
     first_error = next(filter(None, errors.values()), "")
-    return Published(release.url, newer, first_error)
+    return PublishedPatches(release.url, newer, first_error)
 
 
 def _newest_known(line: str, in_use: Collection[Version]) -> Version:

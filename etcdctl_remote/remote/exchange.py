@@ -17,17 +17,17 @@ from typing import BinaryIO, Protocol
 
 from ..local.background import start_thread
 
-LARGEST = 16 << 20
+MAX_OUTPUT_BYTES = 16 << 20
 """The most bytes kept of each output. No real answer is that long, and a compromised host may never stop sending."""
 PIECE = 1 << 18
 """Bytes given to the channel at a time: measured as fast as 1 MiB, and progress is smoother."""
-MOST = 1 << 20
+MAX_READ_BYTES = 1 << 20
 """The most bytes read at once from a command that never pauses, so that the consumer gets its turn."""
 INLINE = 1 << 18
 """Input up to this size is sent without a thread: it fits in the channel's window (2 MiB)."""
 TICK = 0.25
 """Seconds between checks for deadlines, and for processes that exited without closing their output."""
-ENDING = 2.0
+SENDER_EXIT_SECONDS = 2.0
 """Seconds to wait for the sending thread once the channel is closed; it ends by itself."""
 LINGER = 1.0
 """Seconds we still read after the process ended while a grandchild keeps its output open."""
@@ -78,7 +78,7 @@ class ErrorTail:
 
 
 @dataclass
-class Captured:
+class CapturedOutput:
     """A command's output so far."""
 
     stdout: bytearray = field(default_factory=bytearray)
@@ -93,18 +93,18 @@ class Endless(Exception):
     """The output is longer than any real answer."""
 
 
-def pump(channel: Channel, output: Captured, until: Callable[[], bool], deadline: float) -> bool:
+def pump(channel: Channel, output: CapturedOutput, until: Callable[[], bool], deadline: float) -> bool:
     """Read both outputs until `until()` or the end of the channel; return whether the channel ended.
 
-    Raises Late at the deadline (a `time.monotonic()` value), Endless once an output exceeds `LARGEST`.
+    Raises Late at the deadline (a `time.monotonic()` value), Endless once an output exceeds `MAX_OUTPUT_BYTES`.
     """
     poll = select.poll()
     poll.register(channel.fileno(), select.POLLIN)
     ended_at: float | None = None
     while True:
-        if drain(channel, output, MOST):
+        if drain(channel, output, MAX_READ_BYTES):
             ended_at = None
-        if max(len(output.stdout), len(output.stderr)) > LARGEST:
+        if max(len(output.stdout), len(output.stderr)) > MAX_OUTPUT_BYTES:
             raise Endless
         if until():
             return False
@@ -138,7 +138,7 @@ def hang_up(channel: Closable) -> None:
         channel.close()
 
 
-def drain(channel: Channel, output: Captured, most: float = math.inf) -> bool:
+def drain(channel: Channel, output: CapturedOutput, most: float = math.inf) -> bool:
     """Take what has arrived, about `most` bytes at a time; say whether there was anything."""
     before = len(output.stdout) + len(output.stderr)
     end = before + most
@@ -171,7 +171,7 @@ class Feed:
     def end(self) -> None:
         """Stop using the input, so that its owner may close it. The channel is closed already."""
         if self.thread:
-            self.thread.join(ENDING)
+            self.thread.join(SENDER_EXIT_SECONDS)
 
     def run(self) -> None:
         """Send piece by piece, then close the input.

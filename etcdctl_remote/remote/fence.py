@@ -23,13 +23,13 @@ from typing import BinaryIO, Protocol
 from .. import scripts
 from ..errors import CommandFailed, ConnectionLost, Locked, Overdue, Problem, Refused
 from ..values import untrusted
-from .host import Command, Held, Host, Listener, Result, Tunnel
+from .host import Command, HeldCommand, Host, Listener, Result, Tunnel
 
-TAKEN = 75
+EXIT_LOCK_TAKEN = 75
 """Exit code of the remote script when another run holds the lock (EX_TEMPFAIL)."""
 BUSY = 76
 """Exit code of the remote script when a command of another run is still running."""
-LATE = 79
+EXIT_TOO_LATE = 79
 """Exit code of the remote script for a command that arrives too late."""
 LOST = "lost"
 """What the script prints if this run had the lock, and no run has it now."""
@@ -106,7 +106,7 @@ def _described(about: str, now: datetime) -> str:
 
 
 @dataclass
-class Fenced:
+class FencedHost:
     """A `Host` whose writing commands start only if they meet the `terms`."""
 
     name: str
@@ -142,7 +142,7 @@ class Fenced:
     ) -> int:
         return self.host.stream(self._under(command, ends=False), stdin, out, err)
 
-    def hold(self, command: Command, stdin: bytes = b"") -> Held:
+    def hold(self, command: Command, stdin: bytes = b"") -> HeldCommand:
         guarded = self._under(command, ends=False)
         with self._explain_refusal(guarded is not command):
             return self.host.hold(guarded, stdin)
@@ -175,11 +175,11 @@ class Fenced:
 
 def refused(host: str, about: str, code: int, stderr: str) -> Problem | None:
     """Say why a guard did not run its command; None if the exit code is the command's own."""
-    if code == TAKEN:
+    if code == EXIT_LOCK_TAKEN:
         return taken(host, stderr)
     if code == BUSY:
         return still_busy(host, stderr)
-    if code == LATE:
+    if code == EXIT_TOO_LATE:
         return Overdue(
             f"{host}: {about}: not run: its safety check had expired",
             "the connection stalled, or the host is overloaded; run the task again to continue",

@@ -26,7 +26,7 @@ from ..values.quantities import counted
 from ..values.secret import Secret
 from .host import Host
 from .jump_hosts import Gateways, open_route
-from .login import SshKeys, no_passphrase
+from .login import SshKeys, refuse_passphrase_prompt
 from .privilege import SudoPassword
 from .ssh_config import KnownKey, route
 from .ssh_host import SshHost
@@ -41,9 +41,9 @@ HOSTS = 100
 """Hosts at a time when this computer only waits: while connecting, or while observing."""
 LOGINS = 10
 """Connections at a time to one server: sshd starts to drop them at ten that have not logged in yet."""
-SOON = 3.0
+QUIET_SECONDS = 3.0
 """Seconds in which hosts that do not respond are not reported one by one, but together at the end."""
-ENDING = 0.8
+THREAD_EXIT_SECONDS = 0.8
 """Seconds an interrupted run waits for its threads."""
 WAKE = 0.1
 """The main thread's longest sleep, in seconds. An endless wait would miss a signal that arrives just before it."""
@@ -175,7 +175,7 @@ class Fleet:
                 signal.signal(signal.SIGINT, lambda *_: _exit_at_once(restore))
             self.stopping.set()
             self.close()
-            end = time.monotonic() + ENDING
+            end = time.monotonic() + THREAD_EXIT_SECONDS
             for thread in threads:
                 while thread.is_alive() and time.monotonic() < end:
                     thread.join(WAKE)  # a repeated SIGTERM that is noticed late would count as a new one
@@ -260,7 +260,7 @@ class _Connector:
         try:
             host = self._open_host(node)
         except Unanswered:
-            if time.monotonic() - self._began > SOON and not self._closed:
+            if time.monotonic() - self._began > QUIET_SECONDS and not self._closed:
                 self.tell(f"{node.name} is unreachable")
             raise
         self._hosts[node.name] = node, host
@@ -299,7 +299,7 @@ class _Connector:
         """The jump hosts, made with the first connection."""
         with self._lock:
             if self._gateways is None:
-                keyring = SshKeys(self.passphrase if self.ask else no_passphrase, self.tell)
+                keyring = SshKeys(self.passphrase if self.ask else refuse_passphrase_prompt, self.tell)
                 self._gateways = Gateways(keyring, self.patience or Timeouts(connect=self.timeout))
             return self._gateways
 

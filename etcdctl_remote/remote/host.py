@@ -53,7 +53,7 @@ class Result:
         return self.stdout.decode("utf-8", "replace")
 
 
-class Held(Protocol):
+class HeldCommand(Protocol):
     """A command kept running as long as we hold it: a lock. Ends with the connection."""
 
     first_line: str
@@ -127,7 +127,7 @@ class Host(Protocol):
         """Run without a deadline, pass on both outputs as they arrive, and return the exit code."""
         ...
 
-    def hold(self, command: Command, stdin: bytes = b"") -> Held:
+    def hold(self, command: Command, stdin: bytes = b"") -> HeldCommand:
         """Start a command, wait for its first line, and keep it until closed."""
         ...
 

@@ -30,9 +30,9 @@ from .. import scripts
 from ..desired.layout import Layout
 from ..errors import CommandFailed, ConnectionLost, Locked, Problem, Unreachable, UsageError, gather
 from ..local.background import start_thread
-from .fence import BUSY, TAKEN, Beside, Fence, Fenced, Terms, listed, still_busy, taken
+from .fence import BUSY, EXIT_LOCK_TAKEN, Beside, Fence, FencedHost, Terms, listed, still_busy, taken
 from .fleet import Fleet
-from .host import Command, Held, Host
+from .host import Command, HeldCommand, Host
 
 PATIENCE = 30.0
 """Seconds to wait for another run's command. An unpack takes a few; only a failing disk takes longer."""
@@ -51,7 +51,7 @@ class Lock:
     """The locks of one run, by host."""
 
     fence: Fence
-    held: dict[str, Held] = field(default_factory=dict)
+    held: dict[str, HeldCommand] = field(default_factory=dict)
     left_out: dict[str, Problem] = field(default_factory=dict)
     """The hosts that could not be locked, each with the reason. Nothing is written there."""
 
@@ -156,7 +156,7 @@ def beside(fleet: Fleet, whose: str, path: str = Layout.LOCK) -> Fleet:
 
 
 def _with_terms(fleet: Fleet, terms: Terms) -> Fleet:
-    return replace(fleet, hosts={name: Fenced(name, host, terms) for name, host in fleet.hosts.items()})
+    return replace(fleet, hosts={name: FencedHost(name, host, terms) for name, host in fleet.hosts.items()})
 
 
 def busy_file(path: str) -> str:
@@ -205,7 +205,7 @@ def _take(lock: Lock, tell: Callable[[str], None], host: Host) -> None:
             lock.held[host.name] = host.hold(command)
             return
         except CommandFailed as error:
-            if error.exit_status == TAKEN:
+            if error.exit_status == EXIT_LOCK_TAKEN:
                 if fence.holder in error.stderr:
                     raise UsageError(
                         f"{host.name}: this run has already locked this host: two nodes in the inventory are one host",

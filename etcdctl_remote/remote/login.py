@@ -32,7 +32,7 @@ from .private_key_files import is_public, may_exist, public_blob
 from .ssh_config import Server
 
 
-def no_passphrase(path: Path) -> Secret:
+def refuse_passphrase_prompt(path: Path) -> Secret:
     """Fail instead of asking: there is no way to prompt."""
     raise LoginFailed(
         f"the key {path} needs a passphrase, but this run cannot ask for it",
@@ -44,7 +44,7 @@ def no_passphrase(path: Path) -> Secret:
 class SshKeys:
     """Private keys, each read and unlocked once for all hosts."""
 
-    passphrase: Callable[[Path], Secret] = no_passphrase
+    passphrase: Callable[[Path], Secret] = refuse_passphrase_prompt
     tell: Callable[[str], None] = lambda line: None
     """Shows the operator a line."""
     _loaded: dict[Path, paramiko.PKey | Problem] = field(default_factory=dict)
@@ -53,7 +53,7 @@ class SshKeys:
     @property
     def asks(self) -> bool:
         """Whether we can prompt for a passphrase."""
-        return self.passphrase is not no_passphrase
+        return self.passphrase is not refuse_passphrase_prompt
 
     def files(
         self, paths: Iterable[Path], refused: list[LoginFailed], *, ask: bool
@@ -72,7 +72,9 @@ class SshKeys:
     def _load_without_asking(self, path: Path) -> paramiko.PKey:
         """Return a key that was unlocked before; LoginFailed if it was not."""
         key = self._loaded.get(path)
-        return key if isinstance(key, paramiko.PKey) else read_key(path, no_passphrase(path).reveal)
+        return (
+            key if isinstance(key, paramiko.PKey) else read_key(path, refuse_passphrase_prompt(path).reveal)
+        )
 
     def load(self, path: Path) -> paramiko.PKey:
         """Read a key file, asking for its passphrase if it has one."""

@@ -46,7 +46,7 @@ DROPPED = re.compile(
     "kex_exchange_identification|banner exchange|Connection (closed|reset) by|Disconnected from"
 )
 """ssh's messages for a dropped connection. They give no cause: sshd drops some while many log in (MaxStartups)."""
-LONGEST = 120.0
+MAX_LOGIN_SECONDS = 120.0
 """Seconds for a login: a person may have to touch a token; a server hangs up after that time."""
 
 
@@ -71,7 +71,7 @@ def log_in_with_ssh(server: Server, hops: Sequence[Server], patience: Timeouts) 
                 stdin=subprocess.DEVNULL,
                 stdout=subprocess.DEVNULL,
                 stderr=stderr,
-                timeout=LONGEST,
+                timeout=MAX_LOGIN_SECONDS,
                 start_new_session=True,  # no terminal, so neither ssh nor its proxies can prompt
             )
             connection = _open_proxy(path, patience)

@@ -100,7 +100,7 @@ def piece(data: bytes) -> bytes:
     return b"%d\n%b" % (len(data), data)
 
 
-def no_password() -> Secret:
+def refuse_password_prompt() -> Secret:
     """Fail instead of asking: there is no way to prompt."""
     raise SudoFailed(
         "sudo needs a password, but this run cannot ask for it", "allow NOPASSWD, or run in a terminal"
@@ -120,7 +120,7 @@ class SudoPassword:
     failed login, not as one on each host.
     """
 
-    ask: Callable[[], Secret] = no_password
+    ask: Callable[[], Secret] = refuse_password_prompt
     trial: threading.RLock = field(default_factory=threading.RLock)
     accepted: bool = False
     rejected: str = ""

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 
 from ..errors import Failed
-from .exchange import LARGEST, Captured, Channel, Endless, pump
+from .exchange import MAX_OUTPUT_BYTES, CapturedOutput, Channel, Endless, pump
 from .host import Command
 from .privilege import mark, prompt
 
@@ -20,7 +20,7 @@ class RunningCommand:
     channel: Channel
     nonce: str
     deadline: float
-    output: Captured = field(default_factory=Captured)
+    output: CapturedOutput = field(default_factory=CapturedOutput)
     started: bool = False
 
     @property
@@ -67,7 +67,8 @@ class RunningCommand:
             return not ended or condition()
         except Endless as endless:
             raise Failed(
-                f"{self.host}: {self.command.about or 'a command'}: stopped after more than {LARGEST >> 20} MiB of output",
+                f"{self.host}: {self.command.about or 'a command'}: "
+                f"stopped after more than {MAX_OUTPUT_BYTES >> 20} MiB of output",
                 "no normal response is that long: check the host, it may be compromised",
             ) from endless
 

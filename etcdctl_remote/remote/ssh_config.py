@@ -126,10 +126,10 @@ def route(spec: SshSpec, host: str) -> Route:
         target = replace(target, proxy_command=None)
     if spec.jump:
         target = replace(target, options=(*target.options, "-J", ",".join(spec.jump)))
-    return Route(target, hops(spec, jump))
+    return Route(target, resolve_hops(spec, jump))
 
 
-def hops(spec: SshSpec, jump: Sequence[str], depth: int = 0) -> tuple[Server, ...]:
+def resolve_hops(spec: SshSpec, jump: Sequence[str], depth: int = 0) -> tuple[Server, ...]:
     """Resolve jump hosts; the first may itself need a jump, as OpenSSH has it."""
     if not jump:
         return ()
@@ -140,7 +140,7 @@ def hops(spec: SshSpec, jump: Sequence[str], depth: int = 0) -> tuple[Server, ..
         user, host, port = parse_hop(text)
         if number == 0:
             config = ask_openssh(host, user, port)
-            servers += hops(spec, jump_of(config, host), depth + 1)
+            servers += resolve_hops(spec, jump_of(config, host), depth + 1)
         else:
             config = ask_openssh(host, user, port, "-o", "ProxyJump=none")
         hop = endpoint(replace(spec, user=user, port=port), host, config)

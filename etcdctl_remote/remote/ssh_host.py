@@ -14,7 +14,7 @@ from .. import scripts
 from ..errors import CommandFailed, ConnectionLost, Failed, LoginFailed, Refused, SudoFailed, TimedOut
 from .connection import Link
 from .exchange import Channel, Feed, Late, feed, hang_up
-from .host import Command, Held, Listener, Result, Tunnel
+from .host import Command, HeldCommand, Listener, Result, Tunnel
 from .privilege import NO_MORE, NOT_ALLOWED, Mode, SudoPassword, line, piece, refused, script, streaming
 from .resolver import Resolver
 from .running_command import RunningCommand
@@ -110,7 +110,7 @@ class SshHost:
         finally:
             hang_up(running.channel)
 
-    def hold(self, command: Command, stdin: bytes = b"") -> Held:
+    def hold(self, command: Command, stdin: bytes = b"") -> HeldCommand:
         """Start a command and keep it; see `Host.hold`."""
         running = self._begin(command, script(command), None)
         try:
@@ -317,7 +317,7 @@ class SshHost:
 
 @dataclass
 class SshHeld:
-    """A command that keeps running; see `Held`."""
+    """A command that keeps running; see `HeldCommand`."""
 
     first_line: str
     channel: Channel

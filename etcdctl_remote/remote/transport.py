@@ -25,7 +25,7 @@ PACKET = 1 << 20
 """Bytes of one packet at most: OpenSSH takes and sends 256 KiB."""
 GREETING = 64 << 10
 """Bytes before the first packet at most: a server may say a few lines there (RFC 4253, 4.2)."""
-LATE = frozenset({93, 94, 95, 96, 98, 99, 100})
+CHANNEL_MESSAGES = frozenset({93, 94, 95, 96, 98, 99, 100})
 """Messages that need an open channel (RFC 4254, 9): window, data, extended data, end, request, success, failure."""
 
 
@@ -92,7 +92,7 @@ class CloseSafeTransport(paramiko.Transport):
         payload = data.asbytes()
         kind = payload[0]
         recipient = int.from_bytes(payload[1:5], "big")
-        if kind not in LATE or self._is_channel_open(recipient):
+        if kind not in CHANNEL_MESSAGES or self._is_channel_open(recipient):
             super()._send_message(data)  # type: ignore[misc]
 
     def _is_channel_open(self, recipient: int) -> bool:

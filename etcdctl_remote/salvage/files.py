@@ -104,7 +104,7 @@ def unpack_member_files(
     depth = min((len(name.parts) for name in directories), default=0)
     outermost = [name for name in directories if len(name.parts) == depth]
     if len(outermost) > 1:
-        names = ", ".join(line(name, 100) for name in outermost[: packed.NAMED])
+        names = ", ".join(line(name, 100) for name in outermost[: packed.MAX_NAMES_SHOWN])
         raise _unpack_yourself(archive, f"has etcd's files in several places ({names})")
     return _require_data(MemberFiles(directories[outermost[0]] if outermost else {}), archive)
 
@@ -121,8 +121,10 @@ def _check_entries(archive: Path, tar: tarfile.TarFile) -> Iterator[tarfile.TarI
         total += entry.size
         if name.is_absolute() or ".." in name.parts:
             raise _unpack_yourself(archive, f"has a path that leaves it: {line(name, 100)}")
-        if total > packed.LARGEST:
-            raise _unpack_yourself(archive, f"unpacks to more than the limit of {size(packed.LARGEST)}")
+        if total > packed.MAX_UNPACKED_BYTES:
+            raise _unpack_yourself(
+                archive, f"unpacks to more than the limit of {size(packed.MAX_UNPACKED_BYTES)}"
+            )
         if number >= packed.ENTRIES:
             raise _unpack_yourself(archive, f"holds more than {packed.ENTRIES} files")
         yield entry

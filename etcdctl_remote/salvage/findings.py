@@ -8,7 +8,7 @@ from itertools import chain
 from pathlib import Path
 
 from ..etcd_files.bbolt import Malformed, read_states
-from ..etcd_files.database_check import Applied, check_state
+from ..etcd_files.database_check import AppliedPosition, check_state
 from ..etcd_files.loose_pages import highest_revision
 from ..etcd_files.requests import written_keys
 from ..etcd_files.stored_cluster import stored_cluster
@@ -146,19 +146,19 @@ def _add_bases(findings: Examination, path: Path, title: str, sent: Sent) -> Non
         return
 
 
-def _is_foreign(applied: Applied, log: MemberLog) -> bool:
+def _is_foreign(applied: AppliedPosition, log: MemberLog) -> bool:
     """Whether a state is from another cluster than the log, or from before a restore, which begins the indexes anew."""
     other_members = bool(log.member_id and applied.members) and log.member_id not in applied.members
     terms = {applied.term, log.term_at(applied.index)} - {0}
     return other_members or len(terms) > 1
 
 
-def _may_precede_restore(applied: Applied, extent: LogExtent) -> bool:
+def _may_precede_restore(applied: AppliedPosition, extent: LogExtent) -> bool:
     """Whether the log can show that someone has copied an older snapshot over the member's database."""
     return applied.ends_with_put and not extent.began_empty and extent.end_after(0) >= applied.index
 
 
-def _last_write_fits(applied: Applied, log: MemberLog) -> bool:
+def _last_write_fits(applied: AppliedPosition, log: MemberLog) -> bool:
     """Whether the log has the value that was put last. After a restore by hand, even the member's ID may be the same."""
     key, value = applied.last_put
     has_writes = False

@@ -8,7 +8,7 @@ from enum import StrEnum
 from pathlib import Path
 
 from ..etcd_files.bbolt import DatabaseState
-from ..etcd_files.database_check import Applied
+from ..etcd_files.database_check import AppliedPosition
 from ..etcd_files.wal_entries import LogExtent
 
 
@@ -27,11 +27,11 @@ class Base:
     """A sound state, on which the log can be replayed."""
 
     title: str
-    applied: Applied
+    applied: AppliedPosition
     place: tuple[Path, DatabaseState] | None = None
 
 
-EMPTY = Base("an empty database", Applied(index=0))
+EMPTY = Base("an empty database", AppliedPosition(index=0))
 
 
 @dataclass(frozen=True)

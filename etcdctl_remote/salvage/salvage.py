@@ -16,7 +16,7 @@ from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 
-from ..backups.drill import ROOM, Restored, drill_locally
+from ..backups.drill import ROOM, DrillResult, drill_locally
 from ..backups.spool import refuse_full
 from ..errors import Refused, unchanged
 from ..etcd_files.loose_pages import collect_pages
@@ -38,7 +38,7 @@ class TemporaryEtcd:
     """Where the member's version of etcd runs for us."""
 
     replay: Callable[[Path], None]
-    prove: Callable[[Path], Restored]
+    prove: Callable[[Path], DrillResult]
 
     @classmethod
     def here(cls, programs: Path) -> TemporaryEtcd:
@@ -48,7 +48,7 @@ class TemporaryEtcd:
         )
 
 
-def _prove_here(programs: Path, database: Path) -> Restored:
+def _prove_here(programs: Path, database: Path) -> DrillResult:
     """Test-restore a database on this computer, and append the checksum that makes it a snapshot.
 
     The checksum is computed during the drill, because a local drill does not need it.
@@ -66,7 +66,7 @@ class Salvaged:
 
     path: Path
     outcome: Outcome
-    proof: Restored
+    proof: DrillResult
     later_keys: tuple[bytes, ...]
     had_all_writes: bool
     """Whether no other member can have acknowledged a write without this one."""

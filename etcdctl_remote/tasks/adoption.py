@@ -75,7 +75,7 @@ def attach(
         run_by=_check_flag("--run-by", attached.check_run_by, run_by),
         data_dir=_check_flag("--data-dir", attached.check_data_dir, data_dir),
     )
-    choice = MemberChoice(_check_flag("--endpoint", attached.endpoint, endpoint), place)
+    choice = MemberChoice(_check_flag("--endpoint", attached.check_endpoint, endpoint), place)
     path = Path(inventory or DEFAULT).expanduser()
     with naming(str(path)):  # no variable chooses the file to write
         out = screen(output)

@@ -51,7 +51,7 @@ def backup_save(
     from ..operations.backups.save import BackupRequest, refuse_locked_out, seal_pki
     from ..operations.backups.save import backup as operation
     from ..operations.members import arguments
-    from .runner.open_session import catch_up, session
+    from .runner.open_session import catch_up, open_session
 
     out = screen(output)
     path = inventory_path(inventory)
@@ -65,7 +65,7 @@ def backup_save(
     noted = {"node": node, "drill": drill, "with_pki": with_pki, "accept": accept}
     with progress(out) as listen, work_folder() as folder:
         ui = user_interface(out, listen)
-        with session(path, looking("backup", "command"), ui=ui, arguments=noted) as opened:
+        with open_session(path, looking("backup", "command"), ui=ui, arguments=noted) as opened:
             result = operation(opened, stores, folder, BackupRequest(drill, node, pki, accept, partial))
             if result.problems and opened.journal:
                 opened.journal.exit = 1
@@ -95,14 +95,14 @@ def backup_verify(
     from ..console.run.progress import progress
     from ..console.views.backup_results import verified, verified_document
     from ..operations.backups.verify import verify as operation
-    from .runner.open_session import session
+    from .runner.open_session import open_session
 
     out = screen(output)
     path = inventory_path(inventory)
     noted = {"name": name, "all": all_}
     with progress(out) as listen, work_folder() as folder:
         ui = user_interface(out, listen)
-        with session(path, looking("backup.verify", "command"), ui=ui, arguments=noted) as opened:
+        with open_session(path, looking("backup.verify", "command"), ui=ui, arguments=noted) as opened:
             verification = operation(
                 opened, stores_of(opened.cluster, ui.password), folder, name, everything=all_
             )
@@ -170,7 +170,7 @@ def backup_prune(
     from ..console.terminal.ask import TerminalAsker
     from ..console.views.backup_list import BackupsView, pruned, question
     from ..operations.backups.list import read_listings
-    from ..operations.backups.prune import Pruned, describe_unknown_files, prune
+    from ..operations.backups.prune import PruneResult, describe_unknown_files, prune
     from .runner.open_session import open_journal
 
     out = screen(output)
@@ -184,7 +184,7 @@ def backup_prune(
         to_delete = BackupsView(report, going=True)
         if dry_run:
             out.show(to_delete)
-            done = Pruned((), tuple(report.silent.values()))
+            done = PruneResult((), tuple(report.silent.values()))
         else:
             out.inform(to_delete)
             done = prune(report, stores, lambda: yes or TerminalAsker(out).confirm(question(report)), journal)

@@ -51,7 +51,7 @@ def certs_init(
     from ..operations.certificates.init import certs_init as operation
     from ..operations.rollout.lost_certificates import deployed
     from ..pki.store import Store
-    from .runner.open_session import changing_store, session
+    from .runner.open_session import changing_store, open_session
 
     out = screen(output)
     ui = user_interface(out)
@@ -61,7 +61,7 @@ def certs_init(
     with changing_store(path, "certs.init", noted, ui) as (cluster, keys):
         store = Store.beside(cluster, keys)
         if store.load() is None and deployed(cluster):
-            with session(path, looking("certs.init"), ui=ui) as opened:
+            with open_session(path, looking("certs.init"), ui=ui) as opened:
                 refuse_second_ca(opened)
         result = operation(cluster, store, imports, dry_run=dry_run)
     for warning in result.warnings:
@@ -95,14 +95,14 @@ def certs_backup(
     """
     from ..operations.certificates.backup import backup as operation
     from ..pki.store import Store
-    from .runner.open_session import offline
+    from .runner.open_session import open_offline
 
     if recipient and passphrase:
         raise UsageError("--recipient cannot be used with --passphrase", "leave out one of the two")
     terminal = screen(output)
     ui = user_interface(terminal)
     phrase = passphrase_from(passphrase or "ask", ui.password)
-    with offline(inventory_path(inventory), "certs.backup", {"out": bool(out)}, ui) as (cluster, _):
+    with open_offline(inventory_path(inventory), "certs.backup", {"out": bool(out)}, ui) as (cluster, _):
         store = Store.beside(cluster)
         stamp = f"{datetime.now(UTC):%Y%m%dT%H%M%SZ}"
         path = Path(out).expanduser() if out else store.root.with_name(f"{cluster.name}-{stamp}.tar.age")
@@ -147,7 +147,7 @@ def certs_restore(
     from ..backups.manifest import PKI
     from ..operations.certificates.restore import restore as operation
     from ..pki.store import Store
-    from .runner.open_session import offline
+    from .runner.open_session import open_offline
 
     if [bool(from_), from_hosts, from_shared].count(True) != 1:
         raise UsageError(
@@ -163,7 +163,7 @@ def certs_restore(
         _restore_from_shared(inventory, out, ui)
         return
     phrase = passphrase_from(passphrase or "ask", ui.password)
-    with offline(inventory_path(inventory), "certs.restore", {}, ui) as (cluster, keys):
+    with open_offline(inventory_path(inventory), "certs.restore", {}, ui) as (cluster, keys):
         default_identity = cluster.backup.identity if from_.endswith(PKI) else cluster.pki.ca_key.identity
         if not default_identity and cluster.pki.shared:
             default_identity = cluster.pki.shared.identity
@@ -179,11 +179,11 @@ def certs_restore(
 
 def _restore_from_hosts(inventory: str, out: Output, ui: UserInterface) -> None:
     from ..operations.certificates.from_hosts import restore_from_hosts
-    from .runner.open_session import session
+    from .runner.open_session import open_session
 
     path = inventory_path(inventory)
     noted = {"from_hosts": True}
-    with session(path, RESTORE, ui=ui, arguments=noted) as opened:
+    with open_session(path, RESTORE, ui=ui, arguments=noted) as opened:
         result = restore_from_hosts(opened, datetime.now(UTC))
     for note in result.notes:
         out.warn(note)
@@ -193,9 +193,9 @@ def _restore_from_hosts(inventory: str, out: Output, ui: UserInterface) -> None:
 
 def _restore_from_shared(inventory: str, out: Output, ui: UserInterface) -> None:
     from ..operations.team.shared_store import restore_from_shared
-    from .runner.open_session import session
+    from .runner.open_session import open_session
 
-    with session(inventory_path(inventory), RESTORE, ui=ui, arguments={"from_shared": True}) as opened:
+    with open_session(inventory_path(inventory), RESTORE, ui=ui, arguments={"from_shared": True}) as opened:
         done = restore_from_shared(opened, RESTORE)
     out.result(done, {"restored": True, "what": done})
 
@@ -207,7 +207,7 @@ def passphrase_from(source: str, ask: Ask | None, flag: str = "--passphrase") ->
 
     noun = flag.rpartition("-")[2]
     try:
-        return Passphrase(words.source(source), ask, by=flag, noun=noun)
+        return Passphrase(words.check_passphrase_source(source), ask, by=flag, noun=noun)
     except ValueError:
         raise UsageError(
             f"{flag} takes the source of the {noun}, not the {noun} itself",

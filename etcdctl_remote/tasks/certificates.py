@@ -188,9 +188,9 @@ def certs_export(
 
 def _with_auth_state(cluster: ClusterSpec, issuance: Issuance, path: Path, ui: UserInterface) -> Issuance:
     from ..operations.certificates.auth_state import with_auth_state
-    from .runner.open_session import session
+    from .runner.open_session import open_session
 
-    return with_auth_state(cluster, issuance, lambda: session(path, looking("read auth state"), ui=ui))
+    return with_auth_state(cluster, issuance, lambda: open_session(path, looking("read auth state"), ui=ui))
 
 
 @changing

@@ -84,12 +84,12 @@ def check(context: Context, inventory: str = "", output: str = "text") -> None:
     from ..console.run.progress import progress
     from ..observed.host.findings import Grade, document
     from ..operations.deploy.check import check as operation
-    from .runner.open_session import session
+    from .runner.open_session import open_session
 
     out = screen(output)
     with progress(out) as listen:
         ui = user_interface(out, listen)
-        with session(inventory_path(inventory), looking("check", "command"), ui=ui) as opened:
+        with open_session(inventory_path(inventory), looking("check", "command"), ui=ui) as opened:
             findings = operation(opened)
             failing = any(finding.result is Grade.FAIL for finding in findings)
             if failing and opened.journal:
@@ -113,11 +113,11 @@ def plan(context: Context, inventory: str = "", output: str = "text") -> None:
     """
     from ..operations.connect.perform import perform
     from ..operations.deploy.deploy import deploy as operation
-    from .runner.open_session import session
+    from .runner.open_session import open_session
 
     out = screen(output)
     duties = replace(DEPLOY, task="plan", mode="read", needs_users=False)
-    with session(inventory_path(inventory), duties, ui=user_interface(out)) as opened:
+    with open_session(inventory_path(inventory), duties, ui=user_interface(out)) as opened:
         deploy_plan = perform(opened, consent_on(out, yes=False, dry_run=True), duties, operation)
     show_plan(out, deploy_plan)
     if deploy_plan:

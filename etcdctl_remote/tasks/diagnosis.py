@@ -97,12 +97,12 @@ def _snapshot(inventory: Path, out: Output, node: str, folder: Path) -> tuple[st
     from ..observed.data.wal_size import measure
     from ..operations.backups.save import save_fresh_snapshot
     from ..operations.members.arguments import refuse_unknown_names
-    from .runner.open_session import session
+    from .runner.open_session import open_session
 
     refuse_unknown_names(inventory, node)
     with (
         progress(out) as listen,
-        session(inventory, looking("usage", "command"), ui=user_interface(out, listen)) as opened,
+        open_session(inventory, looking("usage", "command"), ui=user_interface(out, listen)) as opened,
     ):
         opened.require_a_host()
         source, path = save_fresh_snapshot(opened, folder, node)
@@ -127,10 +127,12 @@ def compare(context: Context, inventory: str = "", output: str = "text") -> None
     from ..console.views.comparison import document, table
     from ..operations.compare.compare import compare as operation
     from ..operations.rollout.stability import observe_stable
-    from .runner.open_session import session
+    from .runner.open_session import open_session
 
     out = screen(output)
-    with session(inventory_path(inventory), looking("compare", "command"), ui=user_interface(out)) as opened:
+    with open_session(
+        inventory_path(inventory), looking("compare", "command"), ui=user_interface(out)
+    ) as opened:
         opened.require_a_host()
         comparison = operation(opened, observe_stable(opened))
         if not comparison.ok and opened.journal:

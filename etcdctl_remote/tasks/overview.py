@@ -30,7 +30,7 @@ def overview(context: Context, file: list[str] = [], output: str = "text") -> No
     from ..console.views.overview import OverviewRow, document
     from ..operations.status.overview import Summary, inventories, summary
     from ..remote.fleet import HOSTS, Fleet
-    from .runner.open_session import session
+    from .runner.open_session import open_session
 
     paths = list(dict.fromkeys(map(Path, file))) or list(inventories(Path()))
     if not paths:
@@ -40,7 +40,7 @@ def overview(context: Context, file: list[str] = [], output: str = "text") -> No
 
     def look(path: Path) -> Summary:
         try:
-            with session(inventory_path(str(path)), looking("overview")) as opened:
+            with open_session(inventory_path(str(path)), looking("overview")) as opened:
                 result = summary(opened, path)
         except Problem as problem:
             result = Summary(path, problem=problem)

@@ -37,7 +37,9 @@ def versions(context: Context, inventory: str = "", output: str = "text") -> Non
         "versions", lambda opened: (look_up_versions(opened), opened.cluster.release), inventory, output
     )
     site = (
-        newer_patches.Published("") if release.distribution else newer_patches.ask(release, report.unlisted)
+        newer_patches.PublishedPatches("")
+        if release.distribution
+        else newer_patches.ask(release, report.unlisted)
     )
     screen(output).result(versions_table(report, site), versions_document(report, site))
 

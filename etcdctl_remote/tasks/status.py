@@ -78,8 +78,8 @@ def status(context: Context, inventory: str = "", output: str = "text", watch: b
 
 def _watch(inventory: str, output: str) -> None:
     from ..console.views.watch import show
-    from ..operations.watch.watch import Passwords, watching
-    from .runner.open_session import session
+    from ..operations.watch.watch import Passwords, watch_members
+    from .runner.open_session import open_session
 
     if output == "json":
         raise UsageError("--watch cannot be used with --output json", "leave out one of the two")
@@ -88,8 +88,8 @@ def _watch(inventory: str, output: str) -> None:
     passwords = Passwords(ui.password)
     ui = replace(ui, password=passwords.ask if ui.password else None)
     with (
-        session(inventory_path(inventory), looking("status"), ui=ui) as opened,
-        watching(opened, passwords.repeat) as watch,
+        open_session(inventory_path(inventory), looking("status"), ui=ui) as opened,
+        watch_members(opened, passwords.repeat) as watch,
     ):
         show(out, watch)
 
@@ -144,7 +144,7 @@ def etcdctl(context: Context, command: str = "", inventory: str = "", node: str 
     from ..console.terminal.passthrough import passthrough
     from ..operations.status.etcdctl import run_etcdctl as operation
     from ..operations.status.etcdctl import split, verb
-    from .runner.open_session import session
+    from .runner.open_session import open_session
 
     words = split(command)
     out = screen("text")
@@ -152,7 +152,7 @@ def etcdctl(context: Context, command: str = "", inventory: str = "", node: str 
     arguments = {"node": node, "command": verb(command)}
     typed = sys.stdin is None or sys.stdin.isatty()
     stdin = None if typed else open(0, "rb", buffering=0, closefd=False)  # noqa: SIM115
-    with session(
+    with open_session(
         path, looking("etcdctl", "command", StoreUse.UNCHECKED), ui=user_interface(out), arguments=arguments
     ) as opened:
         code = operation(
@@ -191,8 +191,8 @@ def logs(
     Example: `etcdctl-remote logs --level warn --since 1h`
     """
     from ..observed.member.log_entry import LEVELS
-    from ..operations.status.logs import SEARCHED, LogFilter, log_file_notes, streams
-    from .runner.open_session import session
+    from ..operations.status.logs import SEARCHED_LINES, LogFilter, log_file_notes, streams
+    from .runner.open_session import open_session
 
     if follow and output == "json":
         raise UsageError("--follow cannot be used with --output json", "leave out one of the two")
@@ -205,9 +205,9 @@ def logs(
     if short:
         lines = 10
     elif not lines:
-        lines = SEARCHED if since else 100
+        lines = SEARCHED_LINES if since else 100
     log_filter = LogFilter(lines, follow, level, seconds)
-    with session(
+    with open_session(
         inventory_path(inventory), looking("logs", store=StoreUse.UNCHECKED), ui=user_interface(out)
     ) as opened:
         from ..console.views import logs as view
@@ -255,12 +255,12 @@ def audit(context: Context, inventory: str = "", output: str = "text", run: str 
     Example: `etcdctl-remote audit --last 5`
     """
     from ..console.views import audit as history
-    from ..plan.entries import backwards, beside
+    from ..plan.entries import beside, read_backwards
 
     if last and run:
         raise UsageError("--last cannot be used with --run", "use --last to list runs, or --run to show one")
     out = screen(output)
-    lines = backwards(beside(inventory_path(inventory)))
+    lines = read_backwards(beside(inventory_path(inventory)))
     if run:
         chosen = history.find_run(lines, run)
         out.result(history.run_table(chosen), history.run_document(chosen))

@@ -9,7 +9,7 @@ from pathlib import Path
 
 from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, SshSpec, Version
 from etcdctl_remote.remote.fleet import Fleet
-from etcdctl_remote.remote.host import Command, Held, Host, Result
+from etcdctl_remote.remote.host import Command, HeldCommand, Host, Result
 from etcdctl_remote.remote.wire import Timeouts
 from tests.contract.connections import PATIENT
 
@@ -28,7 +28,7 @@ class HostInFolder:
     def run(self, command: Command, stdin: bytes = b"", *, check: bool = True, sent: None = None) -> Result:
         return self.host.run(self._here(command), stdin, check=check, sent=sent)
 
-    def hold(self, command: Command, stdin: bytes = b"") -> Held:
+    def hold(self, command: Command, stdin: bytes = b"") -> HeldCommand:
         return self.host.hold(self._here(command), stdin)
 
     def _here(self, command: Command) -> Command:

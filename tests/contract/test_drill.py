@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.backups.drill import NoRoom, Restored, Unrestorable, drill_locally
+from etcdctl_remote.backups.drill import DrillResult, NoRoom, Unrestorable, drill_locally
 from etcdctl_remote.errors import Failed
 from etcdctl_remote.lab.releases import FOR_TESTS
 from etcdctl_remote.plan.steps.snapshot import members
@@ -33,7 +33,7 @@ class Saved:
     snapshot: Path
     place: Path
 
-    def drill(self, compact: int = 0) -> Restored:
+    def drill(self, compact: int = 0) -> DrillResult:
         return drill_locally(self.programs, self.snapshot, self.place, compact)
 
     def left(self) -> list[str]:

@@ -20,7 +20,7 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.errors import Locked, Overdue
-from etcdctl_remote.remote.fence import Fenced, StartBy
+from etcdctl_remote.remote.fence import FencedHost, StartBy
 from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.remote.host import Command
 from etcdctl_remote.remote.lock import hold
@@ -268,11 +268,11 @@ def test_command_is_not_run_after_its_safety_check_expired(
     with hold(fleet, "ann", "restart", path="@/run.lock") as lock:
         host = lock.fenced(fleet).hosts["n1"]
         with pytest.raises(Overdue, match="n1: restart etcd: not run: its safety check had expired"):
-            Fenced("n1", host, StartBy(up - 2)).run(make)
+            FencedHost("n1", host, StartBy(up - 2)).run(make)
         assert not made.exists()
         due = StartBy(up + 600)
-        Fenced("n1", host, due).run(make)
+        FencedHost("n1", host, due).run(make)
         made.unlink()
         due.by = up - 2
-        Fenced("n1", host, due).run(make)
+        FencedHost("n1", host, due).run(make)
         assert made.exists()

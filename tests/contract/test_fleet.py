@@ -51,7 +51,7 @@ def test_every_unreachable_host_is_named(server: Sshd) -> None:
 
 
 def test_silent_hosts_are_waited_for_all_at_once(server: Sshd, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(fleets, "SOON", 0.0)
+    monkeypatch.setattr(fleets, "QUIET_SECONDS", 0.0)
     silent = [socket.create_server((f"127.0.1.{number}", 0)) for number in range(1, 31)]
     nodes = tuple(
         NodeSpec(f"d{number}", one.getsockname()[0], ssh=server.ssh(port=one.getsockname()[1]))
@@ -195,7 +195,7 @@ def test_ctrl_c_exits_130_without_waiting_for_running_work(server: Sshd, work: s
 
 
 def test_second_interrupt_ends_at_once(server: Sshd) -> None:
-    waits_for_threads = "from etcdctl_remote.remote import fleet; fleet.ENDING = 600"
+    waits_for_threads = "from etcdctl_remote.remote import fleet; fleet.THREAD_EXIT_SECONDS = 600"
     with program(server, "local", waits_for_threads + PROGRAM) as running:
         assert running.stdout is not None
         assert running.stdout.readline() == "working\n"

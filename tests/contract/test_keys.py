@@ -16,7 +16,7 @@ from etcdctl_remote.etcd_files.revisions import Revisions
 from etcdctl_remote.lab.releases import FOR_TESTS
 from etcdctl_remote.observed.data import keys
 from etcdctl_remote.observed.data.keys import KeyValue, Selection, text
-from etcdctl_remote.observed.data.quota import LARGEST
+from etcdctl_remote.observed.data.quota import MAX_WRITE_BYTES
 from etcdctl_remote.operations.auth import admin
 from etcdctl_remote.operations.backups.fetch import FetchedBackup
 from etcdctl_remote.operations.recovery.restore_keys import keys_in_backup
@@ -54,11 +54,11 @@ def test_keys_are_written_exactly_and_read_from_a_snapshot_as_etcd_has_them(prog
     wanted = [KeyValue(b"/app/%d/%03d" % (n % 3, n), chance.randbytes(n * 9)) for n in range(300)]
     wanted += [
         KeyValue(b"\xff\xff\0\n", bytes(range(256))),
-        KeyValue(b"/large", chance.randbytes(LARGEST - 100)),
+        KeyValue(b"/large", chance.randbytes(MAX_WRITE_BYTES - 100)),
     ]
     with running_member(programs(version), tmp_path, version) as etcd:
         connect = partial(admin.connect_as_node, etcd.session([]), "n1", keys.LARGEST_ANSWER)
-        write(connect, [*wanted, KeyValue(b"/too-large", bytes(LARGEST))])
+        write(connect, [*wanted, KeyValue(b"/too-large", bytes(MAX_WRITE_BYTES))])
         before = read(connect)
         assert values(before.values()) == values(wanted)
 
@@ -93,7 +93,7 @@ def test_keys_are_written_exactly_and_read_from_a_snapshot_as_etcd_has_them(prog
             status["dbSizeInUse"], abs=0.02 * measured.size
         )
         assert measured.other < 0.02 * measured.size
-        assert measured.free > LARGEST
+        assert measured.free > MAX_WRITE_BYTES
 
 
 @pytest.mark.long

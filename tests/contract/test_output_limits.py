@@ -14,7 +14,7 @@ import pytest
 
 from etcdctl_remote.errors import ConnectionLost, Failed, Unreachable
 from etcdctl_remote.remote import connection
-from etcdctl_remote.remote.exchange import LARGEST
+from etcdctl_remote.remote.exchange import MAX_OUTPUT_BYTES
 from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.remote.host import Command
 from etcdctl_remote.remote.ssh_host import SshHost
@@ -43,7 +43,7 @@ def test_endless_command_output_is_stopped_at_16_mib(host: SshHost, script: str)
 def test_stream_limits_the_line_length_but_not_the_total(host: SshHost) -> None:
     with pytest.raises(Failed, match="more than 16 MiB"):
         next(host.lines(endless("cat /dev/zero")))
-    count = 3 * LARGEST // 1000
+    count = 3 * MAX_OUTPUT_BYTES // 1000
     long = host.lines(Command(f"yes {'x' * 999} | head -n {count}", root=False, writes=False))
     assert sum(len(line) == 999 for line in long) == count
 

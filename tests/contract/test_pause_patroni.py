@@ -11,7 +11,7 @@ from etcdctl_remote.lab.releases import FOR_TESTS
 from etcdctl_remote.observed.data.keys import KeyValue
 from etcdctl_remote.operations.patroni import old_keys
 from etcdctl_remote.operations.patroni.pause import Pause
-from etcdctl_remote.plan.step import silently
+from etcdctl_remote.plan.step import ignore_progress
 from etcdctl_remote.plan.steps.edit_snapshot import EditSnapshot
 from tests.contract.plain_member import running_etcd, wait_for_leader
 from tests.shells import runs
@@ -60,7 +60,7 @@ def test_the_copy_has_patroni_paused_and_without_a_leader(version, programs, tmp
     step = EditSnapshot(
         "n1", "edit", snapshot, pause.into, pause.requests, str(tmp_path / "data"), "root", str(tool)
     )
-    step.run(LocalHost("n1"), silently)
+    step.run(LocalHost("n1"), ignore_progress)
 
     new = old_keys.in_file(pause.into)
     assert next(pause.notes()).startswith("1 key with a lease")

@@ -6,7 +6,7 @@ import os
 from pathlib import Path
 from typing import Any
 
-from etcdctl_remote.lab.engine import answering
+from etcdctl_remote.lab.engine import connect_if_running
 from etcdctl_remote.lab.hosts import LABEL, STATE
 from etcdctl_remote.lab.machine import Say, quiet
 from etcdctl_remote.lab.nodes import down
@@ -19,7 +19,7 @@ def me() -> str:
 
 def sweep(say: Say = quiet) -> None:
     """Remove the labs of test runs that have ended without doing so themselves."""
-    client = answering()
+    client = connect_if_running()
     if client is None:
         return
     things = [

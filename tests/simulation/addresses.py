@@ -40,7 +40,7 @@ def moved_deployment(folder: Path, monkeypatch: pytest.MonkeyPatch, size: int = 
     monkeypatch.setattr(rebuild, "verify_members", lambda *given: None)
     monkeypatch.setattr(recover, "refuse_full", lambda *given: None)
     given = {"amd64": Release(Path("etcd.tar.gz"), "0" * 64, 1)}
-    monkeypatch.setattr(apply, "archives", lambda *asked: given)
+    monkeypatch.setattr(apply, "acquire_archives", lambda *asked: given)
     for module in (recover, readdress_rebuild, resume):
         monkeypatch.setattr(module, "read_logs", lambda session, now: world.logs(now))
     monkeypatch.setattr(other_members, "refuse_running", lambda *given: None)

@@ -18,7 +18,7 @@ from invoke.exceptions import Exit
 from etcdctl_remote.operations.session.user_interface import UserInterface
 from etcdctl_remote.tasks.runner.flags import report_problems
 from etcdctl_remote.tasks.runner.open_session import open_journal
-from etcdctl_remote.tasks.runner.signals import AGAIN, SAME_SIGNAL, terminable
+from etcdctl_remote.tasks.runner.signals import RESEND_SECONDS, SAME_SIGNAL, interrupt_on_sigterm
 from tests.unit.program import PROGRAM, finish, start
 from tests.waiting import PATIENCE
 
@@ -91,7 +91,7 @@ def test_repeated_sigterm_counts_only_after_a_pause(monkeypatch: pytest.MonkeyPa
     monkeypatch.setattr("time.monotonic", lambda: now[0])
     before = signal.signal(signal.SIGINT, lambda *_: seen.append("pressed"))
     try:
-        with terminable():
+        with interrupt_on_sigterm():
             for at in (100.0, 100.0 + SAME_SIGNAL / 2, 100.0 + 2 * SAME_SIGNAL):
                 now[0] = at
                 signal.raise_signal(signal.SIGTERM)
@@ -101,7 +101,7 @@ def test_repeated_sigterm_counts_only_after_a_pause(monkeypatch: pytest.MonkeyPa
         signal.signal(signal.SIGINT, before)
 
 
-@pytest.mark.parametrize("stall", [0, 5 * AGAIN])
+@pytest.mark.parametrize("stall", [0, 5 * RESEND_SECONDS])
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT])
 def test_signal_that_arrives_in_a_finalizer_is_not_lost(number, stall, monkeypatch):
     monkeypatch.setattr(
@@ -112,7 +112,7 @@ def test_signal_that_arrives_in_a_finalizer_is_not_lost(number, stall, monkeypat
         weakref.finalize(threading.Event(), signal.raise_signal, number)
         time.sleep(PATIENCE)
 
-    with pytest.raises(KeyboardInterrupt), terminable():
+    with pytest.raises(KeyboardInterrupt), interrupt_on_sigterm():
         work()
 
 
@@ -135,7 +135,7 @@ def test_sigterm_interrupts_even_when_sigint_is_ignored() -> None:
     """A shell lets what it starts in the background ignore Ctrl-C: SIGTERM is meant for it all the same."""
     before = signal.signal(signal.SIGINT, signal.SIG_IGN)
     try:
-        with pytest.raises(KeyboardInterrupt), terminable():
+        with pytest.raises(KeyboardInterrupt), interrupt_on_sigterm():
             signal.raise_signal(signal.SIGTERM)
     finally:
         signal.signal(signal.SIGINT, before)
@@ -144,14 +144,14 @@ def test_sigterm_interrupts_even_when_sigint_is_ignored() -> None:
 def test_handler_is_not_installed_if_sigterm_is_ignored_or_in_a_thread() -> None:
     before = signal.signal(signal.SIGTERM, signal.SIG_IGN)
     try:
-        with terminable():
+        with interrupt_on_sigterm():
             assert signal.getsignal(signal.SIGTERM) is signal.SIG_IGN
     finally:
         signal.signal(signal.SIGTERM, before)
     seen: list[object] = []
 
     def work() -> None:
-        with terminable():
+        with interrupt_on_sigterm():
             seen.append(signal.getsignal(signal.SIGTERM))
 
     thread = threading.Thread(target=work)

@@ -8,7 +8,7 @@ from dataclasses import asdict
 from ...plan.canary import CanaryReport
 from ...values.quantities import counted
 
-CRASHED = 5.0
+CRASH_SILENCE_SECONDS = 5.0
 """Seconds without a response after which a member is reported even if no step stopped it. systemd restarts a
 crashed member after five seconds; a shorter gap may just be a busy computer."""
 
@@ -23,7 +23,7 @@ def summary(report: CanaryReport, stopped: Collection[str]) -> str:
     silent = [
         f"{node} did not respond for {seconds:.2f} s, although no step stopped it"
         for node, seconds in report.stops.items()
-        if seconds and seconds >= CRASHED and node not in stopped
+        if seconds and seconds >= CRASH_SILENCE_SECONDS and node not in stopped
     ]
     unseen = [node for node, seconds in report.stops.items() if seconds is None]
     changes = report.leader_changes

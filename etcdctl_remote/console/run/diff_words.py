@@ -14,7 +14,7 @@ _DIGEST = "+Environment=ETCDCTL_REMOTE_DIGEST="
 _FOUNDING = ("initial-cluster", "initial-cluster-state", "initial-cluster-token")
 """etcd reads these only when it has no data."""
 SHOWN = 8
-LONG = 60
+MAX_VALUE_LENGTH = 60
 """Of a value with more characters than this, only the added and removed items are shown."""
 
 
@@ -58,7 +58,7 @@ def in_words(diff: str, loads: Sequence[str] = ()) -> Iterator[str]:
 def _change(name: str, sides: dict[str, str]) -> str:
     before = sides.get("-", "")
     after = sides.get("+", "")
-    if max(len(before), len(after)) > LONG:
+    if max(len(before), len(after)) > MAX_VALUE_LENGTH:
         old = dict.fromkeys(re.split("[, ]", before))
         new = dict.fromkeys(re.split("[, ]", after))
         items = (

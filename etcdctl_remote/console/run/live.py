@@ -33,7 +33,7 @@ FRAMES = 10
 BAR = 14
 """Cells of a transfer's bar: on 80 columns the step and the figures need the rest."""
 
-LONG = 2.0
+SHOW_TIME_AFTER_SECONDS = 2.0
 """Seconds after which a step without a transfer shows its running time."""
 
 _MARKS = {"idle": ("·", "dim"), "done": ("✓", "green"), "failed": ("✗", "red")}
@@ -228,7 +228,7 @@ def _heading(stage: StageStarted) -> str:
 
 def _lasts(node: NodeProgress, now: float) -> bool:
     """Whether a step has a bar: it transfers something, or takes its time."""
-    return node.state == "running" and (node.total > 0 or now - node.began >= LONG)
+    return node.state == "running" and (node.total > 0 or now - node.began >= SHOW_TIME_AFTER_SECONDS)
 
 
 def _bar(node: NodeProgress, now: float) -> RenderableType:

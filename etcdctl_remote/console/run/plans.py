@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 from ...plan.permit import dangers, risks
-from ...plan.step import Detail, Loss, PlainLines, Plan, Stage, as_shown
+from ...plan.step import Detail, LossNote, PlainLines, Plan, Stage, as_shown
 from ...values.codes import code_of
 from ...values.quantities import counted
 from ..terminal.clean import clean, one_line
@@ -18,10 +18,10 @@ from .plan_repeats import repeats
 SHORT = 12
 """The question shows a diff with up to this many changed lines. For a longer one it shows only the counts."""
 
-LISTED = 30
+MAX_LISTED_LINES = 30
 """The question shows this many lines of a step's list, such as keys."""
 
-UNFOLDED = 6
+MAX_UNFOLDED_STAGES = 6
 """With more stages than this, a terminal shows a repeated stage as one line."""
 
 HOW_TO_CONFIRM = "to confirm this plan, type the cluster's name when asked, or give `--confirm CLUSTER`"
@@ -42,7 +42,7 @@ class PlanView:
         """Render the plan, and last what can be lost. On a terminal the notes follow the steps, to stay in sight."""
         brief = bool(width) and not self.diffs
         stages = [stage for stage in self.plan.stages if stage.steps]
-        repeated = repeats(stages) if brief and len(stages) > UNFOLDED else {}
+        repeated = repeats(stages) if brief and len(stages) > MAX_UNFOLDED_STAGES else {}
         folded = bool(repeated) or any(map(self._is_outlined, stages))
         title = paint(one_line(self.plan.title), "bold")
         steps = [*self._stages(stages, repeated, paint, width), summary(self.plan)]
@@ -115,14 +115,18 @@ class PlanView:
 
 
 def _beginning(lines: list[str]) -> str:
-    more = [f"and {len(lines) - LISTED} more; --diff shows all"] if len(lines) > LISTED else []
-    return "\n".join([*lines[:LISTED], *more])
+    more = (
+        [f"and {len(lines) - MAX_LISTED_LINES} more; --diff shows all"]
+        if len(lines) > MAX_LISTED_LINES
+        else []
+    )
+    return "\n".join([*lines[:MAX_LISTED_LINES], *more])
 
 
 def losses(plan: Plan) -> list[str]:
     """List what can be lost, each once: first the quorum, and last the plan's own dangers, such as lost writes."""
     severe = [risk.value for risk in risks(plan) if risk.severe]
-    notes = [note for note in plan.notes if isinstance(note, Loss)]
+    notes = [note for note in plan.notes if isinstance(note, LossNote)]
     standalone = [note for note in notes if note.restates not in dangers(plan)]
     destruction_last = sorted(plan.dangers, key=lambda danger: code_of(danger) == "destroys")
     lines: list[str] = []

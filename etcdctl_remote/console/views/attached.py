@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from ...desired.inventory.model import NodeSpec
 from ...desired.inventory.ssh_target import SshTarget
-from ...operations.attach.attach import Attached
+from ...operations.attach.attach import AttachResult
 from ..terminal.tables import Cell, Table
 
 
-def table(attached: Attached) -> Table:
+def table(attached: AttachResult) -> Table:
     """Show one row for each host, then what to know, then what to do."""
     cluster = attached.cluster
     rows = tuple(tuple(value or "-" for value in _facts(attached, node).values()) for node in cluster.nodes)
@@ -22,7 +22,7 @@ def table(attached: Attached) -> Table:
     )
 
 
-def document(attached: Attached) -> dict[str, object]:
+def document(attached: AttachResult) -> dict[str, object]:
     """Return the JSON shape of `attach`."""
     cluster = attached.cluster
     return {
@@ -35,7 +35,7 @@ def document(attached: Attached) -> dict[str, object]:
     }
 
 
-def _facts(attached: Attached, node: NodeSpec) -> dict[str, str | None]:
+def _facts(attached: AttachResult, node: NodeSpec) -> dict[str, str | None]:
     endpoint = SshTarget.of(node).endpoint
     host = attached.state.hosts.get(endpoint)
     member = attached.members.get(endpoint)

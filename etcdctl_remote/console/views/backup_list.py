@@ -10,7 +10,7 @@ from ...backups.manifest import Manifest
 from ...backups.retention import ALWAYS, Decision
 from ...local.installed import page
 from ...operations.backups.list import Listings, StoreListing
-from ...operations.backups.prune import Pruned
+from ...operations.backups.prune import PruneResult
 from ...values.quantities import age, counted, size
 from ..terminal.style import Paint
 from ..terminal.tables import Cell, Table
@@ -189,7 +189,7 @@ def question(report: Listings) -> str:
     return f"Delete {_many(_going(report))}?"
 
 
-def pruned(report: Listings, done: Pruned, *, dry_run: bool) -> tuple[str, dict[str, object]]:
+def pruned(report: Listings, done: PruneResult, *, dry_run: bool) -> tuple[str, dict[str, object]]:
     """Return what `backup.prune` says in the end, as text and as a document."""
     gone = _going(report) if dry_run else list(done.deleted)
     versioned = {place.url for place in report.places if place.versioned}

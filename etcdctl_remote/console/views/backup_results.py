@@ -7,14 +7,14 @@ import json
 from ...backups.agreement import Agreement, Confirmation
 from ...backups.manifest import Manifest
 from ...operations.backups.drill import describe
-from ...operations.backups.publish import Saved
-from ...operations.backups.verify import Verification, Verified
+from ...operations.backups.publish import SavedBackup
+from ...operations.backups.verify import Verification, VerifyResult
 from ...values.codes import code_of
 from ...values.quantities import seconds, size
 from ..terminal.tables import Cell, Table
 
 
-def saved(backup: Saved) -> str:
+def saved(backup: SavedBackup) -> str:
     """Describe the backup in a few lines, with the result of its drill first."""
     manifest = backup.manifest
     drill = manifest.drills[-1] if manifest.drills else None
@@ -52,7 +52,7 @@ def _agreed(agreement: Agreement) -> str:
     return f"it was not compared with a majority of the members ({agreement.why})"
 
 
-def saved_document(backup: Saved) -> dict[str, object]:
+def saved_document(backup: SavedBackup) -> dict[str, object]:
     """Return the manifest, and where the backup is stored."""
     return {
         **manifest_document(backup.manifest),
@@ -76,7 +76,7 @@ def verified(verification: Verification) -> Table:
     return Table(("BACKUP", "LOCATION", "SIZE", "TOOK", "RESULT"), tuple(rows))
 
 
-def _result(backup: Verified) -> Cell:
+def _result(backup: VerifyResult) -> Cell:
     if backup.problem:
         return Cell(backup.problem, "red")
     if backup.manifest.objection:

@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
-from ...observed.data.quota import NEARLY
+from ...observed.data.quota import NEARLY_FULL_SHARE
 from ...observed.health import StatusRow
 from ...observed.host.findings import Finding, Grade, ordered
 from ...observed.report import Status
@@ -119,7 +119,7 @@ def quota_cell(used: float | None) -> Cell:
     """Show the share of the quota that a database takes."""
     if used is None:
         return Cell("-")
-    return Cell(f"{used:.0%}", "red" if used >= NEARLY else "")
+    return Cell(f"{used:.0%}", "red" if used >= NEARLY_FULL_SHARE else "")
 
 
 def _tolerance(status: Status) -> Cell:

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from datetime import datetime
 
 from ...backups.on_nodes import OnNode
-from ...operations.backups.schedule import LATE, ScheduleReport, describe
+from ...operations.backups.schedule import LATE_AFTER_INTERVALS, ScheduleReport, describe
 from ...values.quantities import age, size
 from ..terminal.tables import Cell, Table
 
@@ -67,7 +67,7 @@ def _verdict(report: ScheduleReport) -> Cell:
     old = f"the newest backup is {age(report.at - report.newest)} old"
     if report.late:
         return Cell(
-            f"{old}, more than {LATE} intervals; to see why, run `journalctl -u etcd-backup` on the nodes",
+            f"{old}, more than {LATE_AFTER_INTERVALS} intervals; to see why, run `journalctl -u etcd-backup` on the nodes",
             "red",
         )
     return Cell(old, "green")

@@ -6,11 +6,11 @@ from collections.abc import Iterator
 
 from ...desired.etcd import versions
 from ...operations.status.versions import Versions
-from ...releases.newer_patches import Published
+from ...releases.newer_patches import PublishedPatches
 from ..terminal.tables import Cell, Table
 
 
-def versions_table(report: Versions, site: Published) -> Table:
+def versions_table(report: Versions, site: PublishedPatches) -> Table:
     """Show one row for each node, then the advisories, then what to do."""
     newest = ", ".join(map(str, report.newest))
     rows: list[tuple[Cell | str, ...]] = []
@@ -53,7 +53,7 @@ def versions_table(report: Versions, site: Published) -> Table:
     )
 
 
-def _published(site: Published) -> Iterator[Cell]:
+def _published(site: PublishedPatches) -> Iterator[Cell]:
     for version in site.newer:
         needs = "" if version.line in versions.lines() else ", and it needs a newer etcdctl-remote"
         yield Cell(
@@ -66,7 +66,7 @@ def _published(site: Published) -> Iterator[Cell]:
         yield Cell(f"no newer patch was found at {site.url}")
 
 
-def versions_document(report: Versions, site: Published) -> dict[str, object]:
+def versions_document(report: Versions, site: PublishedPatches) -> dict[str, object]:
     """Return the JSON shape of `versions`."""
     return {
         "cluster": report.cluster,

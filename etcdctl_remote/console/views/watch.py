@@ -24,7 +24,7 @@ from .reports import STATE_COLOURS, quota_cell
 
 FRAME = 0.5
 """Seconds between two frames. A member that is silent for two seconds is then shown within three."""
-FEWEST = 5
+MIN_GRAPH_POINTS = 5
 """The fewest points that a graph has."""
 BARS = "▁▂▃▄▅▆▇█"
 SLOW_FSYNC = 0.01
@@ -63,8 +63,12 @@ def frame(watch: Watch, paint: Paint, width: int) -> list[str]:
     state = "cannot be checked" if current.state == "unknown" else f"is {current.state}"
     alarms = f": the alarm {' and '.join(current.alarms)} stops all writes" if current.alarms else ""
     advice = "" if current.state == "healthy" else "; `status` says what helps"
-    spare = width - 1 - max(map(len, _table(current.members, FEWEST).text(plain).splitlines()), default=0)
-    points = min(STEPS, FEWEST + max(0, spare // 2))
+    spare = (
+        width
+        - 1
+        - max(map(len, _table(current.members, MIN_GRAPH_POINTS).text(plain).splitlines()), default=0)
+    )
+    points = min(STEPS, MIN_GRAPH_POINTS + max(0, spare // 2))
     table = _table(current.members, points).text(paint, width - 1)
     legend = f"TREND draws the column to its left over the last {points * STEP} s; a dot is no reading."
     events = reversed(watch.timeline.events)

@@ -54,7 +54,7 @@ def complaints(
 def _misplaced(path: str, used_paths: Mapping[str, str], options: Mapping[str, object]) -> str:
     """Say why etcd cannot, or must not, log to a file; empty if it can."""
     try:
-        place = posixpath.dirname(words.log_file(path))
+        place = posixpath.dirname(words.check_log_file(path))
     except ValueError as error:
         return str(error)
     for name, other in used_paths.items():

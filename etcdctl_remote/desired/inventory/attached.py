@@ -18,7 +18,7 @@ ONLY_ATTACHED = ("cluster_id", "attach")
 ONLY_MANAGED = ("settings", "service", "paths", "listen", "user", "pki", "auth", "clients")
 
 
-def endpoint(text: str) -> str:
+def check_endpoint(text: str) -> str:
     """Check the URL of a client port."""
     url = untrusted.url(text.rstrip("/"))
     if not (url.startswith("http") and urlsplit(url).port):
@@ -50,7 +50,7 @@ def _cluster_id(text: str) -> str:
     return text
 
 
-EndpointUrl = Annotated[str, AfterValidator(endpoint)]
+EndpointUrl = Annotated[str, AfterValidator(check_endpoint)]
 ClusterId = Annotated[str, AfterValidator(_cluster_id)]
 RunBy = Annotated[str, AfterValidator(check_run_by)]
 DataDir = Annotated[str, AfterValidator(check_data_dir)]

@@ -269,11 +269,11 @@ def _version(data: object) -> Version | None:
 
 def _normalised_address(address: str) -> str:
     try:
-        return words.address(address)
+        return words.check_address(address)
     except ValueError:
         return address
 
 
 def _whole_number(value: object, unit: str = "") -> int:
-    value = words.number(value, unit)
+    value = words.check_number(value, unit)
     return value if isinstance(value, int) and not isinstance(value, bool) else 0

@@ -79,7 +79,7 @@ def _destination(path: Path, client: Mapping[str, object]) -> Iterator[Inventory
     directory = client.get("to")
     if client.get("hosts") and isinstance(directory, str):
         try:
-            words.own_path(directory)
+            words.check_own_path(directory)
         except ValueError as error:
             yield InventoryFault((*path, "to"), str(error).replace("only etcd uses", "only this client uses"))
     if not client.get("hosts") and client.get("group"):

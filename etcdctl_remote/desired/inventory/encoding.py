@@ -16,11 +16,11 @@ _MARKS = (
 )
 
 
-LARGEST = 16 << 20
+MAX_FILE_BYTES = 16 << 20
 """Bytes. Large enough for a revocation list; keys and CA bundles are much smaller."""
 
 
-def read_bounded(path: Path, most: int = LARGEST) -> bytes:
+def read_bounded(path: Path, most: int = MAX_FILE_BYTES) -> bytes:
     """Read a file that the user named; OSError if it is far too large, like a backup or an endless device."""
     with path.open("rb") as file:
         content = file.read(most + 1)

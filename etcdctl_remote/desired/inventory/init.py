@@ -64,11 +64,11 @@ def new_inventory(
     _check_flag(versions.parse_known, release, "--version", mistakes)
     pairs = [_parse_node(node, mistakes) for node in nodes]
     if cluster:
-        _check_flag(words.name, cluster, "--cluster", mistakes)
+        _check_flag(words.check_name, cluster, "--cluster", mistakes)
     else:
         mistakes.append("--cluster is missing; name the cluster with --cluster NAME")
     if login.user:
-        _check_flag(words.login, login.user, "--user", mistakes)
+        _check_flag(words.check_login, login.user, "--user", mistakes)
     lines = _nodes(pairs, login.ssh, mistakes)
     names = [name.casefold() for name, _ in pairs]
     addresses = [address for _, address in pairs]
@@ -145,8 +145,8 @@ def _parse_node(text: str, mistakes: list[str]) -> tuple[str, str]:
         mistakes.append(f"--node {text}: expected NAME=ADDRESS")
         return text, text
     where = f"--node {text}"
-    name = _check_flag(words.name, name.strip(), where, mistakes)
-    address = _check_flag(words.advertised, address.strip().strip("[]"), where, mistakes)
+    name = _check_flag(words.check_name, name.strip(), where, mistakes)
+    address = _check_flag(words.check_advertised, address.strip().strip("[]"), where, mistakes)
     return name, address
 
 

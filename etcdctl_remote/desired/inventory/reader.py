@@ -26,7 +26,7 @@ from .model import ClusterSpec, Version
 from .suggest import did_you_mean
 from .yamltree import Mistake, Tree
 
-LARGEST = 1 << 20
+MAX_INVENTORY_BYTES = 1 << 20
 """Bytes. Even a thousand nodes with their own settings need less."""
 HINT = f"fix the inventory; {page('docs/inventory.md')} describes every key"
 
@@ -64,7 +64,7 @@ def mistakes_at(path: Path, releases: Iterable[Version], without: str = "") -> l
 
 def _read_text(path: Path) -> str:
     try:
-        text, _ = decoded(read_bounded(path, LARGEST))
+        text, _ = decoded(read_bounded(path, MAX_INVENTORY_BYTES))
     except FileNotFoundError as error:
         hint = "give its path with -i, or create one with `init --cluster NAME --node NAME=ADDRESS`"
         raise errors.UsageError(f"{path}: inventory file not found", hint) from error

@@ -40,7 +40,7 @@ def port_as_map(value: object) -> object:
 
 def _number(unit: str = "") -> BeforeValidator:
     """Accept a number in quotes too, and a duration if the number counts a `unit`."""
-    return BeforeValidator(partial(words.number, unit=unit), json_schema_input_type=float | str)
+    return BeforeValidator(partial(words.check_number, unit=unit), json_schema_input_type=float | str)
 
 
 def section(value: object) -> object:
@@ -101,23 +101,23 @@ def _pattern(regex: str) -> Any:
     return Field(json_schema_extra={"pattern": f"^({regex})$"})
 
 
-Name = Annotated[str, AfterValidator(words.name), _pattern(words.NAME.pattern)]
+Name = Annotated[str, AfterValidator(words.check_name), _pattern(words.NAME.pattern)]
 Release_ = Annotated[str, AfterValidator(_check_version), _pattern(r"v?\d+\.\d+\.\d+")]
-SshHost = Annotated[str, AfterValidator(words.ssh_host)]
-Advertised = Annotated[str, AfterValidator(words.advertised)]
-Alternative = Annotated[str, AfterValidator(words.alternative)]
-Interface = Annotated[str, AfterValidator(words.interface), _pattern(words.INTERFACE.pattern)]
-Hop = Annotated[str, AfterValidator(words.hop)]
-User = Annotated[str, AfterValidator(words.user), _pattern(words.USER.pattern)]
-Login = Annotated[str, AfterValidator(words.login)]
-RemotePath = Annotated[str, AfterValidator(words.remote_path), _pattern("/.+")]
-OwnPath = Annotated[str, AfterValidator(words.own_path), _pattern("/.+")]
-Sha256 = Annotated[str, AfterValidator(words.sha256), _pattern(words.SHA256.pattern)]
-Url = Annotated[str, AfterValidator(words.release_url), _pattern("https?://.+")]
-Archive = Annotated[str, AfterValidator(words.archive)]
-LocalPath = Annotated[str, AfterValidator(words.local_path)]
-Source = Annotated[str, AfterValidator(words.source), _pattern(words.SOURCE.pattern)]
-Recipient = Annotated[str, AfterValidator(words.recipient), _pattern(words.RECIPIENT.pattern)]
+SshHost = Annotated[str, AfterValidator(words.check_ssh_host)]
+Advertised = Annotated[str, AfterValidator(words.check_advertised)]
+Alternative = Annotated[str, AfterValidator(words.check_alternative)]
+Interface = Annotated[str, AfterValidator(words.check_interface), _pattern(words.INTERFACE.pattern)]
+Hop = Annotated[str, AfterValidator(words.check_hop)]
+User = Annotated[str, AfterValidator(words.check_user), _pattern(words.USER.pattern)]
+Login = Annotated[str, AfterValidator(words.check_login)]
+RemotePath = Annotated[str, AfterValidator(words.check_remote_path), _pattern("/.+")]
+OwnPath = Annotated[str, AfterValidator(words.check_own_path), _pattern("/.+")]
+Sha256 = Annotated[str, AfterValidator(words.check_sha256), _pattern(words.SHA256.pattern)]
+Url = Annotated[str, AfterValidator(words.check_release_url), _pattern("https?://.+")]
+Archive = Annotated[str, AfterValidator(words.check_archive)]
+LocalPath = Annotated[str, AfterValidator(words.check_local_path)]
+Source = Annotated[str, AfterValidator(words.check_passphrase_source), _pattern(words.SOURCE.pattern)]
+Recipient = Annotated[str, AfterValidator(words.check_recipient), _pattern(words.RECIPIENT.pattern)]
 Span = Annotated[
     str, AfterValidator(_check_duration), BeforeValidator(_require_unit), _pattern("([0-9.]+ ?[a-z]+ ?)+")
 ]
@@ -125,11 +125,11 @@ Place = Annotated[str, AfterValidator(places.check_location)]
 Places = Annotated[
     list[Place], BeforeValidator(_as_list, json_schema_input_type=Place | list[Place]), Field(min_length=1)
 ]
-ClientName = Annotated[str, AfterValidator(words.client), _pattern(words.NAME.pattern)]
-Line = Annotated[str, AfterValidator(words.line)]
+ClientName = Annotated[str, AfterValidator(words.check_client_name), _pattern(words.NAME.pattern)]
+Line = Annotated[str, AfterValidator(words.check_line)]
 CommandLine = Annotated[Line, BeforeValidator(_stripped), Field(min_length=1)]
 Texts = Annotated[list[Line], BeforeValidator(_as_list, json_schema_input_type=str | list[str])]
-Listener = Annotated[str, AfterValidator(words.listener)]
+Listener = Annotated[str, AfterValidator(words.check_listener)]
 Listeners = Annotated[list[Listener], AfterValidator(_require_own_address_first)]
 Count = Annotated[int, Field(ge=0, le=10000), _number()]
 Argv = Annotated[list[LocalPath], Field(min_length=1)]

@@ -55,7 +55,7 @@ LISTENER = re.compile(
 )
 
 
-def listener(text: str) -> str:
+def check_listener(text: str) -> str:
     """Check an entry of `listen`."""
     match = LISTENER.fullmatch(text)
     valid_host = match and (
@@ -76,7 +76,7 @@ def _require_match(pattern: re.Pattern[str], text: str, what: str) -> str:
     return text
 
 
-def number(value: object, unit: str = "") -> object:
+def check_number(value: object, unit: str = "") -> object:
     """Convert a number in quotes, or a duration if the number counts a `unit`. Leave other values as they are."""
     if not isinstance(value, str):
         return value
@@ -86,26 +86,28 @@ def number(value: object, unit: str = "") -> object:
     return value if count is None else count
 
 
-def name(text: str) -> str:
+def check_name(text: str) -> str:
     """Check a cluster or member name."""
     return _require_match(NAME, text, "a valid name; expected 1 to 63 letters, digits, `.`, `_` or `-`")
 
 
-def client(text: str) -> str:
+def check_client_name(text: str) -> str:
     """Check the name of a client. It becomes an etcd user, so it must not be root's or one of ours."""
-    if name(text).lower() in ("root", "ca") or text.startswith(("etcdctl-", "etcd-server-", "etcd-peer-")):
+    if check_name(text).lower() in ("root", "ca") or text.startswith(
+        ("etcdctl-", "etcd-server-", "etcd-peer-")
+    ):
         raise ValueError(f"the name {text} is reserved; choose another name for the client")
     return text
 
 
-def line(text: str) -> str:
+def check_line(text: str) -> str:
     """Check a key prefix or a command."""
     if not text.isprintable():
         raise ValueError(f"{text!r} has a control character; expected one line of text")
     return text
 
 
-def address(text: str) -> str:
+def check_address(text: str) -> str:
     """Check and normalise an address that etcd can bind."""
     try:
         ip = ipaddress.ip_address(text)
@@ -128,7 +130,7 @@ def loopback_refused(text: str) -> str:
     return f"{text} is a loopback address, so other members cannot connect to it; expected a routable address"
 
 
-def ssh_host(text: str) -> str:
+def check_ssh_host(text: str) -> str:
     """Check the host that SSH connects to: an address, a host name, or an OpenSSH alias."""
     if is_ip_address(text):
         return str(ipaddress.ip_address(text))
@@ -138,51 +140,51 @@ def ssh_host(text: str) -> str:
     return _require_match(SSH_HOST, text, what)
 
 
-def advertised(text: str) -> str:
+def check_advertised(text: str) -> str:
     """Check the address or host name that other members connect to."""
     if _looks_numeric(text):
-        return address(text)
-    return host_name(text)
+        return check_address(text)
+    return check_host_name(text)
 
 
-def alternative(text: str) -> str:
+def check_alternative(text: str) -> str:
     """Check a subject alternative name: an address or a DNS name, `*.` allowed in front."""
     if _looks_numeric(text):
-        return address(text) if not is_loopback(text) else str(ipaddress.ip_address(text))
-    host_name(text.removeprefix("*."))
+        return check_address(text) if not is_loopback(text) else str(ipaddress.ip_address(text))
+    check_host_name(text.removeprefix("*."))
     return text
 
 
-def host_name(text: str) -> str:
+def check_host_name(text: str) -> str:
     """Check a DNS name."""
     if not HOST_NAME.fullmatch(text) or len(text) > 253:
         raise ValueError(f"{text!r} is not a host name; expected an IP address or a DNS name, without port")
     return text
 
 
-def hop(text: str) -> str:
+def check_hop(text: str) -> str:
     """Check one jump host."""
     return _require_match(HOP, text, "a jump host; expected [user@]host[:port]")
 
 
-def interface(text: str) -> str:
+def check_interface(text: str) -> str:
     """Check the name of a network interface."""
     return _require_match(INTERFACE, text, "an interface; expected a name such as eth0 or wg0")
 
 
-def user(text: str) -> str:
+def check_user(text: str) -> str:
     """Check the system user that etcd runs as."""
     return _require_match(USER, text, "a system user; expected lower-case letters, digits, `_`, `-`")
 
 
-def login(text: str) -> str:
+def check_login(text: str) -> str:
     """Check the user that SSH logs in as."""
     if ":" in text:
         raise ValueError("this must not contain a password; expected only the login name")
     return _require_match(LOGIN, text, "a login name; expected letters, digits, `.`, `_`, `-`, `@`")
 
 
-def remote_path(text: str) -> str:
+def check_remote_path(text: str) -> str:
     """Check an absolute path on a node and take off trailing slashes."""
     path = text.rstrip("/")
     if not REMOTE_PATH.fullmatch(path) or {".", ".."} & set(path.split("/")):
@@ -194,34 +196,34 @@ def remote_path(text: str) -> str:
     return path
 
 
-def own_path(text: str) -> str:
+def check_own_path(text: str) -> str:
     """Check a directory whose owner and mode we set. It must not be a system directory."""
-    path = remote_path(text)
+    path = check_remote_path(text)
     if path in SYSTEM:
         raise ValueError(f"{path} is a system directory; expected a subdirectory that only etcd uses")
     return path
 
 
-def log_file(text: str) -> str:
+def check_log_file(text: str) -> str:
     """Check a file that etcd logs to. It must be in a directory that only etcd writes to."""
     place, name = posixpath.split(text)
     if not place or not name:
         raise ValueError(
             f"{text!r} is not a log stream or a file; expected a path such as /var/log/etcd/etcd.log"
         )
-    path = remote_path(text)
-    own_path(place)
+    path = check_remote_path(text)
+    check_own_path(place)
     return path
 
 
-def sha256(text: str) -> str:
+def check_sha256(text: str) -> str:
     """Check a checksum."""
     if not SHA256.fullmatch(text):
         raise ValueError(f"{text!r} is not a SHA-256 checksum; expected 64 hexadecimal digits")
     return text.lower()
 
 
-def release_url(text: str) -> str:
+def check_release_url(text: str) -> str:
     """Check the URL of a mirror. A URL with a login is not shown in the error."""
     if "@" in text and not _MIRROR.fullmatch(text):
         raise ValueError(
@@ -237,7 +239,7 @@ def release_url(text: str) -> str:
     return text.rstrip("/")
 
 
-def archive(text: str) -> str:
+def check_archive(text: str) -> str:
     """Check a local archive pattern: only {version} and {arch} are filled in."""
     if "://" in text:
         raise ValueError("a URL goes under `release.url`; expected a file on this computer")
@@ -249,14 +251,14 @@ def archive(text: str) -> str:
     return text
 
 
-def local_path(text: str) -> str:
+def check_local_path(text: str) -> str:
     """Check a path on this computer."""
     if not text or any(ord(char) < 32 for char in text):
         raise ValueError(f"{text!r} is not a path; expected a file on this computer")
     return text
 
 
-def source(text: str) -> str:
+def check_passphrase_source(text: str) -> str:
     """Check where a passphrase comes from. The value is not shown in the error: it may be the passphrase itself."""
     if not SOURCE.fullmatch(text):
         raise ValueError(
@@ -265,7 +267,7 @@ def source(text: str) -> str:
     return text
 
 
-def recipient(text: str) -> str:
+def check_recipient(text: str) -> str:
     """Check the format of an age recipient. It is fully validated only when something is encrypted for it."""
     if text.startswith("AGE-SECRET-KEY-"):
         raise ValueError("this is a secret age identity; expected its public key, age1…")

@@ -10,7 +10,7 @@ from .leaf_checks import date_flaws
 from .on_node import OwnersCertificate
 from .report_model import DISK, Flaw, Row, Survey, Validity, worst_first
 
-SOON = timedelta(days=30)
+EXPIRY_WINDOW = timedelta(days=30)
 """When a certificate counts as expiring. The cluster's owner may renew late, as kubeadm does with each upgrade."""
 
 
@@ -60,4 +60,4 @@ def _flaws(survey: Survey, node: str, file: OwnersCertificate) -> Iterator[Flaw]
     fix = f"run `{file.renew}` on {node}" if file.renew else f"renew {file.path} with the tool that issued it"
     if file in survey.nodes[node].other_clients:
         fix += ", or move it away if no client uses it"
-    yield from date_flaws(survey, node, file.leaf, ahead=None, window=survey.within or SOON, fix=fix)
+    yield from date_flaws(survey, node, file.leaf, ahead=None, window=survey.within or EXPIRY_WINDOW, fix=fix)

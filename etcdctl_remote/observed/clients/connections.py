@@ -16,7 +16,7 @@ Connections = Mapping[tuple[Socket, Socket], str]
 """The process that holds each connection, by its local and its remote end."""
 
 
-def connected(host: Host, port: int, pid: int) -> set[str]:
+def read_client_addresses(host: Host, port: int, pid: int) -> set[str]:
     """Return the address of each client. `pid` is etcd's."""
     command = Command(
         scripts.load("observe/connections"), (str(port),), about="list connections", writes=False

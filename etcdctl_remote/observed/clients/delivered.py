@@ -49,7 +49,7 @@ class Delivered:
         return (present.mode, present.owner, present.group) == (file.mode, file.owner, file.group)
 
 
-def on_host(host: Host, client: ClientSpec) -> Delivered:
+def observe_on_host(host: Host, client: ClientSpec) -> Delivered:
     """Look at a client's directory; Refused if its files could not be put there."""
     words = (client.to, client.group or "root")
     about = f"look at {client.to}"
@@ -91,7 +91,7 @@ def read(answer: Mapping[str, list[str]]) -> Delivered:
     )
 
 
-def on_this_computer(client: ClientSpec) -> Delivered:
+def observe_on_this_computer(client: ClientSpec) -> Delivered:
     """Look at the folder of a client without hosts."""
     current = Path(client.to, CURRENT)
     loaded = Path(client.to, LOADED)

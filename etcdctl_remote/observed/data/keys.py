@@ -49,16 +49,16 @@ class KeyValue:
 
 def read(etcd: MemberApi, selection: Selection, revision: int = 0) -> Iterator[KeyValue]:
     """List the selected keys as they are now, or were at a revision. Raises `gateway.ERRORS`."""
-    return _pages(etcd, selection, {"limit": FIRST_PAGE, "revision": revision}, PAGE)
+    return _fetch_pages(etcd, selection, {"limit": FIRST_PAGE, "revision": revision}, PAGE)
 
 
 def names(etcd: MemberApi) -> Iterator[bytes]:
     """List all keys without their values. Raises `gateway.ERRORS`."""
     options = {"limit": NAMES_PAGE, "keys_only": True}
-    return (each.key for each in _pages(etcd, Selection((b"",)), options, NAMES_PAGE))
+    return (each.key for each in _fetch_pages(etcd, Selection((b"",)), options, NAMES_PAGE))
 
 
-def _pages(
+def _fetch_pages(
     etcd: MemberApi, selection: Selection, options: Mapping[str, int], most: int
 ) -> Iterator[KeyValue]:
     """Ask for each range. The largest key of a page decides the length of the next, up to `most` keys."""

@@ -97,6 +97,6 @@ def other_data_dir(host: HostState) -> str:
 
 def _usable(place: DataLocation) -> bool:
     try:
-        return all(words.remote_path(path) == path for path in (place.data, place.wal) if path)
+        return all(words.check_remote_path(path) == path for path in (place.data, place.wal) if path)
     except ValueError:
         return False

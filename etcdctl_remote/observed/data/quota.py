@@ -13,28 +13,28 @@ from ..state import HostState
 
 FLAG = "quota-backend-bytes"
 
-NEARLY = 0.8
+NEARLY_FULL_SHARE = 0.8
 """Share of the quota from which the database counts as nearly full; etcd's own alert is at
 95 %, too late to defragment in peace."""
 
 DEFAULT_QUOTA = 2 * 1024**3
 """Bytes; etcd's `DefaultQuotaBytes`, for a setting of 0 or none."""
 
-LARGEST = 3 << 19
+MAX_WRITE_BYTES = 3 << 19
 """Bytes of the largest write that etcd accepts by default (`max-request-bytes`)."""
 
 
-def quota(setting: str) -> int | None:
+def parse_quota(setting: str) -> int | None:
     """Return the quota in bytes that a setting means; None for no limit or no number."""
     if not re.fullmatch(r"[0-9]{1,19}", setting):
         return None
     return int(setting) or DEFAULT_QUOTA
 
 
-def quota_of(node: NodeSpec, host: HostState) -> int | None:
+def running_quota(node: NodeSpec, host: HostState) -> int | None:
     """Return the quota that a member runs with; where its command line is not seen, the inventory's."""
     flags = dict(untrusted.name_and_value(flag.lstrip("-")) for flag in host.unit.flags or ())
-    return quota(flags.get(FLAG, "0") if flags else node.settings.get(FLAG, "0"))
+    return parse_quota(flags.get(FLAG, "0") if flags else node.settings.get(FLAG, "0"))
 
 
 def with_reported(host: HostState, page: str) -> HostState:
@@ -52,20 +52,26 @@ def advise_raising(host: HostState) -> str:
     return wording_on(host).say(Remedy.RAISE_QUOTA, flag=FLAG, file=file)
 
 
-def filled(node: NodeSpec, host: HostState) -> float:
+def used_share(node: NodeSpec, host: HostState) -> float:
     """Return the share of its quota that a member's database file takes; 0 if there is no limit."""
-    limit = quota_of(node, host)
+    limit = running_quota(node, host)
     return host.endpoint.db_size / limit if host.endpoint and limit else 0.0
 
 
-def full(node: NodeSpec, host: HostState) -> bool:
+def is_full(node: NodeSpec, host: HostState) -> bool:
     """Whether the next write may raise the alarm. etcd checks the size of the file plus that of the write."""
-    limit = quota_of(node, host)
-    return limit is not None and host.endpoint is not None and host.endpoint.db_size + LARGEST >= limit
+    limit = running_quota(node, host)
+    return (
+        limit is not None and host.endpoint is not None and host.endpoint.db_size + MAX_WRITE_BYTES >= limit
+    )
 
 
-def wasted(node: NodeSpec, host: HostState) -> bool:
+def is_filled_by_free_pages(node: NodeSpec, host: HostState) -> bool:
     """Whether a database is nearly full, and would not be without its free pages."""
-    limit = quota_of(node, host)
+    limit = running_quota(node, host)
     in_use = host.endpoint.db_in_use if host.endpoint else 0
-    return limit is not None and filled(node, host) >= NEARLY and in_use < NEARLY * limit
+    return (
+        limit is not None
+        and used_share(node, host) >= NEARLY_FULL_SHARE
+        and in_use < NEARLY_FULL_SHARE * limit
+    )

@@ -13,7 +13,7 @@ from .log_patterns import KNOWN, Cause, Topic
 SHOWN = 2
 """Decisive lines shown for each node."""
 FATAL = ("fatal", "panic", "dpanic")
-ENDING = re.compile("use of closed network connection|http: Server closed|context canceled")
+NORMAL_STOP_ERRORS = re.compile("use of closed network connection|http: Server closed|context canceled")
 """Errors that etcd logs at every normal stop."""
 RECENT = 60.0
 """Seconds before the end of a start, or before now, in which a warning can explain it."""
@@ -99,7 +99,9 @@ def find_failure(
                 at=hits[-1].at,
             )
         fatal = [
-            line for line in decisive if line.level in (*FATAL, "error") and not ENDING.search(line.summary)
+            line
+            for line in decisive
+            if line.level in (*FATAL, "error") and not NORMAL_STOP_ERRORS.search(line.summary)
         ]
         if fatal := _distinct(fatal or (line for line in decisive if _DIED.match(line.text))):
             return Failure(tuple(map(_short, fatal[-SHOWN:])), ended=ended, at=fatal[-1].at)

@@ -16,7 +16,7 @@ from ...desired.layout import Layout
 from ...values import untrusted
 from ..state import Data, HostState
 from .next_start import Obstacle
-from .start_sources import Given, Launch, SourceKind, StartSource, in_order, launch, option
+from .start_sources import Launch, SourcedValue, SourceKind, StartSource, in_order, launch, option
 
 NEVER = {
     "force-new-cluster": "would eject all other members, and lose the writes that this one lacks",
@@ -61,7 +61,7 @@ class _Change:
     """What one source does to one setting."""
 
     setting: str
-    given: Given
+    given: SourcedValue
     does: str
 
 
@@ -118,7 +118,7 @@ def _changes(host: HostState, start: Launch, expected: Mapping[str, str]) -> Ite
     """Yield what a start would change, the worst first. A path that leads to no data is left to `HostState.wrong_dir`."""
     if start.command and not start.runs_etcd:
         does = "starts another program than etcd, so the member's settings cannot be checked"
-        yield _Change("ExecStart", Given("", start.command), does)
+        yield _Change("ExecStart", SourcedValue("", start.command), does)
     founding = FOUNDING if host.installed and host.data is not Data.MEMBER else {}
     for name, effect in (NEVER | FIXED | founding).items():
         given = start.flags.get(name) or start.variables.get(name)
@@ -130,7 +130,7 @@ def _changes(host: HostState, start: Launch, expected: Mapping[str, str]) -> Ite
             value = untrusted.line(given.value, 200).replace("`", "'")
             yield _Change(name, given, f"sets {spelled}={value}, which {effect}")
         elif start.command and _meaning(usual) and not given:
-            yield _Change(name, Given("", start.command), f"leaves out --{name}, which {effect}")
+            yield _Change(name, SourcedValue("", start.command), f"leaves out --{name}, which {effect}")
     for name, given in start.variables.items():
         if name in (start.flags or expected):
             yield _Change(
@@ -145,7 +145,7 @@ def _meaning(value: str) -> set[str]:
 def _replacements(cluster: ClusterSpec, sources: Sequence[StartSource]) -> Iterator[_Change]:
     """Find what replaces the whole unit, or shows etcd another directory in the place of its data."""
     for other in in_order(sources, SourceKind.OTHER_UNIT):
-        yield _Change("unit", Given("", other), f"would be used instead of {Layout.UNIT}")
+        yield _Change("unit", SourcedValue("", other), f"would be used instead of {Layout.UNIT}")
     for key in ("BindPaths", "TemporaryFileSystem"):
         for line in option(in_order(sources, SourceKind.DROP_IN), key):
             for mount in line.value.split():

@@ -52,7 +52,7 @@ class StartSource:
 
 
 @dataclass(frozen=True)
-class Given:
+class SourcedValue:
     """A value, and where it comes from."""
 
     value: str = field(repr=False)
@@ -68,8 +68,8 @@ class Launch:
     command: StartSource | None
     """What gives the command line; None if nothing does yet."""
     runs_etcd: bool
-    flags: Mapping[str, Given]
-    variables: Mapping[str, Given]
+    flags: Mapping[str, SourcedValue]
+    variables: Mapping[str, SourcedValue]
     words: tuple[str, ...] = field(repr=False)
     """The whole command line, with its variables filled in."""
 
@@ -92,12 +92,12 @@ def in_order(sources: Sequence[StartSource], *kinds: SourceKind) -> list[StartSo
     return sorted(named.values(), key=lambda source: (".d/" in source.file, basename(source.file)))
 
 
-def option(files: Iterable[StartSource], *keys: str) -> list[Given]:
+def option(files: Iterable[StartSource], *keys: str) -> list[SourcedValue]:
     """Collect the lines of an option that may be repeated. An empty one drops those before it."""
-    lines: list[Given] = []
+    lines: list[SourcedValue] = []
     for file in files:
         for value in (value for key, value in file.options if key in keys):
-            lines = [*lines, Given(value, file)] if value else []
+            lines = [*lines, SourcedValue(value, file)] if value else []
     return lines
 
 
@@ -109,7 +109,7 @@ def launch(units: Sequence[StartSource], sources: Sequence[StartSource]) -> Laun
     for word in words:  # as in `env NAME=value etcd`
         name, equals, value = word.value.partition("=")
         if equals:
-            environment[name] = Given(value, word.source, name)
+            environment[name] = SourcedValue(value, word.source, name)
     variables = {
         name.removeprefix("ETCD_").lower().replace("_", "-"): given
         for name, given in environment.items()
@@ -125,21 +125,21 @@ def launch(units: Sequence[StartSource], sources: Sequence[StartSource]) -> Laun
     )
 
 
-def _environment(units: Sequence[StartSource], sources: Sequence[StartSource]) -> dict[str, Given]:
+def _environment(units: Sequence[StartSource], sources: Sequence[StartSource]) -> dict[str, SourcedValue]:
     """Collect the variables. Later sources win: the manager, `Environment=`, `EnvironmentFile=`, `UnsetEnvironment=`."""
-    lines = [Given(source.text, source) for source in sources if source.kind is SourceKind.MANAGER]
+    lines = [SourcedValue(source.text, source) for source in sources if source.kind is SourceKind.MANAGER]
     lines += option(in_order(sources, SourceKind.DEFAULTS), "DefaultEnvironment")
     environment = {}
     for line in (*lines, *option(units, "Environment")):
         for name, _, value in (word.partition("=") for word in _words(line.value)):
-            environment[name] = Given(value, line.source, name)
+            environment[name] = SourcedValue(value, line.source, name)
     for line in option(units, "EnvironmentFile", "EnvironmentFiles"):
         named = line.value.removeprefix("-").partition(" (ignore_errors=")[0]
         for file in (
             source for source in sources if source.kind is SourceKind.VARIABLES and source.named == named
         ):
             for name, *value in _ASSIGNMENT.findall(file.text.replace("\\\n", "")):
-                environment[name] = Given("".join(value).strip(), file, name)
+                environment[name] = SourcedValue("".join(value).strip(), file, name)
     unset = {word for line in option(units, "UnsetEnvironment") for word in _words(line.value)}
     return {name: given for name, given in environment.items() if not unset & {name, f"{name}={given.value}"}}
 
@@ -151,7 +151,7 @@ def _words(line: str) -> list[str]:
         return line.split()
 
 
-def _expanded(command: Given, environment: Mapping[str, Given]) -> Iterator[Given]:
+def _expanded(command: SourcedValue, environment: Mapping[str, SourcedValue]) -> Iterator[SourcedValue]:
     """Split a command line, and fill in its variables. Quotes are ignored, so that `sh -c '…'` hides nothing."""
 
     def value(match: re.Match[str]) -> str:
@@ -162,14 +162,14 @@ def _expanded(command: Given, environment: Mapping[str, Given]) -> Iterator[Give
         used = _VARIABLE.search(word)
         origin = environment.get(used[1], command) if used else command
         for part in re.sub("[\"';]", "", _VARIABLE.sub(value, word)).split():
-            yield Given(part, origin.source, origin.variable)
+            yield SourcedValue(part, origin.source, origin.variable)
 
 
-def _flags(words: Sequence[Given]) -> Iterator[tuple[str, Given]]:
+def _flags(words: Sequence[SourcedValue]) -> Iterator[tuple[str, SourcedValue]]:
     """Go takes one dash or two, and the value after `=` or from the next word."""
     for word, following in zip_longest(words, words[1:]):
         if word.value.startswith("-"):
             name, equals, value = word.value.lstrip("-").partition("=")
             if not equals:
                 value = following.value if following and not following.value.startswith("-") else "true"
-            yield name, Given(value, word.source, word.variable)
+            yield name, SourcedValue(value, word.source, word.variable)

@@ -9,7 +9,7 @@ from ...desired.inventory.abilities import allows, has_store
 from ...desired.inventory.model import ClusterSpec, Version
 from ...values.codes import Coded, coded
 from ...values.quantities import size
-from ..data.quota import NEARLY, advise_raising, quota_of
+from ..data.quota import NEARLY_FULL_SHARE, advise_raising, running_quota
 from ..data.v2_store import leaving_v2
 from ..health import StatusRow
 from ..member import auth
@@ -214,13 +214,13 @@ def downgrade_notes(state: ClusterState) -> Iterator[str]:
 def _room(cluster: ClusterSpec, state: ClusterState) -> Iterator[str]:
     for node in cluster.nodes:
         host = state.hosts.get(node.name)
-        limit = quota_of(node, host) if host else None
-        if host and host.endpoint and limit and host.endpoint.db_size >= NEARLY * limit:
+        limit = running_quota(node, host) if host else None
+        if host and host.endpoint and limit and host.endpoint.db_size >= NEARLY_FULL_SHARE * limit:
             share = 100 * host.endpoint.db_size // limit
             inside = 100 * host.endpoint.db_in_use // limit
             fix = (
                 "run `defrag`"
-                if host.endpoint.db_in_use < NEARLY * limit
+                if host.endpoint.db_in_use < NEARLY_FULL_SHARE * limit
                 else f"delete keys, or raise the quota. It runs with {size(limit)}: {advise_raising(host)}. "
                 "If `usage` shows that old history fills it, discard that with "
                 f"`compact --revision {host.endpoint.revision}`, then run `defrag`"

@@ -20,7 +20,7 @@ WINDOW = 1200
 """Seconds of the log that are read. kubelet waits up to five minutes before each start."""
 SAME_STOP = 2.0
 """Seconds by which systemd's and etcd's lines about one stop may lie apart."""
-MANY = 6
+STOPS_IN_A_LOOP = 6
 """So many stops are a loop even at irregular intervals."""
 _ENDED_BY_SIGNAL = ("status=143", "status=15/TERM", "status=130", "status=2/INT")
 
@@ -167,7 +167,7 @@ def _is_loop(stops: Sequence[float]) -> bool:
     if len(stops) < 3:
         return False
     first, second, third = stops[-3:]
-    return len(stops) >= MANY or math.isclose(second - first, third - second, rel_tol=0.1)
+    return len(stops) >= STOPS_IN_A_LOOP or math.isclose(second - first, third - second, rel_tol=0.1)
 
 
 def _goes_on(host: HostState, moments: Sequence[float]) -> bool:

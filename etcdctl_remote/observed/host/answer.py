@@ -189,7 +189,7 @@ def _unit_config(lines: list[str], real: DataLocation | None) -> UnitConfig | No
 
     def path(name: str) -> str:
         text = fields.get(name, "")
-        return words.remote_path(untrusted.clean(text)) if text else ""
+        return words.check_remote_path(untrusted.clean(text)) if text else ""
 
     try:
         data = path("data")

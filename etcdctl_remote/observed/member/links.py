@@ -27,11 +27,11 @@ from ..certificates.tls import call, peer
 from ..certificates.wire import LINK_SECONDS, credential_to_present
 from ..state import ClusterState, HostState, clock
 
-CONNECTED = 5.0
+CONNECT_SECONDS = 5.0
 """Seconds after its start within which a member connects to all reachable peers. It tries ten times a second."""
-AGAIN = 5.0
+RETRY_SECONDS = 5.0
 """Seconds until a link is tried again: a port that drops packets delays an observation by more than a second."""
-MOST = 9
+MAX_MEMBERS_FOR_ALL_LINKS = 9
 """The largest cluster in which all reported links are tried. Their number grows with the square; etcd advises seven."""
 ATTEMPTS = 2
 """Connections that have to time out: a busy host or one lost packet looks like a firewall."""
@@ -66,15 +66,15 @@ def questionable(state: ClusterState) -> Iterator[PeerLink]:
         if host.wire is None or host.wire.links is None or other.member_id is None:
             continue
         reported = other.member_id in host.wire.links
-        had_time = all((each.unit.age or 0) > CONNECTED for each in (host, other))
-        worth_trying = (len(serving) <= MOST) if reported else had_time
+        had_time = all((each.unit.age or 0) > CONNECT_SECONDS for each in (host, other))
+        worth_trying = (len(serving) <= MAX_MEMBERS_FOR_ALL_LINKS) if reported else had_time
         if worth_trying:
             yield PeerLink(host.node, other.member_id, urls[other.member_id], reported)
 
 
 @dataclass(frozen=True)
 class LinkProbe:
-    """Tries links, and keeps each result for `AGAIN` seconds."""
+    """Tries links, and keeps each result for `RETRY_SECONDS` seconds."""
 
     fleet: Fleet
     trials: dict[PeerLink, LinkTrial] = field(default_factory=dict)
@@ -101,7 +101,7 @@ class LinkProbe:
     def _due(self, link: PeerLink) -> bool:
         """Whether to try it now. A link that is up although the metrics say down is tried every time."""
         last = self.trials.get(link)
-        return last is None or clock() - last.at >= AGAIN or (last.up and not link.reported)
+        return last is None or clock() - last.at >= RETRY_SECONDS or (last.up and not link.reported)
 
 
 def _up(host: Host, link: PeerLink, generation: Generation | None) -> bool:

@@ -26,7 +26,7 @@ from ..certificates.init import Imports, read_imports
 from ..certificates.restore import signing_key_file, staged, swap_in
 from ..installation.discovery.certificate_files import PORTS
 from ..session.session import Session
-from .read_hosts import RunningMembers, refusing
+from .read_hosts import RunningMembers, refuse_unadoptable
 from .running_etcd import RunningEtcd, read_files
 
 TAKEN = ("the certificates of the adopted members",)
@@ -54,7 +54,7 @@ def build_generation(
     keys = read_imports(cluster, imports, clock)[0]
     if not all(host.token for host in state.hosts.values()):
         stored = current.authorities.by_port if current else {}
-        return _from_installations(session, running, known={**stored, **keys}, given=keys)
+        return _build_from_installations(session, running, known={**stored, **keys}, given=keys)
     if current is None or any(host.token != current.token for host in state.hosts.values()):
         current = from_hosts.read_generation(session, state.hosts)
     cas = {port: _with_key(port, ca, keys, keys) for port, ca in current.authorities.distinct.items()}
@@ -65,7 +65,7 @@ def build_generation(
     )
 
 
-def _from_installations(
+def _build_from_installations(
     session: Session,
     running: RunningMembers,
     known: Mapping[Port, Authority],
@@ -78,9 +78,11 @@ def _from_installations(
     cluster = session.cluster
     clock = datetime.now(UTC)
     trusted = next(iter(running.values())).certificates.trusted
-    with refusing("issue new certificates with the tool that installed the cluster, then run the task again"):
+    with refuse_unadoptable(
+        "issue new certificates with the tool that installed the cluster, then run the task again"
+    ):
         read = session.fleet.each(
-            lambda host: _credentials(host, running[host.name]), doing="read the members' keys"
+            lambda host: _read_credentials(host, running[host.name]), doing="read the members' keys"
         )
         credentials = {
             (node, kind): credential for node, own in read.items() for kind, credential in own.items()
@@ -114,12 +116,12 @@ def _from_installations(
     return renew_leaves(replace(taken, issued=TAKEN, seen=("-",)), cluster, clock)
 
 
-def _credentials(host: Host, etcd: RunningEtcd) -> dict[Kind, Credential]:
+def _read_credentials(host: Host, etcd: RunningEtcd) -> dict[Kind, Credential]:
     """Read the keys of a member's own certificates."""
     files = etcd.certificates.leaves
     if files:
         from_hosts.refuse_logged_output(host)
-    with refusing():
+    with refuse_unadoptable():
         keys = read_files(host, etcd.pid, [file.key_path for file in files.values()])
     try:
         pems = [key_pem(load_key(Secret(key))) for key in keys]

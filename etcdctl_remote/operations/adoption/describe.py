@@ -237,5 +237,5 @@ def _names(
             continue
         for name in {name.lower() for name in server.leaf.names} - known:
             with suppress(ValueError):
-                names[host].add(words.alternative(name))
+                names[host].add(words.check_alternative(name))
     return names

@@ -8,7 +8,7 @@ from __future__ import annotations
 from ...desired.layout import Layout
 from ...errors import Refused
 from ...plan import conditions
-from ...plan.step import Loss, Plan, Stage
+from ...plan.step import LossNote, Plan, Stage
 from ...plan.steps.node import Remove
 from ...preflight.packages import with_package_warnings
 from ...values.codes import Coded
@@ -16,9 +16,11 @@ from ..carry_out import carry_out
 from ..rollout.checks.safety import refuse_unreachable
 from ..session.consent import Consent
 from ..session.session import Session
-from .host_progress import observe_adoption, old_files, old_unit, taken_over
+from .host_progress import observe_adoption, observe_old_files, old_unit, taken_over
 
-NOTE = Loss("afterwards `adopt --undo` is no longer possible. The old certificate folders and etcdctl stay")
+NOTE = LossNote(
+    "afterwards `adopt --undo` is no longer possible. The old certificate folders and etcdctl stay"
+)
 
 
 def finish(session: Session, consent: Consent) -> Plan:
@@ -33,7 +35,7 @@ def finish(session: Session, consent: Consent) -> Plan:
         raise Refused(Coded("adoption-unfinished", message), "run `adopt` first")
     recorded = [name for name, host in state.hosts.items() if old_unit(host)]
     files = session.fleet.each(
-        lambda host: old_files(host, state.hosts[host.name]).unowned, recorded, doing="list old files"
+        lambda host: observe_old_files(host, state.hosts[host.name]).unowned, recorded, doing="list old files"
     )
     steps = tuple(
         Remove(name, f"remove {', '.join((*files[name], Layout.ADOPTION))}", (*files[name], Layout.ADOPTION))

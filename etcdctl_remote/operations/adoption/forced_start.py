@@ -17,7 +17,7 @@ from .host_progress import file_text, old_unit
 from .read_hosts import RunningMembers
 
 
-def forced_start(host: Host, unit: str, files: Iterable[str]) -> str:
+def find_forced_start(host: Host, unit: str, files: Iterable[str]) -> str:
     """Search these files and the unit's drop-ins. Return a sentence if one sets `force-new-cluster`."""
     paths = (f"{Layout.UNITS}/{unit}.d", f"/run/systemd/system/{unit}.d", *files)
     command = Command(scripts.load("adoption/forced"), paths, about="read the old settings", writes=False)
@@ -34,11 +34,11 @@ def refuse_forced_start(fleet: Fleet, state: ClusterState, running: RunningMembe
 
     def search(host: Host) -> str:
         if old := running.get(host.name):
-            return forced_start(host, old.unit, old.files())
+            return find_forced_start(host, old.unit, old.files())
         host_state = state.hosts[host.name]
         files = (f"{Layout.ADOPTION}/units", *file_text(host_state, Layout.OBSOLETE).split())
         unit = old_unit(host_state)
-        return forced_start(host, unit, files) if unit else ""
+        return find_forced_start(host, unit, files) if unit else ""
 
     answers = fleet.each(search, tuple(state.hosts), doing="read the old settings")
     if forced := {name: message for name, message in answers.items() if message}:

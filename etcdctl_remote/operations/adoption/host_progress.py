@@ -38,7 +38,7 @@ def observe_adoption(session: Session, desired: DesiredState | None = None) -> C
     return session.observer.examine(observe_stable(session, asked, AllLinks(session.fleet.hosts)))
 
 
-def in_turn(
+def observe_in_turn(
     session: Session, names: Iterable[str], desired: DesiredState | None = None
 ) -> Iterator[tuple[str, ClusterState]]:
     """Yield each of these nodes once, with a new observation. Whichever leads by then comes last."""
@@ -88,7 +88,7 @@ class OldFiles:
     """The version of the old etcd program; empty if the record lacks that program, or it reports no version."""
 
 
-def old_files(host: Host, host_state: HostState) -> OldFiles:
+def observe_old_files(host: Host, host_state: HostState) -> OldFiles:
     """Look at the files in a host's record."""
     paths = [
         line for line in file_text(host_state, Layout.OBSOLETE).splitlines() if REMOTE_PATH.fullmatch(line)

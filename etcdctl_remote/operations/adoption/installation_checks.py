@@ -26,7 +26,7 @@ from ..certificates.from_hosts import refuse_logged_output
 from ..installation.discovery.certificate_files import PORTS
 from ..rollout.checks import host_setup
 from .describe import LOCAL, describe, differences, own_entry
-from .forced_start import forced_start
+from .forced_start import find_forced_start
 from .host_progress import log_linked, old_unit
 from .inventory import inventory_text
 from .read_hosts import HostSurvey, RunningMembers
@@ -202,7 +202,7 @@ def _of_host(cluster: ClusterSpec, host: Host, etcd: RunningEtcd) -> Iterator[st
     yield from host_setup.data_directory_faults(cluster, host_state)
     yield from host_setup.log_directory_faults(etcd.user, etcd.flags, host_state)
     yield from _of_releases(etcd, host_state)
-    if forced := forced_start(host, etcd.unit, etcd.files()):
+    if forced := find_forced_start(host, etcd.unit, etcd.files()):
         yield f"{forced}: remove that setting"
     try:
         if etcd.certificates.leaves:

@@ -20,7 +20,7 @@ from .describe import describe
 from .host_progress import taken_over
 from .installation_checks import lacking_addresses
 from .inventory import inventory_text, parse_described
-from .read_hosts import RunningMembers, refusing
+from .read_hosts import RunningMembers, refuse_unadoptable
 from .running_etcd import RunningEtcd
 
 
@@ -29,7 +29,7 @@ def refuse(cluster: ClusterSpec, state: ClusterState, running: RunningMembers) -
     new = [name for name, host in state.hosts.items() if not host.token]
     others = [member for member in state.members if member.name not in state.hosts]
     more = [urlsplit(url).hostname or "" for member in others for url in member.peer_urls[:1]]
-    with refusing(f"to have a new inventory written, run {look_command(cluster, more)}"):
+    with refuse_unadoptable(f"to have a new inventory written, run {look_command(cluster, more)}"):
         if new and (ours := [name for name, host in state.hosts.items() if taken_over(host)]):
             raise ValueError(
                 f"etcdctl-remote manages {', '.join(ours)} already, but has never seen {', '.join(new)}"

@@ -56,7 +56,7 @@ def _survey(fleet: Fleet, names: Collection[str], root: Login | None) -> HostSur
 
 
 @contextmanager
-def refusing(hint: str = "") -> Iterator[None]:
+def refuse_unadoptable(hint: str = "") -> Iterator[None]:
     """Turn the ValueError of a layout that cannot be adopted into a refusal."""
     try:
         yield

@@ -130,7 +130,7 @@ class RunningEtcd:
 def read_running_etcd(host: Host, root: Login | None = None) -> RunningEtcd:
     """Find the one etcd of a host, and ask its member; as `root`, if that is given."""
     try:
-        etcd = only_running(search(host))
+        etcd = require_one_running(search(host))
         values = (str(etcd.pid), str(etcd.runner), Layout.RELEASES)
         describe = Command(
             scripts.load("adoption/describe"), values, "look at the running etcd", writes=False
@@ -183,7 +183,7 @@ def read_files(host: Host, pid: int, paths: Sequence[str]) -> list[bytes]:
     return contents[: len(paths)]
 
 
-def only_running(scan: HostScan) -> FoundEtcd:
+def require_one_running(scan: HostScan) -> FoundEtcd:
     """Return the only etcd that runs on a host; ValueError says why this host cannot be adopted."""
     drills = f"{Layout.OWN}/"
     running = [each for each in scan.processes if not each.facts.get("database", "").startswith(drills)]
@@ -212,7 +212,7 @@ def read_process(etcd: FoundEtcd, output: str) -> RunningEtcd:
     environment = facts.get("runtime", "").split("\0")
     return RunningEtcd(
         pid=etcd.pid,
-        user=words.user(facts.get("user", "").strip()),
+        user=words.check_user(facts.get("user", "").strip()),
         program=untrusted.clean(facts.get("program", "")).removesuffix(" (deleted)"),
         version=version,
         unit=str(etcd.runner),
@@ -259,7 +259,7 @@ def _tools(version: Version, lines: str) -> dict[str, str]:
     for path, name in re.findall(
         rf"^(/\S*/(etcd[cu]tl)) \w+ version: {re.escape(version.line)}[.]", lines, re.M
     ):
-        tools.setdefault(name, words.remote_path(path))
+        tools.setdefault(name, words.check_remote_path(path))
     if version.line == "3.5" and "etcdctl" in tools:
         tools.setdefault("etcdutl", tools["etcdctl"])
     return tools

@@ -44,9 +44,9 @@ from ..session.session import Session, require_addresses
 from . import certificates, installation_checks, inventory_checks, login, notes
 from .forced_start import refuse_forced_start
 from .host_progress import (
-    in_turn,
     log_linked,
     observe_adoption,
+    observe_in_turn,
     old_unit,
     program_paths,
     taken_over,
@@ -78,7 +78,7 @@ def take_over(
     state = _with_old_members(session, observe_adoption(session, desired), running)
     inventory_checks.refuse_shared_config(desired, state)
     if lacking := {name: state.hosts[name] for name, each in running.items() if each.lacks_etcdutl}:
-        archives = apply.archives(session, cluster.version, ClusterState(lacking), consent.dry_run)
+        archives = apply.acquire_archives(session, cluster.version, ClusterState(lacking), consent.dry_run)
         desired = replace(desired, archives=archives)
     adoption = plan(desired, state, running)
     if not adoption:
@@ -95,7 +95,7 @@ def take_over(
         session.execute(Plan(adoption.title, tuple(_preparation(desired, state, running))))
         backup(session)
         refuse_unstartable(session, desired, observe_adoption(session, desired), _pending(desired, state))
-        for name, current in in_turn(session, _pending(desired, state), desired):
+        for name, current in observe_in_turn(session, _pending(desired, state), desired):
             _take_member(session, desired, current, name)
         apply.verify(session, desired)
 

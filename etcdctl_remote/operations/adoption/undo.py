@@ -30,10 +30,10 @@ from .forced_start import refuse_forced_start
 from .host_progress import (
     OldFiles,
     file_text,
-    in_turn,
     log_linked,
     observe_adoption,
-    old_files,
+    observe_in_turn,
+    observe_old_files,
     old_unit,
     program_paths,
     taken_over,
@@ -61,7 +61,7 @@ def undo(session: Session, consent: Consent) -> Plan:
     )
 
     def run(session: Session) -> None:
-        for name, current in in_turn(session, Plan("", turns).hosts):
+        for name, current in observe_in_turn(session, Plan("", turns).hosts):
             if refusal := _empty_start_refusal(current):
                 raise refusal
             turn = tuple(stage for stage in _turns(current) if name in stage.hosts)
@@ -131,7 +131,7 @@ def _refuse_changed(session: Session, state: ClusterState) -> None:
     cluster = session.cluster
     ours = [name for name, host in state.hosts.items() if taken_over(host)]
     files = session.fleet.each(
-        lambda host: old_files(host, state.hosts[host.name]), ours, doing="look at the old files"
+        lambda host: observe_old_files(host, state.hosts[host.name]), ours, doing="look at the old files"
     )
     changes = {name: _describe_change(cluster, state.hosts[name], files[name]) for name in ours}
     if reasons := {name: change for name, change in changes.items() if change}:

@@ -57,7 +57,7 @@ class LookRequest:
 
 def look(path: Path, asked: LookRequest, ui: UserInterface, *, dry_run: bool) -> FoundCluster:
     """Write the inventory of the cluster on these hosts. An existing file is never overwritten."""
-    named = named_hosts("adopt", path, asked)
+    named = parse_named_hosts("adopt", path, asked)
     refuse_existing(path)
     discovered = _look_at(named, asked, ui)
     if not dry_run:
@@ -125,7 +125,7 @@ def _look_at(named: ClusterSpec, asked: LookRequest, ui: UserInterface) -> Found
     return FoundCluster(cluster, members, (*dangers(members), *findings(cluster, members)), text)
 
 
-def named_hosts(task: str, path: Path, asked: LookRequest) -> ClusterSpec:
+def parse_named_hosts(task: str, path: Path, asked: LookRequest) -> ClusterSpec:
     """Check the flags of a task, and return a cluster that is enough to connect. Its nodes are named `HOST[:PORT]`."""
     example = f"for example: `{task} --cluster prod --host 10.0.0.11 --host 10.0.0.12 --host 10.0.0.13`"
     login = asked.login
@@ -134,8 +134,8 @@ def named_hosts(task: str, path: Path, asked: LookRequest) -> ClusterSpec:
             "to look at a cluster, give --cluster NAME, and --host once for each member", example
         )
     try:
-        words.name(asked.name)
-        words.login(login.user or "root")
+        words.check_name(asked.name)
+        words.check_login(login.user or "root")
         targets = asked.targets
     except ValueError as error:
         raise UsageError(str(error), example) from None

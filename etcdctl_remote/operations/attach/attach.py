@@ -29,7 +29,7 @@ from ...remote.fleet import Fleet
 from ...remote.host import Command
 from ...values import untrusted
 from ..adoption.inventory import parse_described, ssh_section
-from ..adoption.write_inventory import LookRequest, named_hosts
+from ..adoption.write_inventory import LookRequest, parse_named_hosts
 from ..deploy.init import anchored, refuse_existing, write_new
 from ..installation.attached.connections import AttachedConnections, AttachedMember
 from ..installation.attached.first_identity import KeepsFirstIdentity, examine_identity
@@ -52,7 +52,7 @@ class MemberChoice:
 
 
 @dataclass(frozen=True)
-class Attached:
+class AttachResult:
     """What was found, by SSH host, and the inventory that was written."""
 
     cluster: ClusterSpec
@@ -61,9 +61,9 @@ class Attached:
     notes: tuple[str, ...]
 
 
-def attach(path: Path, asked: LookRequest, choice: MemberChoice, ui: UserInterface) -> Attached:
+def attach(path: Path, asked: LookRequest, choice: MemberChoice, ui: UserInterface) -> AttachResult:
     """Find the members, and write their inventory. An existing file is never overwritten."""
-    named = named_hosts("attach", path, asked)
+    named = parse_named_hosts("attach", path, asked)
     places = dict.fromkeys(asked.targets, choice.place) if choice.place != MemberPlace() else {}
     named = replace(named, managed=False, attach=AttachSpec(choice.endpoint, members=places))
     refuse_existing(path)
@@ -83,7 +83,7 @@ def attach(path: Path, asked: LookRequest, choice: MemberChoice, ui: UserInterfa
         state = session.observe()
         if alone := _kept_first_identity(session, members, state):
             state = session.without(alone).observe()
-        cluster_id = _cluster_id(state)
+        cluster_id = _choose_cluster_id(state)
         version = cast("AttachedObserver", session.observer).version(state) or _read_stored_version(
             session, members
         )
@@ -110,7 +110,7 @@ def attach(path: Path, asked: LookRequest, choice: MemberChoice, ui: UserInterfa
     cluster = parse_described(text, path)
     write_new(path, text)
     _record_revision(cluster, state, ui)
-    return Attached(cluster, members, state, tuple(_notes(cluster, state, peers)))
+    return AttachResult(cluster, members, state, tuple(_notes(cluster, state, peers)))
 
 
 def _refuse_other_data(members: Members, place: MemberPlace) -> None:
@@ -175,7 +175,7 @@ def _given(**values: Any) -> dict[str, Any]:
     return {key: value for key, value in values.items() if value}
 
 
-def _cluster_id(state: ClusterState) -> int:
+def _choose_cluster_id(state: ClusterState) -> int:
     """Take the id that most hosts have. `status` then reports a host of another cluster."""
     ids = {
         name: host.cluster_id or (host.marker.cluster_id if host.marker else 0)
@@ -219,7 +219,7 @@ def _nodes(
     targets: Mapping[str, SshTarget], members: Members, state: ClusterState, peers: Mapping[str, SplitResult]
 ) -> dict[str, Any]:
     """Name each host after its member. A host whose member is unknown, or has etcd's default name, keeps its own name."""
-    names = _member_names(targets, members, state, peers)
+    names = _find_member_names(targets, members, state, peers)
     nodes: dict[str, Any] = {}
     for endpoint, target in targets.items():
         member = names[endpoint]
@@ -236,7 +236,7 @@ def _nodes(
     return nodes
 
 
-def _member_names(
+def _find_member_names(
     targets: Mapping[str, SshTarget], members: Members, state: ClusterState, peers: Mapping[str, SplitResult]
 ) -> dict[str, str]:
     """Find each host's member. A silent host is matched by its address or name, unless that leads to others too."""

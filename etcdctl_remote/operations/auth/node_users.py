@@ -57,7 +57,7 @@ def with_missing_users(
     return replace(plan, stages=(*plan_missing(session, state, generation, nodes).stages, *plan.stages))
 
 
-def before_task(session: Session, consent: Consent) -> None:
+def create_before_task(session: Session, consent: Consent) -> None:
     """Create the users that the members lack, as a small plan of its own: without them nothing can be observed.
 
     If that is impossible, say what helps. The task refuses by itself if it needs them.
@@ -75,7 +75,7 @@ def before_task(session: Session, consent: Consent) -> None:
         session.ui.tell(f"without --dry-run, this task would first {'; '.join(map(str, plan.steps))}")
 
 
-def after_rebuild(session: Session, state: ClusterState) -> ClusterState:
+def create_after_rebuild(session: Session, state: ClusterState) -> ClusterState:
     """Create the users that restored data lacks, if possible; return an observation with them."""
     generation = session.certs.held()
     try:

@@ -5,15 +5,15 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from ...desired.layout import Layout
-from ...plan.step import Loss
+from ...plan.step import LossNote
 from ..session.session import Session
 
 FIX = "To avoid that, set `auth: true` in the inventory and run `deploy` first, which changes to JWT tokens"
-AT_RESTART = Loss(
+AT_RESTART = LossNote(
     "etcd's auth uses simple tokens, which a member forgets when it restarts: clients with passwords must log in "
     f"again, and Patroni may demote its primary meanwhile. {FIX}"
 )
-AT_REBUILD = Loss(
+AT_REBUILD = LossNote(
     "etcd's auth uses simple tokens, and afterwards etcd neither accepts nor rejects the old ones: clients with "
     "passwords hang, and PostgreSQL stays read-only, until you restart them. `auth: true` in the inventory avoids that "
     "for later runs, because it changes to JWT tokens"

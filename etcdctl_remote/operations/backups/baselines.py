@@ -26,7 +26,7 @@ from ...desired.inventory.places import is_address
 from ...errors import Problem, UsageError
 from ...local.background import result_within, start_in_background
 from ...observed.member.member_state import Endpoint
-from ...plan.entries import Baseline, beside, entries, lines
+from ...plan.entries import Baseline, beside, entries, read_lines
 from ...values.codes import Coded
 from ...values.untrusted import HEX
 
@@ -149,7 +149,7 @@ def local_baselines(cluster: ClusterSpec) -> list[Baseline]:
 def _in_journal(cluster: ClusterSpec) -> Iterator[tuple[datetime, Baseline]]:
     backup_name = backup_pattern(cluster.name)
     with suppress(UsageError):  # tasks that write report a journal that cannot be read
-        for entry in entries(line for line in lines(beside(cluster.source)) if '"baseline"' in line):
+        for entry in entries(line for line in read_lines(beside(cluster.source)) if '"baseline"' in line):
             if entry["event"] == "baseline" and HEX.fullmatch(entry["cluster_id"]):
                 baseline = Baseline(
                     int(entry["cluster_id"], 16),

@@ -9,7 +9,7 @@ from functools import cached_property, partial
 from pathlib import Path
 
 from ...backups import drill
-from ...backups.drill import NoRoom, Restored
+from ...backups.drill import DrillResult, NoRoom
 from ...backups.manifest import Content, Drill
 from ...backups.programs import unpack_local_programs
 from ...backups.store import Sent
@@ -44,7 +44,7 @@ class DrillSite:
         """Whether some place has this version."""
         return bool(self._places)
 
-    def restore(self, snapshot: Path, sent: Sent, compact: int = 0) -> Restored:
+    def restore(self, snapshot: Path, sent: Sent, compact: int = 0) -> DrillResult:
         """Restore a snapshot in the first place that has the binaries and enough free space."""
         problems: list[NoRoom] = []
         for name, restore in self._places.items():
@@ -66,7 +66,7 @@ class DrillSite:
         )
 
     @cached_property
-    def _places(self) -> dict[str, Callable[[Path, Sent, int], Restored]]:
+    def _places(self) -> dict[str, Callable[[Path, Sent, int], DrillResult]]:
         cluster = self.session.cluster
         tell = self.session.ui.tell
         # No deploy has fetched the release of an attached cluster, and its hosts have none of ours.
@@ -76,10 +76,10 @@ class DrillSite:
         here = {LAPTOP: partial(self._restore_here, programs)} if programs else {}
         return {**here, **{name: partial(self._restore_on_node, name) for name in self._nodes()}}
 
-    def _restore_here(self, programs: Path, snapshot: Path, sent: Sent, compact: int) -> Restored:
+    def _restore_here(self, programs: Path, snapshot: Path, sent: Sent, compact: int) -> DrillResult:
         return drill.drill_locally(programs, snapshot, spool_dir(), compact)
 
-    def _restore_on_node(self, name: str, snapshot: Path, sent: Sent, compact: int) -> Restored:
+    def _restore_on_node(self, name: str, snapshot: Path, sent: Sent, compact: int) -> DrillResult:
         host = self.session.fleet.hosts[name]
         programs = Layout.release(self.version)
         return drill.drill_on_node(host, programs, snapshot, compact, sent=sent)
@@ -96,7 +96,7 @@ class DrillSite:
 
 def drill_and_compare(
     site: DrillSite, source: HostState, snapshot: Path, sent: Sent
-) -> tuple[Restored, Drill]:
+) -> tuple[DrillResult, Drill]:
     """Restore a new snapshot and compare it with its member: the revision, the key count, HashKV at that revision.
 
     If the cluster compacts its history meanwhile, its hash changes. Then the snapshot is restored again and compacted
@@ -140,7 +140,7 @@ def ask_for_content(site: DrillSite, source: HostState, in_snapshot: Content) ->
     obstacle = prepare_hash(host, site.state) if is_after_compaction else ""
     hashed = is_after_compaction and not obstacle
     try:
-        in_member = drill.content_at(host, source.installed.client, in_snapshot.revision, hashed=hashed)
+        in_member = drill.read_content_at(host, source.installed.client, in_snapshot.revision, hashed=hashed)
     except drill.Compacted:
         return (
             None,

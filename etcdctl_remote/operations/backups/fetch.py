@@ -27,7 +27,7 @@ from ...desired.inventory.model import ClusterSpec
 from ...desired.inventory.places import is_address
 from ...errors import Damaged, Problem, Refused, UsageError, bare, unchanged
 from ...etcd_files.stored_cluster import stored_cluster
-from ...pki.archive import LARGEST
+from ...pki.archive import MAX_BYTES
 from ...pki.keyring import decrypt
 from ...plan.steps import snapshot
 from ...values.untrusted import URL, line
@@ -198,7 +198,7 @@ class Fetcher:
         """Fetch the certificates. They stay encrypted, but must be decryptable and match any signed checksum."""
         name = manifest.pki
         path = self.folder / manifest.pki
-        store.get(name, path, at_most(LARGEST, name, self.sent))
+        store.get(name, path, at_most(MAX_BYTES, name, self.sent))
         if manifest.pki_sha256:
             _refuse_changed(name, hashlib.sha256(path.read_bytes()).hexdigest(), manifest.pki_sha256)
         if self.cluster.backup.identity:

@@ -13,7 +13,7 @@ from ...backups.manifest import Manifest
 from ...backups.provenance import read_provenance
 from ...backups.retention import Decision, judge
 from ...backups.store import BackupStore
-from ...backups.versioned_buckets import Hidden, hidden_backups, keeps_deleted
+from ...backups.versioned_buckets import HiddenBackup, hidden_backups, keeps_deleted
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Problem
 from ...remote.fleet import Fleet
@@ -42,7 +42,7 @@ class StoreListing:
     problem: Problem | None = None
     unproven: frozenset[str] = frozenset()
     """The backups that do not count because our key has not signed them. Empty if there is no key."""
-    hidden: tuple[Hidden, ...] = ()
+    hidden: tuple[HiddenBackup, ...] = ()
     """The deleted backups that a versioned bucket still stores, newest first."""
     versioned: bool = False
     """Whether deleting what the policy does not keep would free no space."""

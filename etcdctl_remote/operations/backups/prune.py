@@ -16,7 +16,7 @@ from .list import Listings, StoreListing
 
 
 @dataclass(frozen=True)
-class Pruned:
+class PruneResult:
     """What was deleted, and which stores failed."""
 
     deleted: tuple[tuple[str, Manifest], ...]
@@ -26,7 +26,7 @@ class Pruned:
 
 def prune(
     report: Listings, stores: Iterable[BackupStore], agreed: Callable[[], bool], tell: Listener
-) -> Pruned:
+) -> PruneResult:
     """Delete the backups after confirmation. A store that fails does not stop the others."""
     if any(place.to_delete for place in report.places) and not agreed():
         raise Declined("not confirmed; nothing was deleted")
@@ -39,7 +39,7 @@ def prune(
                 deleted.append((store.url, backup))
         except Problem as problem:
             problems.append(problem)
-    return Pruned(tuple(deleted), tuple(problems))
+    return PruneResult(tuple(deleted), tuple(problems))
 
 
 def describe_unknown_files(report: Listings) -> Iterator[str]:

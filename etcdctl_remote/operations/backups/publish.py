@@ -29,7 +29,7 @@ from .signing import sign_and_record
 
 
 @dataclass(frozen=True)
-class Saved:
+class SavedBackup:
     """The result of a backup."""
 
     manifest: Manifest
@@ -95,7 +95,7 @@ def publish(
     manifest: Manifest,
     snapshot: SnapshotFile,
     pki: bytes = b"",
-) -> Saved:
+) -> SavedBackup:
     """Store the snapshot, and beside it the encrypted certificate store `pki`."""
     session = reporter.session
     cluster = session.cluster
@@ -120,7 +120,7 @@ def publish(
     problems += coded("backup-not-stored", refused)
     home = cluster.source.parent.absolute()
     new_folders = [store.url for store in stores if store.made and not Path(store.url).is_relative_to(home)]
-    return Saved(manifest, stored, tuple(problems), tuple(new_folders))
+    return SavedBackup(manifest, stored, tuple(problems), tuple(new_folders))
 
 
 def _removed_recipients(session: Session) -> list[str]:

@@ -37,10 +37,10 @@ from ...desired.inventory.model import ClusterSpec, Version
 from ...errors import Damaged, Failed, Problem, Refused, UsageError
 from ...etcd_files.revisions import Revisions
 from ...local.background import start_in_background
-from ...local.disk import exclusive
+from ...local.disk import hold_lock
 from ...observed.state import ClusterState
 from ...pki.archive import StoreArchive, pack, tree
-from ...pki.keyring import decrypt, encrypt, identities
+from ...pki.keyring import decrypt, encrypt, read_identities
 from ...pki.store import Store
 from ...plan.requests.choice import member_on
 from ...values.codes import Coded
@@ -53,8 +53,8 @@ from ..session.session import Session
 from .baselines import baseline_of, newest_backups, observed_fall, read_baselines
 from .damaged_members import SalvageRequest
 from .drill import DrillSite, drill_and_compare
-from .publish import Saved, SnapshotFile, publish
-from .source import Taken, choose_member, save_from_majority, save_from_member
+from .publish import SavedBackup, SnapshotFile, publish
+from .source import DownloadedSnapshot, choose_member, save_from_majority, save_from_member
 from .without_quorum import save_from_remains
 
 
@@ -73,7 +73,7 @@ class BackupRequest:
 
 def backup(
     session: Session, stores: Sequence[backups.BackupStore], folder: Path, request: BackupRequest
-) -> Saved:
+) -> SavedBackup:
     """Save, test-restore, compare and store. `folder` is a private folder that holds the snapshot meanwhile."""
     cluster = session.cluster
     # Before the observation, so that a backup which another run takes meanwhile does not look like a fall.
@@ -228,7 +228,7 @@ def refuse_locked_out(cluster: ClusterSpec) -> None:
     identity = cluster.backup.identity
     if not cluster.backup.encrypt or identity is None or not identity.exists():
         return
-    identities(identity)
+    read_identities(identity)
     probe = encrypt(Secret(b"probe"), cluster.backup.encrypt)
     try:
         decrypt(probe, "probe", identity)
@@ -259,7 +259,7 @@ def seal_pki(cluster: ClusterSpec) -> bytes:
             f"there are no certificates of {cluster.name} on this computer",
             f"they are expected in {store.root}",
         )
-    with exclusive(store.root / ".lock"):
+    with hold_lock(store.root / ".lock"):
         archive = StoreArchive(cluster.name, tree(store.root))
     return encrypt(pack(archive), cluster.backup.encrypt)
 
@@ -289,7 +289,7 @@ def _take_snapshot(
     return replace(_manifest(session, taken, taken_at), seconds=round(time.monotonic() - began, 3))
 
 
-def _manifest(session: Session, taken: Taken, taken_at: datetime) -> Manifest:
+def _manifest(session: Session, taken: DownloadedSnapshot, taken_at: datetime) -> Manifest:
     last_change = session.records.last
     return Manifest(
         name=name_of(session.cluster.name, taken_at),

@@ -33,7 +33,7 @@ from ..session.consent import Consent
 from ..session.ownership import may_change, refuse_other_store
 from ..session.session import Session
 
-LATE = 2
+LATE_AFTER_INTERVALS = 2
 """Intervals without a new backup that count as late. One node may miss its turn; then the next one takes over."""
 _REMOVE_AGAIN = (
     "run `backup.schedule --remove` again once all hosts respond, or the next change brings the schedule back"
@@ -232,7 +232,7 @@ def _left_out_notes(names: tuple[str, ...], state: ClusterState) -> Iterator[str
 def is_late(reports: Mapping[str, OnNode], desired: Schedule, at: datetime) -> bool:
     """Whether no node has a backup that is recent enough."""
     latest = newest(reports)
-    return latest is None or at - latest > LATE * desired.every
+    return latest is None or at - latest > LATE_AFTER_INTERVALS * desired.every
 
 
 def newest(reports: Mapping[str, OnNode]) -> datetime | None:

@@ -23,7 +23,7 @@ from ..session.progress import StageReporter
 
 
 @dataclass(frozen=True)
-class Taken:
+class DownloadedSnapshot:
     """A snapshot that has arrived on this computer, and its member."""
 
     node: str
@@ -34,7 +34,9 @@ class Taken:
     agreement: Agreement | None = None
 
 
-def save_from_majority(reporter: StageReporter, state: ClusterState, path: Path, node: str = "") -> Taken:
+def save_from_majority(
+    reporter: StageReporter, state: ClusterState, path: Path, node: str = ""
+) -> DownloadedSnapshot:
     """Save a snapshot, then compare the members. If its member is not in their majority, save from one that is.
 
     The snapshot comes first, because the cluster may be failing.
@@ -101,7 +103,9 @@ def _auth_refusal(nodes: Sequence[str], denials: Mapping[str, str], etcdctl: str
     )
 
 
-def save_from_member(reporter: StageReporter, state: ClusterState, node: str, path: Path) -> Taken:
+def save_from_member(
+    reporter: StageReporter, state: ClusterState, node: str, path: Path
+) -> DownloadedSnapshot:
     """Save the snapshot of a member that serves."""
     session = reporter.session
     config = state.installed[node]
@@ -118,4 +122,4 @@ def save_from_member(reporter: StageReporter, state: ClusterState, node: str, pa
             denials = {node: f"{auth.user(node)} does not have that role ({denial[1]})"}
             raise _auth_refusal(tuple(nodes), denials, config.etcdctl) from error
     version = Version.leading(status.version) if status.version else session.cluster.version
-    return Taken(node, status.cluster_id, status.member_id, version, sums)
+    return DownloadedSnapshot(node, status.cluster_id, status.member_id, version, sums)

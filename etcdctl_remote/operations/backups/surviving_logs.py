@@ -12,7 +12,7 @@ from ... import scripts
 from ...desired.inventory.model import ClusterSpec, Version
 from ...desired.layout import Layout
 from ...errors import Failed, Refused, in_full
-from ...etcd_files.wal import NAMED, Reading, Tail
+from ...etcd_files.wal import FILE_NAME, Reading, Tail
 from ...observed.state import ClusterState, Data, HostState
 from ...plan.steps.recover import SnapshotFromData
 from ...remote.exchange import ErrorTail
@@ -233,7 +233,7 @@ def _read_log_file(host: Host, data_dir: str, wal_dir: str, back: int) -> Surviv
             f"{host.name}: the log in {log} cannot be read: unexpected output from the host",
             "check that directory",
         ) from error
-    if not NAMED.fullmatch(name):
+    if not FILE_NAME.fullmatch(name):
         raise Failed(
             f"{host.name}: {line(name, 100)} in {log} is not an etcd log file", "check that directory"
         )

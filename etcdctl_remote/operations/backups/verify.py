@@ -12,7 +12,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from ...backups.drill import Restored, Unrestorable
+from ...backups.drill import DrillResult, Unrestorable
 from ...backups.listing import read_listing, store_manifest
 from ...backups.manifest import Drill, Manifest
 from ...backups.order import newest_first
@@ -32,7 +32,7 @@ from .signing import sign_and_record
 
 
 @dataclass(frozen=True)
-class Verified:
+class VerifyResult:
     """The result for one backup in one store."""
 
     manifest: Manifest
@@ -46,7 +46,7 @@ class Verified:
 class Verification:
     """The results for all backups."""
 
-    backups: tuple[Verified, ...]
+    backups: tuple[VerifyResult, ...]
     silent: tuple[str, ...] = ()
     """Stores that did not respond, and why."""
 
@@ -119,7 +119,7 @@ class _Run:
         candidates = proven or dated or backups
         return candidates[:1]
 
-    def drill(self, manifest: Manifest, store: BackupStore, reporter: StageReporter) -> Verified:
+    def drill(self, manifest: Manifest, store: BackupStore, reporter: StageReporter) -> VerifyResult:
         """Test-restore one backup. Damage is recorded in its manifest; any other failure is only reported."""
         at = datetime.now(UTC).replace(microsecond=0)
         try:
@@ -130,13 +130,13 @@ class _Run:
                 restored = self._fetch_and_restore(site, manifest, store, sent)
         except (Damaged, Unrestorable) as error:
             drill = Drill(at, LAPTOP, ok=False, seconds=0.0, said=error.message)
-            return Verified(manifest.after(drill), store.url, Coded("backup-damaged", error.message))
+            return VerifyResult(manifest.after(drill), store.url, Coded("backup-damaged", error.message))
         except Problem as error:
-            return Verified(manifest, store.url, Coded("backup-untested", error.message))
+            return VerifyResult(manifest, store.url, Coded("backup-untested", error.message))
         drill = Drill(at, restored.where, ok=True, seconds=restored.seconds)
-        return Verified(replace(manifest, content=restored.content).after(drill), store.url)
+        return VerifyResult(replace(manifest, content=restored.content).after(drill), store.url)
 
-    def record(self, before: Manifest, store: BackupStore, result: Verified) -> Verified:
+    def record(self, before: Manifest, store: BackupStore, result: VerifyResult) -> VerifyResult:
         """Store the new manifest; it is signed only if the backup's origin was proven before."""
         doubt = self.provenance.doubt(before)
         manifest = result.manifest
@@ -162,7 +162,7 @@ class _Run:
 
     def _fetch_and_restore(
         self, site: DrillSite, manifest: Manifest, store: BackupStore, sent: Sent
-    ) -> Restored:
+    ) -> DrillResult:
         with TemporaryDirectory(dir=self.folder) as folder:
             source = Fetcher(self.session.cluster, (store,), Path(folder), sent).take(manifest.name)
             if source.manifest != manifest:  # otherwise the result would be signed into a different manifest

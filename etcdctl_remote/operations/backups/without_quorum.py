@@ -18,7 +18,7 @@ from ...errors import Failed, Problem, Refused, Unreachable, bare
 from ...etcd_files.bbolt import Malformed
 from ...observed.diagnosis.data_loss import needs_salvage, with_remains
 from ...observed.state import ClusterState
-from ...plan.step import silently
+from ...plan.step import ignore_progress
 from ...plan.steps import snapshot
 from ...plan.steps.recover import Unreadable
 from ...salvage.salvage import NothingTrue
@@ -28,7 +28,7 @@ from ..rollout.checks.release import version_of
 from ..session.cache import work_folder
 from ..session.session import Session
 from .damaged_members import SalvageRequest, salvage_best_member
-from .source import Taken, agreement
+from .source import DownloadedSnapshot, agreement
 from .surviving_logs import Survivor, read_logs, snapshot_step
 
 
@@ -38,7 +38,7 @@ class AllDamaged(Refused):
 
 def save_from_remains(
     session: Session, state: ClusterState, path: Path, request: SalvageRequest, *, with_log: bool
-) -> Taken:
+) -> DownloadedSnapshot:
     """Save the best member's data. Salvage it if all members are known to be damaged, or turn out to be."""
     if not needs_salvage(state, request.node):
         with suppress(AllDamaged):
@@ -52,7 +52,9 @@ def save_from_remains(
         return save_from_best_member(session, state, path, request.node, with_log=False)
 
 
-def _salvage(session: Session, state: ClusterState, path: Path, request: SalvageRequest) -> Taken:
+def _salvage(
+    session: Session, state: ClusterState, path: Path, request: SalvageRequest
+) -> DownloadedSnapshot:
     with work_folder() as folder:
         member = salvage_best_member(session, state, folder, request)
         member.result.path.replace(path)
@@ -60,7 +62,7 @@ def _salvage(session: Session, state: ClusterState, path: Path, request: Salvage
         f"{member.result.amount} were salvaged from the damaged files of {member.node}. {member.result.loss}"
     )
     unconfirmed = Agreement(Confirmation.UNCONFIRMED, (member.node,), why=why)
-    return Taken(
+    return DownloadedSnapshot(
         member.node,
         cluster_id=member.cluster_id,
         member_id=member.member_id,
@@ -72,7 +74,7 @@ def _salvage(session: Session, state: ClusterState, path: Path, request: Salvage
 
 def save_from_best_member(
     session: Session, state: ClusterState, path: Path, node: str, *, with_log: bool
-) -> Taken:
+) -> DownloadedSnapshot:
     """Save the data of `node`, or the newest that does not differ from the majority. If that fails, try the next.
 
     `with_log` needs our copy of etcd on the host.
@@ -121,7 +123,7 @@ def _save(
     comparison: Comparison,
     *,
     with_log: bool,
-) -> Taken:
+) -> DownloadedSnapshot:
     cluster = session.cluster
     host = state.hosts[node]
     if log and with_log and _try_save_with_log(session, state, log, path):
@@ -134,7 +136,7 @@ def _save(
         why += f"; also, {comparison.summary}: see `compare`"
     unconfirmed = replace(agreement(comparison, node), verdict=Confirmation.UNCONFIRMED, why=why)
     version = version_of(cluster.paths.etcd, host) or cluster.version
-    return Taken(
+    return DownloadedSnapshot(
         node,
         cluster_id=log.tail.cluster if log else 0,
         member_id=log.tail.member if log else 0,
@@ -148,7 +150,7 @@ def _try_save_with_log(session: Session, state: ClusterState, log: Survivor, pat
     # `backup` takes no lock, so its copy must not be where a restore works.
     step = replace(snapshot_step(session.cluster, state, log, path), copy="member/backup.new")
     try:
-        step.run(session.fleet.hosts[log.node], silently)
+        step.run(session.fleet.hosts[log.node], ignore_progress)
     except Unreadable:
         raise
     except Failed as problem:

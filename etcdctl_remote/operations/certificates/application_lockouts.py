@@ -90,7 +90,7 @@ class Applications:
 
     def cutoff(self, current: Generation) -> Lockout | None:
         """Say what the state after `current` would cut off; None if nothing. A peer CA concerns no application."""
-        state = rotation.of(current).state
+        state = rotation.require_rotation(current).state
         if "client" not in rotation.under_way(current) or state is State.TRUST_NEW:
             return None
         old, new = _old_and_new_client_ca(current)
@@ -124,7 +124,7 @@ class Applications:
         if "client" not in rotation.under_way(first):
             return
         old, _ = _old_and_new_client_ca(first)
-        if rotation.of(first).state is State.TRUST_BOTH:
+        if rotation.require_rotation(first).state is State.TRUST_BOTH:
             yield (
                 f"clients must trust both the new CA and {old.common_name!r} before the members get new "
                 "certificates (--pause-before-leaves stops before that step). For applications outside `clients`, "
@@ -132,7 +132,9 @@ class Applications:
                 "Restart those that read it only at startup, such as kube-apiserver"
             )
         pause = (
-            "" if rotation.of(first).state is State.TRUST_NEW else " (--pause-before-drop stops before that)"
+            ""
+            if rotation.require_rotation(first).state is State.TRUST_NEW
+            else " (--pause-before-drop stops before that)"
         )
         yield (
             f"clients with certificates from {old.common_name!r} are refused in the last state{pause}, "
@@ -151,7 +153,7 @@ class Applications:
         """Say what every application needs before the next state, and how to confirm that all have it."""
         old, new = (ca.common_name for ca in _old_and_new_client_ca(current))
         lost = "the certificate store does not know who uses the old CA, so you must"
-        if rotation.of(current).state is State.TRUST_BOTH:
+        if rotation.require_rotation(current).state is State.TRUST_BOTH:
             return Lockout(
                 (f"every application that does not trust the CA {new!r}",),
                 f"{lost} replace the CA file of every application outside `clients` with {self.store / 'current' / CA} "

@@ -9,7 +9,7 @@ from pathlib import Path
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused, UsageError
 from ...local import disk
-from ...local.disk import exclusive, writing
+from ...local.disk import explain_write_errors, hold_lock
 from ...pki.archive import StoreArchive, pack, tree
 from ...pki.keyring import Passphrase, encrypt
 from ...pki.store import Store
@@ -34,10 +34,10 @@ def backup(
             f"--out {out}: {out.parent} {why}; nothing was written",
             "choose a file in a folder that you can write to",
         )
-    with exclusive(store.root / ".lock"):
+    with hold_lock(store.root / ".lock"):
         archive = StoreArchive(cluster.name, tree(store.root))
     to = recipients or passphrase.get(f"for {out.name}", new=True)
     content = encrypt(pack(archive), to)
-    with writing("the backup", out, DISK_HINT):
+    with explain_write_errors("the backup", out, DISK_HINT):
         disk.put(out, content)
     return archive

@@ -18,7 +18,7 @@ from ...plan import conditions
 from ...plan.permit import permit
 from ...plan.quorum_gate import Act, Intent, Risk
 from ...plan.reconcile import files
-from ...plan.step import Loss, Plan, Stage, Step
+from ...plan.step import LossNote, Plan, Stage, Step
 from ...plan.steps.node import RestartEtcd, StartEtcd
 from ..carry_out import carry_out
 from ..rollout import apply
@@ -33,7 +33,7 @@ from ..session.consent import Consent
 from ..session.laptop_clock import refuse_wrong_clock
 from ..session.session import Session
 
-COST = Loss(
+COST = LossNote(
     "all members restart together: clients that are still connected lose service for some seconds",
     restates=Risk.OUTAGE.value,
 )

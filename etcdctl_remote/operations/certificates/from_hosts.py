@@ -43,7 +43,7 @@ UNKNOWN = (
 
 
 @dataclass(frozen=True)
-class Recovered:
+class RecoveredStore:
     """The result of a restore from the hosts."""
 
     done: str = ""
@@ -51,7 +51,7 @@ class Recovered:
     notes: tuple[str, ...] = ()
 
 
-def restore_from_hosts(session: Session, now: datetime) -> Recovered:
+def restore_from_hosts(session: Session, now: datetime) -> RecoveredStore:
     """Rebuild the certificate store from the hosts' files; an existing store is moved aside."""
     session.require_a_host()
     cluster = session.cluster
@@ -86,7 +86,7 @@ def restore_from_hosts(session: Session, now: datetime) -> Recovered:
     notes = _notes(cluster, generation, files, {**state.unreachable, **unread})
     if old:
         notes.append(UNKNOWN)
-    return Recovered(f"{summary} (certificates read from {' '.join(files)})", tuple(notes))
+    return RecoveredStore(f"{summary} (certificates read from {' '.join(files)})", tuple(notes))
 
 
 def _update_copy(session: Session, copy: Store, generation: Generation, now: datetime) -> None:
@@ -106,18 +106,18 @@ def _update_copy(session: Session, copy: Store, generation: Generation, now: dat
     copy.save(generation)
 
 
-def _restore_shared_secrets(session: Session, state: ClusterState) -> Recovered:
+def _restore_shared_secrets(session: Session, state: ClusterState) -> RecoveredStore:
     """Add the nodes' secrets for etcd's auth to a store that lacks them or has older ones."""
     generation = lost_certificates.require_certificates(session)
     if not other_secrets(session.cluster, generation, state):
-        return Recovered()
+        return RecoveredStore()
     shared = read_generation(session, state.hosts).shared
     session.certs.save(
         replace(
             generation, shared={**generation.shared, **shared}, issued=("the nodes' secrets for etcd's auth",)
         )
     )
-    return Recovered(f"{session.certs.store().root} now has the nodes' secrets for etcd's auth")
+    return RecoveredStore(f"{session.certs.store().root} now has the nodes' secrets for etcd's auth")
 
 
 def read_generation(session: Session, hosts: Mapping[str, HostState]) -> Generation:

@@ -28,7 +28,7 @@ from ...pki import rotation
 from ...pki.generation import Generation, State
 from ...pki.renewal import renew_leaves
 from ...pki.rotation import Which
-from ...plan.step import Detail, Loss, Plan, Stage
+from ...plan.step import Detail, LossNote, Plan, Stage
 from ...values.codes import Coded
 from ..auth import node_users
 from ..carry_out import carry_out
@@ -98,7 +98,7 @@ def replace_ca(session: Session, consent: Consent, task: CaRequest) -> Plan:
     plan = replace(plan, stages=(*user_plan.stages, *plan.stages))
     if route.states[0].shared != stored.shared:
         plan = plan.with_notes(
-            [Loss("the members' secrets for etcd's auth are replaced too, and `--back` cannot undo that")]
+            [LossNote("the members' secrets for etcd's auth are replaced too, and `--back` cannot undo that")]
         )
     if route.waits and not plan:
         applications.refuse_lockout(route.states[-1])
@@ -122,7 +122,7 @@ def replace_ca(session: Session, consent: Consent, task: CaRequest) -> Plan:
     if route.waits:
         applications.refuse_lockout(reached)
     _conclude(session, applications, reached)
-    if stored.rotation and rotation.of(reached).state is State.TRUST_NEW:
+    if stored.rotation and rotation.require_rotation(reached).state is State.TRUST_NEW:
         session.ui.warn(ONLY_FINISHED)
     return plan
 
@@ -181,7 +181,7 @@ def _remaining_states(
     cluster = present.cluster
     generation = present.generation
     states = [generation if generation.rotation else rotation.trust_both(generation, cluster, now, which)]
-    while rotation.of(states[-1]).state is not State.TRUST_NEW:
+    while rotation.require_rotation(states[-1]).state is not State.TRUST_NEW:
         states.append(renew_leaves(rotation.next_ca_state(replace(states[-1], issued=())), cluster, now))
     return tuple(states)
 
@@ -191,7 +191,7 @@ def _up_to(pause: Pause, states: tuple[Generation, ...]) -> tuple[Generation, ..
     if not pause:
         return states
     for number, generation in enumerate(states, 1):
-        if PAUSES.get(rotation.of(generation).state) == pause:
+        if PAUSES.get(rotation.require_rotation(generation).state) == pause:
             return states[:number]
     raise UsageError(
         f"--pause-{pause}: the replacement is already past that point, in {rotation.ca_state_title(states[0])}",
@@ -219,7 +219,11 @@ def _plan(cluster: ClusterSpec, route: Transition, state: ClusterState) -> Plan:
         state = as_deployed(desired, state)
     notes.append("the order of the members may change, because the leader restarts last in each state")
     last = route.states[-1]
-    end = "" if rotation.of(last).state is State.TRUST_NEW else f", up to {rotation.ca_state_title(last)}"
+    end = (
+        ""
+        if rotation.require_rotation(last).state is State.TRUST_NEW
+        else f", up to {rotation.ca_state_title(last)}"
+    )
     plan = Plan(f"replace the CA of {cluster.name}{end}", tuple(stages), tuple(notes))
     plan = with_unsigned(plan, DesiredState(cluster, route.states[0]), *route.states[1:])
     for_applications = Plan("", notes=route.notes, dangers=route.left_behind)
@@ -266,7 +270,7 @@ def _verify(session: Session, desired: DesiredState) -> None:
 
 def _conclude(session: Session, applications: Applications, reached: Generation) -> None:
     """Record the end of the replacement, or say how to continue after a pause."""
-    if rotation.of(reached).state is State.TRUST_NEW:
+    if rotation.require_rotation(reached).state is State.TRUST_NEW:
         session.certs.save(rotation.next_ca_state(reached))
         session.ui.tell("run `certs.backup` now: older copies of the certificate store lack the new CA")
     elif cutoff := applications.cutoff(reached):

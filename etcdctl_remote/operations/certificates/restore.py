@@ -16,8 +16,8 @@ from ...desired.inventory.encoding import read_bounded
 from ...desired.inventory.model import ClusterSpec
 from ...errors import UsageError
 from ...local import disk, durable, gitignore
-from ...local.disk import PARTIAL, exclusive, writing
-from ...pki.archive import LARGEST, Tree, tree, unpack, write
+from ...local.disk import PARTIAL, explain_write_errors, hold_lock
+from ...pki.archive import MAX_BYTES, Tree, tree, unpack, write
 from ...pki.backup_key import FILE
 from ...pki.clients.carry_over import carry_over
 from ...pki.keyring import Keyring
@@ -55,7 +55,7 @@ def restore(
 def staged(store: Store) -> Iterator[Store]:
     """Provide an empty store next to this one, to be filled and swapped in. Leftovers are removed."""
     partial = store.root.with_name(f"{PARTIAL}restore-{store.root.name}")
-    with writing("the certificates", store.root, DISK_HINT):
+    with explain_write_errors("the certificates", store.root, DISK_HINT):
         disk.make_directory(partial.parent)
         with disk.one_at_a_time(partial.parent):
             shutil.rmtree(partial, ignore_errors=True)
@@ -74,7 +74,7 @@ def signing_key_file(root: Path) -> Tree:
 
 def _read(source: Path) -> bytes:
     try:
-        return read_bounded(source, LARGEST)
+        return read_bounded(source, MAX_BYTES)
     except OSError as error:
         raise UsageError(
             f"{source} cannot be read: {error.strerror}; nothing was changed",
@@ -115,7 +115,7 @@ def _rename(store: Store, partial: Path, now: datetime) -> str:
     aside = root.with_name(f"{root.name}{ASIDE}{now:%Y%m%dT%H%M%S}")
     while aside.exists():  # a second one within a second
         aside = aside.with_name(f"{aside.name}+")
-    with exclusive(root / ".lock"):
+    with hold_lock(root / ".lock"):
         gitignore.ignore(root)
         root.rename(aside)
         partial.rename(root)

@@ -32,7 +32,7 @@ def import_lists(
     for target in targets:
         carried |= set(target.credential.carried if target.credential else ())
     lists = _read_lists(paths, signers, tuple(carried))
-    serials_by_port = {port: crl.serials(der) for port, der in lists.items()}
+    serials_by_port = {port: crl.parse_serials(der) for port, der in lists.items()}
     if omissions := list(_omissions(generation, targets, serials_by_port, now)):
         raise UsageError(
             f"{paths}: {'; '.join(omissions)}; nothing was changed",
@@ -64,7 +64,7 @@ def _read_lists(
     for path in paths.split(","):
         ports, der = crl.import_list(_read(path), path, signers, carried)
         for port in ports:
-            if port in lists and crl.serials(lists[port]) != crl.serials(der):
+            if port in lists and crl.parse_serials(lists[port]) != crl.parse_serials(der):
                 raise UsageError(
                     f"--crl {paths}: two different lists are from the same CA", "give only the newer one"
                 )

@@ -168,7 +168,9 @@ def _unknown_serial_dangers(
 
 def _newly_refused(desired: DesiredState, state: ClusterState, serial: str) -> bool:
     """Whether some node still accepts the serial on a port that will refuse it."""
-    files = [file for file, der in desired.generation.revocations.files.items() if serial in crl.serials(der)]
+    files = [
+        file for file, der in desired.generation.revocations.files.items() if serial in crl.parse_serials(der)
+    ]
     return not files or any(
         serial not in switch_certificates.revoked_on_host(desired, host, file)
         for file in files

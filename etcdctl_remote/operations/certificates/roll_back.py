@@ -16,7 +16,7 @@ from datetime import UTC, datetime
 from ...pki import chain
 from ...pki.authority import plain_name
 from ...pki.generation import Generation
-from ...plan.step import Loss, Plan
+from ...plan.step import LossNote, Plan
 from ..carry_out import carry_out
 from ..rollout import apply, planner
 from ..rollout.desired_state import DesiredState
@@ -74,7 +74,7 @@ def _trust_changes(current: Generation, former: Generation) -> Iterator[str]:
                 "Do not roll back if its key may have leaked"
             )
         for ca in set(chain.load(current_bundle)) - set(chain.load(former_bundle)):
-            yield Loss(
+            yield LossNote(
                 f"the CA {plain_name(ca.subject)!r} will no longer be trusted, and every member restarts. "
                 "Clients with a certificate from that CA will be refused"
             )

@@ -43,7 +43,9 @@ def follow(session: Session, reached: Generation) -> None:
     if not session.cluster.clients or "client" not in rotation.under_way(reached):
         return
     session = allow_announced(session, *STEPS)
-    if rotation.of(reached).state is not State.TRUST_NEW and (behind := deliver(session, Job())):
+    if rotation.require_rotation(reached).state is not State.TRUST_NEW and (
+        behind := deliver(session, Job())
+    ):
         raise Failed(
             f"paused after {rotation.ca_state_title(reached)}; the cluster keeps working. "
             "The next state would lock out clients",

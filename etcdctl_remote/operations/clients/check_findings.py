@@ -42,7 +42,7 @@ def _old_patroni(session: Session) -> Iterator[Finding]:
     cluster = session.cluster
     if not cluster.auth:
         return
-    for name, version in patroni.versions(session).items():
+    for name, version in patroni.read_versions(session).items():
         if version:
             for why in patroni.failures(version, cluster.version, debians=cluster.release.distribution):
                 yield Finding(name, "client", Grade.WARN, f"Patroni {version} {why}")

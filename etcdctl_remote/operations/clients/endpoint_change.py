@@ -17,12 +17,12 @@ from urllib.parse import urlsplit
 
 from ...desired.client_files import ENDPOINTS
 from ...errors import Failed, Refused, unchanged
-from ...observed.clients.connections import connected
+from ...observed.clients.connections import read_client_addresses
 from ...observed.clients.delivered import Delivered
 from ...observed.state import ClusterState, Data
 from ...plan.events import Waiting
 from ...plan.permit import disturbance
-from ...plan.step import Fact, Loss, Plan, Stage
+from ...plan.step import Fact, LossNote, Plan, Stage
 from ...plan.steps.membership import MoveMember, RemoveMember
 from ...plan.steps.node import InstallUnit, RestartEtcd, StartEtcd
 from ...plan.steps.restore import SwapData
@@ -39,7 +39,7 @@ from .state import Place
 
 TOGETHER = 2.0
 """Seconds between the starts of two members that count as one start."""
-UNUSED = 5.0
+UNUSED_AFTER_SECONDS = 5.0
 """Seconds without a connection that show that no Patroni uses a member: it always has a watch open."""
 _NONE_STAYS = (
     "clients may know none of the new endpoints. Patroni, if you use it, loses etcd until it is restarted"
@@ -99,7 +99,7 @@ class EndpointChange:
             return Plan("").with_dangers([danger])
         if patroni.serving(session):
             return Plan("")
-        return Plan("", notes=(Loss(danger),))  # a stopped cluster shows no keys
+        return Plan("", notes=(LossNote(danger),))  # a stopped cluster shows no keys
 
     def before_stage(self, stage: Stage) -> None:
         """Take a member's clients along, if this stage is the first that touches it."""
@@ -216,7 +216,7 @@ def _deliver_first(session: Session, state: ClusterState, name: str) -> None:
 
 def _refresh_seconds(session: Session) -> int:
     """Return the seconds within which each Patroni reads the member list again; 0 if none runs."""
-    running = [scope for scope in patroni.in_cluster(session).values() if scope.members]
+    running = [scope for scope in patroni.read_scopes(session).values() if scope.members]
     return max((10 * scope.seconds("ttl") + 2 * scope.seconds("loop_wait") for scope in running), default=0)
 
 
@@ -239,8 +239,8 @@ def _await_patroni(session: Session, state: ClusterState, name: str) -> None:
     with StageReporter(session, 1).stage(
         f"wait up to {seconds:.0f} s, until Patroni knows another endpoint", name
     ):
-        while time.monotonic() < min(end, last_used + UNUSED):
+        while time.monotonic() < min(end, last_used + UNUSED_AFTER_SECONDS):
             time.sleep(1)
-            if clients := connected(session.fleet.hosts[name], port, unit.pid):
+            if clients := read_client_addresses(session.fleet.hosts[name], port, unit.pid):
                 last_used = time.monotonic()
                 session.announce(Waiting(f"{name} is still used by {', '.join(sorted(clients))}"))

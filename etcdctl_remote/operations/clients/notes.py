@@ -8,10 +8,10 @@ from collections.abc import Iterator
 from ...desired.client_files import CURRENT, ENDPOINTS, PASSWORD
 from ...desired.inventory.model import ClientSpec
 from ...observed.clients.accounts import MARK, ROLE_PREFIX, Accounts
-from ...observed.clients.connections import connected, is_this_computer
+from ...observed.clients.connections import is_this_computer, read_client_addresses
 from ...observed.member import auth
 from ...observed.member.ports import ports_of
-from ...plan.step import Fact, Loss, Plan
+from ...plan.step import Fact, LossNote, Plan
 from ...remote.host import Host
 from ...values import untrusted
 from ...values.codes import Coded
@@ -73,7 +73,7 @@ def _lost_access(desired: DesiredClients, accounts: Accounts) -> Iterator[str]:
     for role, permissions in sorted(accounts.roles.items()):
         if lost := sorted(grant.prefix for grant in permissions if grant.key not in wanted.get(role, ())):
             client = role.removeprefix(ROLE_PREFIX)
-            yield Loss(untrusted.line(f"the client {client} LOSES its access to {', '.join(lost)}"))
+            yield LossNote(untrusted.line(f"the client {client} LOSES its access to {', '.join(lost)}"))
 
 
 def dangers(desired: DesiredClients, observed: ClientState) -> Iterator[Coded]:
@@ -115,7 +115,7 @@ def auth_lockouts(
     """Name the addresses that are connected now, and that enabling auth would shut out."""
     clients = {client.name: client for client in desired.cluster.clients}
     plan = Plan("")
-    for address in _connected(session, observed):
+    for address in _list_connected(session, observed):
         places = [
             place
             for place, delivered in observed.places.items()
@@ -130,7 +130,7 @@ def auth_lockouts(
         if places and not reasons:
             names = ", ".join(map(str, places))
             plan = plan.with_notes(
-                [Loss(f"{address} is taken to be {names}: other programs on that host are shut out")]
+                [LossNote(f"{address} is taken to be {names}: other programs on that host are shut out")]
             )
         else:
             why = "; ".join(reasons) or _undeclared(desired)
@@ -156,7 +156,7 @@ def _undeclared(desired: DesiredClients) -> str:
     return "; ".join(("no client has it among its `hosts`", *guesses))
 
 
-def _connected(session: Session, observed: ClientState) -> list[str]:
+def _list_connected(session: Session, observed: ClientState) -> list[str]:
     """List the addresses that are connected to a member's client port.
 
     A connection over a node's loopback counts as coming from that node.
@@ -165,7 +165,9 @@ def _connected(session: Session, observed: ClientState) -> list[str]:
 
     def ask(host: Host) -> set[str]:
         member = members[host.name]
-        addresses = connected(host, ports_of(member, session.cluster.ports).client, member.unit.pid)
+        addresses = read_client_addresses(
+            host, ports_of(member, session.cluster.ports).client, member.unit.pid
+        )
         own = session.observer.running(host.name).node(host.name).bind
         return {own if ipaddress.ip_address(address).is_loopback else address for address in addresses}
 

@@ -76,9 +76,9 @@ def observe_directories(session: Session) -> tuple[dict[Place, Delivered], dict[
         if client.hosts and place.host in unreachable:
             raise unreachable[place.host]
         directory = (
-            delivered.on_host(fleet.hosts[place.host], client)
+            delivered.observe_on_host(fleet.hosts[place.host], client)
             if client.hosts
-            else delivered.on_this_computer(client)
+            else delivered.observe_on_this_computer(client)
         )
         _refuse_others_files(session.cluster, client, directory)
         return directory

@@ -24,13 +24,13 @@ from ..session.duties import Duties
 from ..session.session import Session
 from ..unfinished.traces import has_traces, trace_paths
 
-UNUSED = f'{page("docs/troubleshooting.md")}, "An etcd package is installed"'
+UNUSED_PACKAGE_PAGE = f'{page("docs/troubleshooting.md")}, "An etcd package is installed"'
 LEAVE = (
     "to take that cluster over, run {}. Otherwise leave that etcd as it is; no other task changes it. "
     "For a new cluster, put other hosts in `nodes` (or choose another "
     "`paths.data`, if only its data is left). To copy its data to a new cluster on other hosts, save a snapshot with "
     "its own etcdctl, then run `restore --from FILE --foreign`. If it came with a package and was never used, "
-    f"see {UNUSED}"
+    f"see {UNUSED_PACKAGE_PAGE}"
 )
 OTHER = (
     "to manage another cluster, use its own inventory (`-i FILE`) and certs folder; "

@@ -51,7 +51,7 @@ def _with_our_duties(duties: Duties, operation: Operation, session: Session, con
         warnings = warnings.then(old_store.dangers(session))
     if duties.needs_users and not session.access.behind:
         # This small plan applies nothing of the inventory, and the task's own may still be declined.
-        node_users.before_task(
+        node_users.create_before_task(
             replace(session, guards=replace(session.guards, record_change=lambda: None)), consent
         )
     if duties.clients:
@@ -63,7 +63,7 @@ def _with_our_duties(duties: Duties, operation: Operation, session: Session, con
         return warnings.with_notes(patroni.restart_notes(session, task_plan))
 
     sequel = Sequel(consent, warnings_for)
-    with inventory_check.explaining(session, reverts):
+    with inventory_check.correct_advice(session, reverts):
         task_plan = operation(session, sequel.consent)
     if warnings.dangers and duties.sets_recipients and not consent.dry_run:
         sequel.confirm(session, task_plan).guards.record_change()  # a change of the recipients has no step

@@ -17,7 +17,7 @@ from ...observed.diagnosis.data_loss import data_paths, describe_missing, runs_w
 from ...observed.state import ClusterState, Data, HostState
 from ...pki.generation import Generation
 from ...plan import conditions
-from ...plan.step import Loss, Plan, Stage
+from ...plan.step import LossNote, Plan, Stage
 from ...values.codes import Coded
 from ..carry_out import carry_out
 from ..rollout.checks.misplaced_data import moved
@@ -33,7 +33,10 @@ from .unlisted_members import refuse_unlisted, unlisted_members, with_unlisted
 
 NOT_ETCD = {Data.OTHER: "files that are not etcd's; any `moved-aside.*` there is kept too"}
 DATA_DELETED = "data directories are DELETED"
-STAYS = "it KEEPS ALL DATA and its private keys, and may still run. If its host exists, stop etcd and wipe it by hand"
+UNLISTED_MEMBER_WARNING = (
+    "it KEEPS ALL DATA and its private keys, and may still run. "
+    "If its host exists, stop etcd and wipe it by hand"
+)
 
 
 def destroy(session: Session, consent: Consent, *, delete_data: bool, outdated: bool = False) -> Plan:
@@ -51,7 +54,7 @@ def destroy(session: Session, consent: Consent, *, delete_data: bool, outdated: 
     unlisted = unlisted_members(cluster, state) if destroy_plan else {}
     if not outdated:
         refuse_unlisted(unlisted, "If their hosts are lost for good, add --outdated")
-    destroy_plan = with_unlisted(destroy_plan, unlisted, STAYS)
+    destroy_plan = with_unlisted(destroy_plan, unlisted, UNLISTED_MEMBER_WARNING)
     if not destroy_plan and generation.credentials:
         destroy_plan = replace(destroy_plan, notes=(_only_record_note(cluster, generation),))
     elif not destroy_plan:
@@ -147,7 +150,7 @@ def _data_notes(cluster: ClusterSpec, host: HostState) -> list[str]:
     ]
     if runs_without_data(cluster, host):
         notes.append(
-            Loss(
+            LossNote(
                 f"{host.node} is running, but {describe_missing(cluster, host)}: all its data is lost when it stops"
             )
         )

@@ -19,7 +19,7 @@ from ...errors import Refused
 from ...observed.clients.plain_clients import SECONDS, Seen, plain_clients, watch
 from ...observed.member.ports import ports_of
 from ...observed.state import ClusterState
-from ...plan.step import Loss, Plan
+from ...plan.step import LossNote, Plan
 from ...remote.host import Host
 from ...values.codes import Coded
 from ..rollout import apply, planner
@@ -78,7 +78,7 @@ def with_notes(plan: Plan, desired: DesiredState, state: ClusterState) -> Plan:
         return plan.with_dangers([danger])
     if ending_http(desired, state):
         return plan.with_notes(
-            [Loss("the client port stops serving http: clients without TLS are locked out")]
+            [LossNote("the client port stops serving http: clients without TLS are locked out")]
         )
     return plan
 

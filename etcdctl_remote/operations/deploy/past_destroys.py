@@ -18,7 +18,7 @@ Moved = Mapping[str, Mapping[str, Identity]]
 
 
 @dataclass(frozen=True)
-class Destroyed:
+class PastDestroy:
     """What one destroy has left."""
 
     date: str
@@ -54,7 +54,7 @@ def half_moved(session: Session, state: ClusterState) -> dict[str, str]:
     }
 
 
-def destroys(cluster: ClusterSpec, state: ClusterState, moved: Moved) -> Iterator[Destroyed]:
+def destroys(cluster: ClusterSpec, state: ClusterState, moved: Moved) -> Iterator[PastDestroy]:
     """List the destroys that have left data for a quorum, newest first.
 
     Data aside may also be that of a replaced member. So it counts only with the date of a majority, or if the host is
@@ -80,7 +80,7 @@ def destroys(cluster: ClusterSpec, state: ClusterState, moved: Moved) -> Iterato
                 if fits and (majority_has_date or marked.get(name) == identity.member_id):
                     aside[name] = (moved_on, identity)
         if len(in_place) + len(aside) >= majority:
-            yield Destroyed(date, int(cluster_id, 16), aside, in_place)
+            yield PastDestroy(date, int(cluster_id, 16), aside, in_place)
 
 
 def destroyed_note(session: Session, state: ClusterState) -> str:

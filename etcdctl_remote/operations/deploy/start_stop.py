@@ -23,7 +23,7 @@ from ...observed.state import ClusterState, Data, HostState, quorum
 from ...pki.generation import Generation
 from ...plan import conditions
 from ...plan.quorum_gate import Risk
-from ...plan.step import Loss, Plan, Stage
+from ...plan.step import LossNote, Plan, Stage
 from ...values.codes import code_of
 from ..carry_out import carry_out
 from ..installation.choice import installation_of
@@ -226,7 +226,7 @@ def plan_stop(cluster: ClusterSpec, state: ClusterState, generation: Generation 
         refuse_unlisted(unlisted, "If a host is lost for good, run `remove-node --name NAME` first")
     _refuse_without_data(cluster, state)
     refuse_obstacles(state, (name for name, host in up.items() if obstacles_to_stop(host)), anyway=BY_HAND)
-    note = Loss(
+    note = LossNote(
         f"every client of {cluster.name} stops working: a Kubernetes control plane becomes read-only or "
         "unavailable, and Patroni demotes its primary unless you run `patronictl pause --wait` first. No data is lost, "
         "and `start` starts the cluster again",

@@ -35,7 +35,7 @@ from ..rollout.desired_state import DesiredState
 from ..rollout.lost_certificates import require_certificates
 from ..session.consent import Consent
 from ..session.session import Session, require_addresses
-from .past_destroys import Destroyed, destroys, read_moved_data
+from .past_destroys import PastDestroy, destroys, read_moved_data
 
 
 def undo_destroy(session: Session, consent: Consent, date: str = "") -> Plan:
@@ -52,7 +52,7 @@ def undo_destroy(session: Session, consent: Consent, date: str = "") -> Plan:
     notes = (*_store_notes(generation, former), *_other_dates(candidates, chosen))
     undo_plan = _with_lost(cluster, chosen, plan(cluster, state, chosen).with_notes(notes))
     undo_plan = undo_plan.then(_check_old_keys(session, candidates, chosen))
-    apply.archives(session, cluster.version, state, consent.dry_run)
+    apply.acquire_archives(session, cluster.version, state, consent.dry_run)
 
     def show_if_dangerous(deploy_plan: Plan) -> None:
         if dangers(deploy_plan):  # the operator is then asked again
@@ -70,8 +70,8 @@ def undo_destroy(session: Session, consent: Consent, date: str = "") -> Plan:
 
 
 def _choose_destroy(
-    cluster: ClusterSpec, state: ClusterState, candidates: list[Destroyed], date: str
-) -> Destroyed:
+    cluster: ClusterSpec, state: ClusterState, candidates: list[PastDestroy], date: str
+) -> PastDestroy:
     """Choose the destroy to undo, by the markers on the hosts. A marker without a unit is from an interrupted undo."""
     marked = [host for host in state.hosts.values() if host.marker]
     ids = {host.marker.cluster_id for host in marked if host.marker}
@@ -86,7 +86,7 @@ def _choose_destroy(
             return destroyed
     in_place = tuple(host.node for host in marked if host.data is Data.MEMBER)
     if len(ids) == 1 and len(in_place) >= quorum(len(cluster.nodes)):
-        return Destroyed(date, ids.pop(), {}, in_place)
+        return PastDestroy(date, ids.pop(), {}, in_place)
     raise unchanged(_nothing_found(cluster, [each.date for each in candidates], date))
 
 
@@ -97,7 +97,7 @@ def _nothing_found(cluster: ClusterSpec, dates: list[str], date: str) -> Refused
     return Refused(f"no majority of the hosts has data from {which} that can be put back", hint)
 
 
-def plan(cluster: ClusterSpec, state: ClusterState, destroyed: Destroyed) -> Plan:
+def plan(cluster: ClusterSpec, state: ClusterState, destroyed: PastDestroy) -> Plan:
     """Move the data back. The deploy that follows can only be planned then."""
     hosts = (state.hosts[name] for name in destroyed.aside)
     if taken := [host.node for host in hosts if not (host.unit.idle and host.data.blank)]:
@@ -120,7 +120,7 @@ def plan(cluster: ClusterSpec, state: ClusterState, destroyed: Destroyed) -> Pla
     return Plan(title, stages, notes)
 
 
-def _check_old_keys(session: Session, candidates: list[Destroyed], chosen: Destroyed) -> Plan:
+def _check_old_keys(session: Session, candidates: list[PastDestroy], chosen: PastDestroy) -> Plan:
     """Say which locks and leaders come back. Refuse if Patroni has chosen another primary in a later cluster."""
     node = min(chosen.aside)
     data = session.cluster.paths.data
@@ -142,12 +142,12 @@ def _check_old_keys(session: Session, candidates: list[Destroyed], chosen: Destr
     return warnings.with_dangers(Coded("loses-writes", line) for line in stale_leaders(old))
 
 
-def _directories(data: str, destroyed: Destroyed) -> dict[str, tuple[str, ...]]:
+def _directories(data: str, destroyed: PastDestroy) -> dict[str, tuple[str, ...]]:
     """Say where each node's data lies: beside its data directory, or in it if that is a mount point."""
     return {node: (f"{data}.{date}", f"{data}/{ASIDE}.{date}") for node, (date, _) in destroyed.aside.items()}
 
 
-def _with_lost(cluster: ClusterSpec, destroyed: Destroyed, plan: Plan) -> Plan:
+def _with_lost(cluster: ClusterSpec, destroyed: PastDestroy, plan: Plan) -> Plan:
     lost = tuple(node.name for node in cluster.nodes if node.name not in destroyed.nodes)
     notes = (
         f"{name} has no data of that date: afterwards, run `replace-node --name {name}`" for name in lost
@@ -170,7 +170,7 @@ def _mark(cluster: ClusterSpec, name: str, whose: Identity) -> WriteFiles:
     )
 
 
-def _other_dates(candidates: list[Destroyed], chosen: Destroyed) -> Iterator[str]:
+def _other_dates(candidates: list[PastDestroy], chosen: PastDestroy) -> Iterator[str]:
     for other in candidates:
         if other.cluster_id != chosen.cluster_id:
             yield f"the hosts also have the data of another cluster: for that, add `--date {other.date}`"

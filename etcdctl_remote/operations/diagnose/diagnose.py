@@ -87,8 +87,8 @@ def diagnose(session: Session, since: int) -> Findings:
         lambda: session.observer.examine(observe_stable(session, within=SHORT_SETTLE))
     )
     placement = session.observer.placement
-    counters = start("the host's counters", lambda host: _host_samples(session, host))
-    pages = start("etcd's metrics", lambda host: _metric_samples(session, host))
+    counters = start("the host's counters", lambda host: _sample_hosts(session, host))
+    pages = start("etcd's metrics", lambda host: _sample_metrics(session, host))
     logs = start("etcd's log", lambda host: log_events.read(host, since, placement(host.name).runner))
     wals = start("the size of its write-ahead log", lambda host: measure(placement(host.name).wal, host))
 
@@ -124,14 +124,14 @@ def _failed_writes(session: Session, state: ClusterState) -> Iterator[FoundCause
         yield FoundCause(NO_WRITES, fault.node, Sign(fault.seen, fault.fix))
 
 
-def _host_samples(session: Session, host: Host) -> Samples:
+def _sample_hosts(session: Session, host: Host) -> Samples:
     ports = session.cluster.ports
     words = tuple(map(str, (APART, ports.peer, ports.client, session.observer.placement(host.name).pid)))
     command = Command(scripts.load("diagnose/sample"), words, "read counters", writes=False, timeout=DEADLINE)
     return Samples.parse(untrusted.unpacked(host.run(command).stdout))
 
 
-def _metric_samples(session: Session, host: Host) -> Samples:
+def _sample_metrics(session: Session, host: Host) -> Samples:
     listener = session.observer.metrics_listener(host.name)
     context = None if listener.plain else session.observer.tls_context(host.name, HTTP1)
     with closing(open_tunnel(host, listener.address, listener.port)) as tunnel:

@@ -10,7 +10,7 @@ from ...desired.host.spec import FileSpec
 from ...errors import Refused
 from ...observed.state import ClusterState, Data
 from ...pki.renewal import refuse_other_nodes
-from ...plan.step import Loss, Plan, Stage, Step
+from ...plan.step import LossNote, Plan, Stage, Step
 from ...plan.steps.install import InstallRelease, UnpackPackage
 from ...plan.steps.node import CreateUser, InstallUnit, Remove, WriteFiles
 from ...values.secret import Login
@@ -138,7 +138,7 @@ def _certificate_notes(session: Session, desired: DesiredState) -> Iterator[str]
         if held and not session.access.proven:
             refuse_other_nodes(held, desired.cluster)
     except Refused:
-        yield Loss(
+        yield LossNote(
             f"none of these hosts was in {name} before: keep the old members off for good, or you will have two live "
             "clusters"
         )

@@ -49,7 +49,7 @@ def _unchangeable_address(cluster: ClusterSpec, node: NodeSpec) -> UsageError:
 
 def _address_mistakes(cluster: ClusterSpec, address: str) -> Iterator[UsageError]:
     try:
-        words.address(address)
+        words.check_address(address)
     except ValueError as error:
         yield UsageError(f"--address: {error}; nothing was changed", "give an address such as 10.0.0.12")
         return

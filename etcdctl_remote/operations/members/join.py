@@ -30,7 +30,7 @@ from ..rollout.trials.new_settings import first_trial_start
 from . import initial_cluster
 from .promote import promoting
 
-NEAR = 0.9
+LEARNER_READY_SHARE = 0.9
 """Share of the leader's log that etcd wants a learner to have (`readyPercentThreshold`)."""
 
 
@@ -262,7 +262,9 @@ class CatchUp:
             return download or conditions.name_unhealthy(state, self.node)
         furthest = state.furthest
         applied = host.endpoint.raft_applied
-        if host.health.serves_reads or (furthest - applied <= LAG and applied >= NEAR * furthest):
+        if host.health.serves_reads or (
+            furthest - applied <= LAG and applied >= LEARNER_READY_SHARE * furthest
+        ):
             return None
         pace = self._describe_pace("entries", state, applied, furthest, lambda rate: f"{rate:.0f}")
         return f"{self.node} has applied {applied} of {furthest} entries{pace}"

@@ -73,14 +73,14 @@ def removal_stages(leaver: Leaver, state: ClusterState, gate: Permit) -> Iterato
         return
     if node in state.hosts and not member.learner:
         yield from hand_over_stages(node, state, "is removed")
-    voter, _ = membership.voter_to_ask(state, but=[node])
+    voter, _ = membership.choose_voter(state, but=[node])
     extra_gates = filter(None, (gate.also, None if member.learner else conditions.up_long_enough))
     yield Stage(
         f"Remove {target.name} from the member list",
         (RemoveMember(voter, target.name, member.id, state.installed[voter].client),),
         gate=replace(gate, also=conditions.all_gates(*extra_gates)),
         until=membership.absent(member, node),
-        deadline=membership.CONFIRMED,
+        deadline=membership.CONFIRM_SECONDS,
     )
 
 

@@ -89,7 +89,7 @@ def _refuse_unstarted(state: ClusterState, name: str, member: Member) -> None:
 
 def promoting(state: ClusterState, name: str, url: str) -> Iterator[Stage]:
     """Ask a voter to promote a learner. Done once a majority lists it as a voter, and it is healthy."""
-    voter, _ = membership.voter_to_ask(state, but=[name])
+    voter, _ = membership.choose_voter(state, but=[name])
     yield Stage(
         f"Promote {name} to a voter",
         (PromoteMember(voter, name, url, state.installed[voter].client),),

@@ -69,9 +69,9 @@ def survey(session: Session, state: ClusterState, going: frozenset[str]) -> Move
     cluster = session.cluster
     generation = session.certs.held()
     for other in sorted(misplaced_members(cluster, state) - going):
-        cluster = staying(cluster, state, other, generation)
+        cluster = keep_running_address(cluster, state, other, generation)
     refuse_taken(cluster, state, going)
-    sources = source_addresses(session, cluster)
+    sources = read_source_addresses(session, cluster)
     after = _with_names(cluster, sources)
     during = _with_names(after, {name: _former_addresses(after, state, name, generation) for name in going})
     return Move(going, after, during, frozenset(sources), tuple(_source_notes(after, sources)))
@@ -164,7 +164,7 @@ def misplaced_members(cluster: ClusterSpec, state: ClusterState) -> set[str]:
     return names
 
 
-def source_addresses(session: Session, cluster: ClusterSpec) -> Mapping[str, tuple[str, ...]]:
+def read_source_addresses(session: Session, cluster: ClusterSpec) -> Mapping[str, tuple[str, ...]]:
     """Return each host's source addresses towards its peers, if new certificates would no longer name them.
 
     A host's answer is not trusted: an address that its present certificate does not name never enters a new one.
@@ -210,7 +210,7 @@ def _former_addresses(
     )
 
 
-def staying(
+def keep_running_address(
     cluster: ClusterSpec, state: ClusterState, name: str, generation: Generation | None
 ) -> ClusterSpec:
     """Return the cluster with a member at its running address; Refused if its certificate does not name that."""

@@ -121,7 +121,7 @@ def _refuse_only_voter(leaver: Leaver, state: ClusterState) -> None:
 def _recording(target: Target, state: ClusterState) -> Iterator[Stage]:
     """Record the removal on a voter that stays: the node's own host may be dead, or its disk full."""
     if target.node and target.member:
-        voter, _ = membership.voter_to_ask(state, but=[target.node.name])
+        voter, _ = membership.choose_voter(state, but=[target.node.name])
         note = PendingChange(voter, Task.REMOVE, target.node.name, target.member.id)
         yield pending_change.recording(note, state)
 

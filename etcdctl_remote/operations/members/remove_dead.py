@@ -17,7 +17,7 @@ from ...observed.diagnosis.remedies import OWNER, can_rejoin
 from ...observed.state import ClusterState, Data
 from ...plan.permit import planned_permit
 from ...plan.quorum_view import quorum_view
-from ...plan.step import Fact, Gate, Loss, Plan
+from ...plan.step import Fact, Gate, LossNote, Plan
 from ...values.codes import Coded
 from ..carry_out import carry_out
 from ..compare.refusals import refuse_different
@@ -66,7 +66,7 @@ def plan(leaver: Leaver, state: ClusterState) -> Plan:
     note = f"the host of {target.name} stays as it is, but its data can never join again. Add a new member with {OWNER}"
     if node in state.hosts and can_rejoin(state.hosts[node]):
         note += f", or put {node} back into the inventory and run `replace-node --name {node}`"
-    notes = (Loss(note), *leave.alarm_notes(target, state))
+    notes = (LossNote(note), *leave.alarm_notes(target, state))
     return Plan(title, stages, notes).with_dangers(_dangers(state, node))
 
 

@@ -20,7 +20,7 @@ from ...values.quantities import counted
 from ..session.cache import work_folder
 from ..session.session import Session
 
-NAMED = 5
+MAX_KEYS_SHOWN = 5
 
 
 @dataclass(frozen=True)
@@ -42,7 +42,9 @@ class OldKeys:
         if self.revision is None:
             yield "keys with a lease (locks, leaders) were not counted, nor Patroni's: the data cannot be read"
         elif returning:
-            names = " ".join(map(untrusted.key, returning[:NAMED])) + (" …" if len(returning) > NAMED else "")
+            names = " ".join(map(untrusted.key, returning[:MAX_KEYS_SHOWN])) + (
+                " …" if len(returning) > MAX_KEYS_SHOWN else ""
+            )
             yield (
                 f"{counted(len(returning), 'key')} with a lease (locks, leaders) will come back, with the owners of that "
                 f"time, until each lease expires: {names}"

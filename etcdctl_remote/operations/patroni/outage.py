@@ -24,7 +24,7 @@ from ...observed.clients.patroni import PatroniScope, Scopes
 from ...plan.events import Waiting
 from ...plan.permit import Permit, disturbance
 from ...plan.quorum_gate import TEMPORARY, Risk
-from ...plan.step import Fact, Loss, Plan, Stage
+from ...plan.step import Fact, LossNote, Plan, Stage
 from ...plan.steps.adoption import GiveBack, TakeOver
 from ...plan.steps.auth import ChangeAuth
 from ...plan.steps.keys import write_unchanged
@@ -92,7 +92,8 @@ class PlannedOutage:
             names = [str(scope) for scope in self._scopes.values() if _needs_pause(scope)]
         if reason := _why_no_pause(plan):
             self.notes = tuple(
-                Loss(f"{name} may demote its primary. It is not paused, because {reason}") for name in names
+                LossNote(f"{name} may demote its primary. It is not paused, because {reason}")
+                for name in names
             )
         else:
             self.notes = tuple(Fact(f"{name} {_PAUSED}") for name in names)

@@ -16,7 +16,7 @@ from ...observed.data import keys
 from ...observed.state import ClusterState
 from ...plan.permit import disturbance
 from ...plan.quorum_gate import Act
-from ...plan.step import Loss, Plan
+from ...plan.step import LossNote, Plan
 from ...remote.host import Command, Host
 from ...values.codes import Coded
 from ..auth import admin
@@ -34,7 +34,7 @@ _STAYS_DENIED = (
     "is denied for up to 5 minutes after any change of etcd's users, as by `add-node`, and demotes its primary "
     f"(#2911): update it to {_RENEWS_TOKEN} or later, or run `patronictl pause` until it works again"
 )
-PAUSE_FOR_3_4 = Loss(
+PAUSE_FOR_3_4 = LossNote(
     "Patroni may demote its primary if it renews its lease on a member of etcd 3.4 that is stopping (#3118): "
     "run `patronictl pause --wait` before this task, and `patronictl resume` after it"
 )
@@ -62,7 +62,7 @@ def ask(session: Session, question: Callable[[MemberApi], Answer], *, again: boo
     raise Failed("etcd's keys cannot be read to look for Patroni", "see `health`", errors)
 
 
-def in_cluster(session: Session, among: Iterable[bytes] | None = None) -> scopes.Scopes:
+def read_scopes(session: Session, among: Iterable[bytes] | None = None) -> scopes.Scopes:
     """Read Patroni's present keys, even if `clients` lacks it. A failure is only reported, so that a repair goes on."""
     try:
         return ask(session, lambda etcd: scopes.read(etcd, among))
@@ -81,7 +81,7 @@ def warnings(session: Session, etcd: Version, *, auth: bool) -> Plan:
     """Compare each host's Patroni with an etcd version. A pair that cannot work needs the cluster's name."""
     plan = Plan("")
     debians = session.cluster.release.distribution
-    for name, patroni in versions(session).items():
+    for name, patroni in read_versions(session).items():
         if patroni is None:
             plan = plan.with_notes(
                 [f"{name}: Patroni's version could not be read, so it was not compared with etcd's"]
@@ -98,7 +98,7 @@ def stale_tokens(session: Session) -> Plan:
     """Warn before a change of etcd's users, which makes every JWT token stale."""
     return Plan("").with_dangers(
         Coded("locks-out", f"{name}: Patroni {patroni} {_STAYS_DENIED}")
-        for name, patroni in versions(session).items()
+        for name, patroni in read_versions(session).items()
         if patroni and patroni < _RENEWS_TOKEN
     )
 
@@ -112,7 +112,7 @@ def restart_notes(session: Session, plan: Plan) -> Iterator[str]:
         yield PAUSE_FOR_3_4
 
 
-def versions(session: Session) -> dict[str, Version | None]:
+def read_versions(session: Session) -> dict[str, Version | None]:
     """Read the version on each host of a Patroni client that can be reached."""
     names = {
         host.name for client in session.cluster.clients if client.kind == "patroni" for host in client.hosts

@@ -13,7 +13,7 @@ from pathlib import Path
 
 from ...backups.spool import refuse_full
 from ...observed.clients.patroni import CONFIG, LASTING, LEADER, SYNC, PatroniScope, Scopes, selection
-from ...plan.step import Loss
+from ...plan.step import LossNote
 from ...plan.steps.edit_snapshot import request
 from ...values import untrusted
 from ..session.session import Session
@@ -35,7 +35,7 @@ class Pause:
     @classmethod
     def of(cls, session: Session, old: OldKeys, folder: Path) -> Pause:
         """Read the running cluster, for a rebuild from data with these keys."""
-        read = partial(patroni.in_cluster, session)
+        read = partial(patroni.read_scopes, session)
         return cls(old, read(), folder, read)
 
     @property
@@ -107,7 +107,7 @@ def stale_leaders(old: OldKeys) -> Iterator[str]:
     """Warn of the leader keys in data that is moved back as it is."""
     for scope in old.scopes.values():
         if leader := untrusted.key(scope.value(LEADER)):
-            yield Loss(
+            yield LossNote(
                 f"{scope} gets its old leader key back, so {leader} becomes the primary. If another member has been the "
                 "primary since, PostgreSQL commits may be lost: then stop Patroni on all hosts first, and start it "
                 f"{2 * scope.seconds('ttl')} s after this task, the last primary first"

@@ -9,7 +9,7 @@ from ...desired.inventory.abilities import allows
 from ...desired.inventory.model import ClusterSpec, Version
 from ...errors import Refused, UsageError
 from ...observed.state import ClusterState
-from ...plan.step import Loss
+from ...plan.step import LossNote
 from ..backups.fetch import FetchedBackup
 
 
@@ -75,9 +75,9 @@ def _describe_loss(cluster: ClusterSpec, backup: FetchedBackup) -> str:
 def notes(cluster: ClusterSpec, state: ClusterState, backup: FetchedBackup) -> Iterator[str]:
     """Say what is lost, whether the backup's origin is proven, and which cluster it is from."""
     danger = cost(cluster, backup)
-    yield Loss(_describe_loss(cluster, backup), restates=danger)
+    yield LossNote(_describe_loss(cluster, backup), restates=danger)
     if backup.unproven:
-        yield Loss(
+        yield LossNote(
             f"{backup.unproven}: any user with write access to its location could have created it",
             restates=danger,
         )

@@ -12,7 +12,7 @@ from ...observed.member.matching import peer_url
 from ...observed.state import ClusterState, Data
 from ...pki.generation import Generation
 from ...pki.profiles import Kind
-from ...plan.step import Loss
+from ...plan.step import LossNote
 from ...values import untrusted
 from ..installation.interface import Installation
 from ..rollout.membership import gate_name, nodes_by_id
@@ -37,7 +37,7 @@ def _unlisted(installation: Installation, state: ClusterState) -> dict[str, str]
 def notes(installation: Installation, state: ClusterState) -> Iterator[str]:
     """Name the old members that must stay off."""
     if former := [f"{name} ({url})" for url, name in _unlisted(installation, state).items()]:
-        yield Loss(
+        yield LossNote(
             f"former members that are not in the inventory: {', '.join(former)}. Keep each one off for good, or you will "
             "have two live clusters"
         )

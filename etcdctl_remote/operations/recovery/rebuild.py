@@ -22,7 +22,7 @@ from ...errors import Problem
 from ...observed.state import ClusterState, Data, quorum
 from ...plan import conditions
 from ...plan.permit import permit_for_steps
-from ...plan.step import Gate, Loss, Plan, Stage, Step
+from ...plan.step import Gate, LossNote, Plan, Stage, Step
 from ...plan.steps.data import ASIDE
 from ...plan.steps.edit_snapshot import EditSnapshot
 from ...plan.steps.node import Remove
@@ -268,10 +268,12 @@ def undo_note(job: Rebuild) -> str:
     return note
 
 
-def lost_undo_notes(job: Rebuild) -> Iterator[Loss]:
+def lost_undo_notes(job: Rebuild) -> Iterator[LossNote]:
     """Warn that the last finished restore or recovery can no longer be undone after this one."""
     if not job.earlier and (former := job.installation.read_note(job.state)):
-        yield Loss(f"the data from before {former} stays in {former.aside}, but no undo reaches it any more")
+        yield LossNote(
+            f"the data from before {former} stays in {former.aside}, but no undo reaches it any more"
+        )
 
 
 # -- running the plan --------------------------------------------------------------------------

@@ -24,12 +24,12 @@ from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path
 
-from ...backups.drill import Restored
+from ...backups.drill import DrillResult
 from ...backups.manifest import Content
 from ...desired.inventory.model import ClusterSpec
 from ...local.background import start_in_background
 from ...plan.quorum_gate import Risk
-from ...plan.step import Loss, Plan, Stage
+from ...plan.step import LossNote, Plan, Stage
 from ...values.codes import Coded
 from ..backups.drill import DrillSite
 from ..backups.fetch import FetchedBackup
@@ -103,11 +103,11 @@ def _refuse_unfit(cluster: ClusterSpec, backup: FetchedBackup) -> None:
     refuse_beyond_quota(cluster, backup.name, backup.path.stat().st_size)
 
 
-def plan(job: Rebuild, backup: FetchedBackup, trial: Restored | None) -> Plan:
+def plan(job: Rebuild, backup: FetchedBackup, trial: DrillResult | None) -> Plan:
     """Prepare while the old cluster serves; then stop all members, swap the data, and start all."""
     cluster = job.cluster
     notes = (
-        Loss(
+        LossNote(
             f"{cluster.name} is unavailable to all clients for some seconds, while it switches to the prepared data; "
             f"{rebuild.undo_note(job)}",
             restates=Risk.OUTAGE.value,

@@ -26,7 +26,7 @@ from ...observed.clients import patroni
 from ...observed.clients.patroni import Scopes
 from ...observed.data import keys
 from ...observed.data.keys import KeyValue, Selection
-from ...observed.data.quota import advise_raising, quota_of
+from ...observed.data.quota import advise_raising, running_quota
 from ...observed.state import ClusterState
 from ...plan.step import Fact, PlainLines, Plan, Stage
 from ...plan.steps.keys import WriteKeys
@@ -36,17 +36,17 @@ from ...values.quantities import counted, size
 from ..auth import admin
 from ..backups.fetch import FetchedBackup
 from ..carry_out import carry_out
-from ..patroni.patroni import in_cluster
+from ..patroni.patroni import read_scopes
 from ..rollout.observe_members import observe_members
 from ..session.consent import Consent
 from ..session.session import Session, require_addresses
 from .backup_checks import refuse_other_cluster
 
-LARGEST = 256 << 20
+MAX_MEMORY_BYTES = 256 << 20
 """Bytes of memory for the keys of one run."""
 PER_KEY = 300
 """Bytes that a key takes besides its name and value, in our memory and in etcd's file."""
-NAMED = 100
+MAX_KEYS_SHOWN = 100
 """The most keys that a message names."""
 _PRESENT = 0
 """The revision with which etcd returns the present keys."""
@@ -87,7 +87,7 @@ def restore_keys(session: Session, consent: Consent, request: KeyRequest) -> Pla
         _refuse_disputed(session, request, source, former, set(state.serving) - {node})
     else:
         former = _collect(keys_in_backup(source, request.selection))
-    today = in_cluster(session) if any(map(patroni.prefix_of, former)) else {}
+    today = read_scopes(session) if any(map(patroni.prefix_of, former)) else {}
     step = WriteKeys(node, "", (), connect)
     key_plan = plan(request, former, _digests(read(_PRESENT)), step, set(risky_patroni_keys(former, today)))
     written = [key for step in key_plan.steps if isinstance(step, WriteKeys) for key in step.keys]
@@ -193,8 +193,12 @@ def _listing(entries: Iterable[KeyValue]) -> PlainLines:
 
 
 def _named(names: Collection[bytes]) -> str:
-    more = f" and {len(names) - NAMED} more, which a longer prefix shows" if len(names) > NAMED else ""
-    return " ".join(map(untrusted.key, sorted(names)[:NAMED])) + more
+    more = (
+        f" and {len(names) - MAX_KEYS_SHOWN} more, which a longer prefix shows"
+        if len(names) > MAX_KEYS_SHOWN
+        else ""
+    )
+    return " ".join(map(untrusted.key, sorted(names)[:MAX_KEYS_SHOWN])) + more
 
 
 def keys_in_backup(backup: FetchedBackup, selection: Selection) -> Iterator[KeyValue]:
@@ -227,8 +231,8 @@ def _collect(entries: Iterable[KeyValue]) -> Keys:
     for entry in entries:
         kept[entry.key] = entry
         weight += _weight([entry])
-        if weight > LARGEST:
-            message = f"the selected keys take more than {size(LARGEST)}"
+        if weight > MAX_MEMORY_BYTES:
+            message = f"the selected keys take more than {size(MAX_MEMORY_BYTES)}"
             raise Refused(message, "choose longer prefixes, and run the task for each")
     return kept
 
@@ -250,7 +254,7 @@ def _refuse_without_room(cluster: ClusterSpec, state: ClusterState, weight: int)
     for name, endpoint in state.endpoints.items():
         if endpoint.alarms:
             raise unchanged(Refused("an alarm is active, so etcd rejects writes", "run `alarms.resolve`"))
-        quota = quota_of(cluster.node(name), state.hosts[name])
+        quota = running_quota(cluster.node(name), state.hosts[name])
         if quota and max(endpoint.db_size, endpoint.db_in_use + 2 * weight) >= quota:
             message = f"{size(weight)} more may fill the database of {name}, whose quota is {size(quota)}"
             raise unchanged(Refused(message, f"see `usage`, or {advise_raising(state.hosts[name])}"))

@@ -8,7 +8,7 @@ from datetime import datetime
 from ...desired.inventory.model import ClusterSpec, Version
 from ...desired.layout import Layout
 from ...observed.state import ClusterState
-from ...plan.step import Loss
+from ...plan.step import LossNote
 from ...plan.steps.restore import RAISE
 from ..session.session import Session
 
@@ -61,7 +61,7 @@ def member_flags(name: str, peer_urls: str, initial_cluster: str, token: str) ->
 def restart_notes(cluster: ClusterSpec) -> Iterator[str]:
     """Say which clients to restart if this etcd version cannot raise revisions."""
     if not can_raise(cluster.version):
-        yield Loss(f"etcd {cluster.version} cannot raise revisions: {RESTART}")
+        yield LossNote(f"etcd {cluster.version} cannot raise revisions: {RESTART}")
 
 
 def tell_restarts(session: Session) -> None:

@@ -5,14 +5,14 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import replace
 
-from ...backups.drill import NoRoom, Restored
+from ...backups.drill import DrillResult, NoRoom
 from ...errors import Refused
 from ..backups.drill import DrillSite, describe
 from ..backups.fetch import FetchedBackup
 from ..session.progress import StageReporter
 
 
-def trial_restore(site: DrillSite, source: FetchedBackup, *, dry_run: bool) -> Restored | None:
+def trial_restore(site: DrillSite, source: FetchedBackup, *, dry_run: bool) -> DrillResult | None:
     """Run the test restore; Refused if the backup differs from its manifest.
 
     None if there is no etcd or no free space for the test, and no running member would be stopped for an untested backup.
@@ -42,7 +42,7 @@ def trial_restore(site: DrillSite, source: FetchedBackup, *, dry_run: bool) -> R
     return restored
 
 
-def trial_notes(source: FetchedBackup, trial: Restored | None) -> Iterator[str]:
+def trial_notes(source: FetchedBackup, trial: DrillResult | None) -> Iterator[str]:
     """Say what the trial found, or that there was none."""
     if trial is None:
         yield (

@@ -30,7 +30,7 @@ from ...errors import Failed, Refused
 from ...observed.diagnosis.remedies import Remedy, wording_of
 from ...observed.state import ClusterState, quorum
 from ...plan.quorum_gate import Risk
-from ...plan.step import Loss, Plan, Stage
+from ...plan.step import LossNote, Plan, Stage
 from ...plan.steps.data import ASIDE
 from ...plan.steps.recover import Unreadable
 from ...values.codes import Coded
@@ -86,7 +86,7 @@ def undo(session: Session, consent: Consent, folder: Path) -> Plan:
         earlier=note,
         pause=pause,
     )
-    by_renames = partial(_by_renames, consent, job, pause)
+    by_renames = partial(_fall_back_to_renames, consent, job, pause)
     if not (revisions.can_raise(cluster.version) or _needs_change(job, pause)):
         return by_renames("")
     other_members.refuse_running(installation, state)
@@ -159,11 +159,11 @@ def plan(job: Rebuild, old_state: ClusterState, best: Survivor) -> Plan:
     )
     raised = "revisions continue above all earlier ones, so clients that watch keys will reload them"
     notes = (
-        Loss(
+        LossNote(
             f"{cluster.name} is unavailable to all clients for some seconds, while it switches to the prepared data",
             restates=Risk.OUTAGE.value,
         ),
-        Loss(
+        LossNote(
             f"{_describe_loss(job)}; the current data is moved aside to "
             f"{job.members[best.node].data}/{ASIDE}.{stamp_of(job.at)}-undone",
             restates=_describe_loss(job),
@@ -185,7 +185,7 @@ def _switch(job: Rebuild) -> tuple[Stage, ...]:
     )
 
 
-def _by_renames(consent: Consent, job: Rebuild, pause: Pause, why: str) -> Plan:
+def _fall_back_to_renames(consent: Consent, job: Rebuild, pause: Pause, why: str) -> Plan:
     """Move the old data back as it is, unless a part of it is outdated. `why` says what else has failed."""
     session = job.installation.session
     if outdated := _why_outdated(job, pause.old):

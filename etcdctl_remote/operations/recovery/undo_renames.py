@@ -11,7 +11,7 @@ from ...errors import Failed, Refused
 from ...observed.diagnosis.remedies import Remedy, wording_of
 from ...observed.state import ClusterState, Data, quorum
 from ...plan import conditions
-from ...plan.step import Loss, Plan, Stage
+from ...plan.step import LossNote, Plan, Stage
 from ...plan.steps.api_server import StartApiServer
 from ...plan.steps.data import ASIDE
 from ...plan.steps.node import StartEtcd
@@ -97,7 +97,7 @@ def plan(installation: Installation, state: ClusterState, at: datetime) -> Plan:
     )
     danger = Coded("loses-writes", f"all data written to {cluster.name} since that restore will be lost")
     notes = (
-        Loss(f"all data written to {cluster.name} since {note} will be lost", restates=danger),
+        LossNote(f"all data written to {cluster.name} since {note} will be lost", restates=danger),
         f"all members start with their previous data; the current data is moved aside to {data}/{ASIDE}.{_undone_stamp(at)}",
         *revisions.restart_notes(cluster),
     )

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from pathlib import Path
 
-from ...backups.drill import Compacted, content_at
+from ...backups.drill import Compacted, read_content_at
 from ...backups.manifest import Content
 from ...errors import Failed
 from ...observed.state import ClusterState
@@ -33,7 +33,7 @@ def verify_members(
     session: Session, state: ClusterState, backup: Content | None, command: tuple[str, ...]
 ) -> None:
     """Compare the members with each other, and with the `backup` that `command` restored if its content is known."""
-    state = node_users.after_rebuild(session, state)
+    state = node_users.create_after_rebuild(session, state)
     clients = {name: config.client for name, config in state.installed.items() if name in state.endpoints}
     if not clients:
         session.ui.tell("the members' data was not compared: etcd auth denies access to it")
@@ -49,7 +49,7 @@ def verify_members(
     may_hash = not obstacle
     try:  # one at a time: a member accepts no writes while it hashes
         contents = {
-            name: content_at(session.fleet.hosts[name], clients[name], revision, hashed=may_hash)
+            name: read_content_at(session.fleet.hosts[name], clients[name], revision, hashed=may_hash)
             for name in clients
         }
     except Compacted:

@@ -34,7 +34,9 @@ def refuse_status_denied(session: Session, state: ClusterState, stops: Collectio
     if not hiding or not configs:
         return
     errors = session.fleet.each(
-        lambda host: _denied(host, configs[host.name]), tuple(configs), doing="checking permissions in etcd"
+        lambda host: _find_denial(host, configs[host.name]),
+        tuple(configs),
+        doing="checking permissions in etcd",
     )
     if denied := {name: why for name, why in sorted(errors.items()) if why}:
         better = versions.newest(hiding[0].line)
@@ -49,7 +51,7 @@ def refuse_status_denied(session: Session, state: ClusterState, stops: Collectio
         )
 
 
-def _denied(host: Host, config: UnitConfig) -> str:
+def _find_denial(host: Host, config: UnitConfig) -> str:
     """Return etcd's error if our certificate lacks the root role. In every version, only that role may list users."""
     words = (*config.argv, "user", "list")
     try:

@@ -22,7 +22,7 @@ from ..session.session import Session
 from .release_change import RERUN, ReleaseChange, newest_etcdctl
 
 
-def needed(release: Version, running: Collection[Version]) -> bool:
+def check_if_needed(release: Version, running: Collection[Version]) -> bool:
     """Whether a checkpoint comes before `release`; Refused if it does, but members run two minor versions."""
     if not advisories.has(advisory_table.OLD_LOG, release):
         return False

@@ -22,13 +22,13 @@ from ...desired.inventory.model import Version
 from ...observed.state import ClusterState
 from ...plan import conditions, version_conditions
 from ...plan.permit import risks
-from ...plan.step import Loss, Plan, Stage
+from ...plan.step import LossNote, Plan, Stage
 from ...plan.steps.release import EnableDowngrade
 from ..carry_out import carry_out
 from ..clients import endpoint_change
 from ..rollout import apply
 from ..rollout.apply import all_archives
-from ..rollout.rolling import rolling
+from ..rollout.rolling import plan_rolling
 from ..rollout.switch_certificates import refuse_lost_revocations
 from ..session.consent import Consent
 from ..session.session import Session, require_addresses
@@ -37,7 +37,7 @@ from .auth_check import refuse_status_denied
 from .inventory_version import record_version, refuse_unfit_inventory
 from .put_back import find_stranded, put_back_stranded
 from .release_change import ReleaseChange
-from .restarts import reporting_versions, restart_members, verify
+from .restarts import add_versions_to_errors, restart_members, verify
 from .upgrade import UpgradeRequest, upgrade
 
 
@@ -73,7 +73,7 @@ def downgrade(session: Session, consent: Consent, newest: Version, *, exact: boo
     change = replace(change, agreed=risks(whole_plan))
 
     def run(session: Session) -> None:
-        with reporting_versions(session, cluster, state):
+        with add_versions_to_errors(session, cluster, state):
             release_change.refuse_different_data(session, state)
             session.execute(preparation)
             restart_members(session, change, target)
@@ -87,7 +87,7 @@ def downgrade(session: Session, consent: Consent, newest: Version, *, exact: boo
 def plan(change: ReleaseChange, preparation: Plan, state: ClusterState) -> Plan:
     """Plan the whole downgrade: the `preparation` stages, then the restarts."""
     (target,) = change.releases
-    restarts = rolling(change.desired(target), release_change.as_installed(state, change.releases))
+    restarts = plan_rolling(change.desired(target), release_change.as_installed(state, change.releases))
     highest = max(release_change.running_releases(change.cluster, state).values())
     undo = (
         "until the last member runs the older version, you can undo this with "
@@ -98,7 +98,7 @@ def plan(change: ReleaseChange, preparation: Plan, state: ClusterState) -> Plan:
         (*preparation.stages, *restarts.stages),
         (
             undo,
-            Loss(f"etcd {target.line} cannot restore backups of {highest.line}: run `backup` afterwards"),
+            LossNote(f"etcd {target.line} cannot restore backups of {highest.line}: run `backup` afterwards"),
             *advisories.known(target),
             *preparation.notes,
         ),

@@ -21,7 +21,7 @@ from ...plan.steps.v2_keys import RemoveV2Keys, refuse_written
 from ...values.codes import Coded
 from ..rollout import membership
 from ..rollout.desired_state import as_deployed
-from ..rollout.rolling import rolling
+from ..rollout.rolling import plan_rolling
 from ..session.session import Session
 from .inventory_version import record_v2_off
 from .release_change import RERUN, ReleaseChange, v2_checks
@@ -35,7 +35,7 @@ def plan(change: ReleaseChange, usage: V2Usage, state: ClusterState, runs: Versi
     def restarts(*, enabled: bool) -> Iterator[Stage]:
         nonlocal state
         desired = _with_v2(change, enabled=enabled).desired(runs)
-        for stage in rolling(desired, state).stages:
+        for stage in plan_rolling(desired, state).stages:
             yield replace(stage, title=f"v2 API {'on' if enabled else 'off'}: {stage.title}")
         state = as_deployed(desired, state)
 
@@ -100,7 +100,7 @@ def _with_v2(change: ReleaseChange, *, enabled: bool) -> ReleaseChange:
 
 
 def _snapshots(change: ReleaseChange, state: ClusterState) -> tuple[Stage, ...]:
-    node, etcdctl = membership.voter_to_ask(state)
+    node, etcdctl = membership.choose_voter(state)
     wait = tuple(AwaitSnapshot(name, change.cluster.paths.data, state.furthest) for name in change.nodes)
     return (
         Stage("Make the members write a snapshot", (AddEntries(node, SNAPSHOT_COUNT + 1, etcdctl),)),

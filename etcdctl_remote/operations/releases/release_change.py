@@ -194,7 +194,7 @@ def preparation(change: ReleaseChange, state: ClusterState, clock: datetime, *, 
         note = f"version change in progress: keeping the snapshot taken at its start ({earlier}); no new one is saved"
     else:
         _refuse_alarmed(state)
-        stages.append(Stage("Save a snapshot", (snapshot(change.cluster, state, clock),)))
+        stages.append(Stage("Save a snapshot", (plan_snapshot(change.cluster, state, clock),)))
         note = ""
     return Plan(
         "prepare the version change", tuple(stage for stage in stages if stage.steps), (note,) if note else ()
@@ -221,7 +221,7 @@ def v2_checks(change: ReleaseChange, running: Mapping[str, Version]) -> Iterator
             yield CheckV2Store(name, cluster.user, etcdutl, cluster.paths.data, wal)
 
 
-def snapshot(cluster: ClusterSpec, state: ClusterState, clock: datetime) -> SaveSnapshot:
+def plan_snapshot(cluster: ClusterSpec, state: ClusterState, clock: datetime) -> SaveSnapshot:
     """Save a snapshot through the leader, or else the member that has applied most; Refused if none can."""
     for node in sorted(state.hosts, key=lambda name: (name != state.leader, state.apart(name))):
         host = state.hosts[node]

@@ -14,7 +14,7 @@ from ...plan.permit import limit_risks
 from ...plan.step import Plan, Stage
 from ...plan.steps.node import RestartEtcd
 from ..rollout import apply
-from ..rollout.rolling import rolling
+from ..rollout.rolling import plan_rolling
 from ..rollout.stability import wait_for_gate
 from ..rollout.verify import refuse_stalled, verify_converged
 from ..session.session import Session
@@ -80,7 +80,7 @@ def verify(session: Session, change: ReleaseChange, version: Version) -> None:
 
 def _next_restart(change: ReleaseChange, version: Version, state: ClusterState) -> Plan:
     """Plan up to the end of the next restart, with no risks but those that were agreed to."""
-    plan = limit_risks(rolling(change.desired(version), state), change.agreed)
+    plan = limit_risks(plan_rolling(change.desired(version), state), change.agreed)
     kept: list[Stage] = []
     for stage in plan.stages:
         kept.append(stage)
@@ -90,7 +90,7 @@ def _next_restart(change: ReleaseChange, version: Version, state: ClusterState) 
 
 
 @contextmanager
-def reporting_versions(session: Session, cluster: ClusterSpec, before: ClusterState) -> Iterator[None]:
+def add_versions_to_errors(session: Session, cluster: ClusterSpec, before: ClusterState) -> Iterator[None]:
     """Add each member's current version to an error, unless nothing has changed since `before`."""
     try:
         yield

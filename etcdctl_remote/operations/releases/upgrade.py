@@ -36,7 +36,7 @@ from ..patroni import patroni
 from ..rollout import apply, membership
 from ..rollout.apply import all_archives
 from ..rollout.desired_state import as_deployed, stale
-from ..rollout.rolling import rolling
+from ..rollout.rolling import plan_rolling
 from ..rollout.switch_certificates import refuse_lost_revocations
 from ..session.consent import Consent
 from ..session.session import Session, require_addresses
@@ -45,7 +45,7 @@ from .auth_check import client_warnings, refuse_status_denied
 from .inventory_version import record_version, refuse_unfit_inventory
 from .put_back import find_stranded, put_back_stranded
 from .release_change import ReleaseChange
-from .restarts import await_cluster_version, observe_serving, reporting_versions, restart_members, verify
+from .restarts import add_versions_to_errors, await_cluster_version, observe_serving, restart_members, verify
 from .v2_usage import V2Usage
 
 
@@ -83,7 +83,7 @@ def upgrade(session: Session, consent: Consent, request: UpgradeRequest) -> Plan
     intermediates = upgrade_path.intermediates(running, releases)
     archives = all_archives(session, releases, state, consent.dry_run, intermediates)
     change = replace(change, releases=releases, archives=archives)
-    usage = _v2_usage(session, change, state)
+    usage = _find_v2_usage(session, change, state)
     preparation = _preparation(change, state, usage)
     whole_plan = plan(change, preparation, state, usage)
     if whole_plan:
@@ -93,7 +93,7 @@ def upgrade(session: Session, consent: Consent, request: UpgradeRequest) -> Plan
 
     def run(session: Session) -> None:
         nonlocal finished
-        with reporting_versions(session, cluster, state):
+        with add_versions_to_errors(session, cluster, state):
             release_change.refuse_different_data(session, state)  # as late as possible: it compares live data
             session.execute(preparation)
             finished = _through_releases(session, change, usage)
@@ -107,7 +107,7 @@ def upgrade(session: Session, consent: Consent, request: UpgradeRequest) -> Plan
     return whole_plan if finished else _paused(whole_plan)
 
 
-def _v2_usage(session: Session, change: ReleaseChange, state: ClusterState) -> V2Usage | None:
+def _find_v2_usage(session: Session, change: ReleaseChange, state: ClusterState) -> V2Usage | None:
     """Look for the v2 API, if this upgrade starts the first member with 3.6."""
     running = set(release_change.running_releases(change.cluster, state).values())
     if max(running).minor >= 6 or not any(release.line == "3.6" for release in change.releases):
@@ -127,7 +127,7 @@ def _v2_usage(session: Session, change: ReleaseChange, state: ClusterState) -> V
 
 def _tell_paused_patroni(session: Session) -> None:
     """Remind the operator of a paused Patroni: our advice for the move to the v3 API begins with a pause."""
-    for scope in patroni.in_cluster(session).values():
+    for scope in patroni.read_scopes(session).values():
         if scope.paused:
             session.ui.tell(f"→ {scope} is paused, so it does not fail over: run `patronictl resume`")
 
@@ -161,9 +161,9 @@ def plan(change: ReleaseChange, preparation: Plan, state: ClusterState, usage: V
             if usage:
                 v2 = leave_v2.plan(change, usage, expected, max(before))
             stages += (*v2.stages, *_rewrite_members(expected).stages)
-        if checkpoint.needed(release, before):
+        if checkpoint.check_if_needed(release, before):
             stages += checkpoint.plan(change, expected, max(before)).stages
-        restarts = rolling(desired, expected).stages
+        restarts = plan_rolling(desired, expected).stages
         stages += [replace(stage, title=f"etcd {release}: {stage.title}") for stage in restarts]
         expected = as_deployed(desired, expected)
         before = [release]
@@ -223,7 +223,7 @@ def _enter_line(session: Session, change: ReleaseChange, release: Version, usage
         if usage:
             leave_v2.execute(session, change, usage, max(running))
         session.execute(_rewrite_members(state))
-    if checkpoint.needed(release, running):
+    if checkpoint.check_if_needed(release, running):
         state = observe_serving(session, change, release)
         checkpoint.execute(session, checkpoint.plan(change, state, max(running)))
 
@@ -234,7 +234,7 @@ def _enters_3_6(release: Version, running: Collection[Version]) -> bool:
 
 def _rewrite_members(state: ClusterState) -> Plan:
     """Make the 3.5 members write their member list where 3.6 reads it."""
-    step = RewriteMembers(*membership.voter_to_ask(state))
+    step = RewriteMembers(*membership.choose_voter(state))
     return Plan("rewrite the member list", (Stage("Rewrite the member list for etcd 3.6", (step,)),))
 
 

@@ -68,7 +68,7 @@ def with_archives(
     session: Session, desired: DesiredState, state: ClusterState, *, dry_run: bool
 ) -> DesiredState:
     """Add the release archive for every host that lacks the wanted release."""
-    return replace(desired, archives=archives(session, desired.cluster.version, state, dry_run))
+    return replace(desired, archives=acquire_archives(session, desired.cluster.version, state, dry_run))
 
 
 def check(session: Session, desired: DesiredState, state: ClusterState, plan: Plan) -> None:
@@ -141,7 +141,7 @@ def all_archives(
     errors: list[UsageError] = []
     for version in releases:
         try:
-            by_arch = archives(session, version, state, dry_run)
+            by_arch = acquire_archives(session, version, state, dry_run)
         except UsageError as error:
             about = ""
             if why and why.get(version):
@@ -164,7 +164,9 @@ def _unpublished(session: Session, version: Version, arch: str) -> UsageError | 
     return None
 
 
-def archives(session: Session, version: Version, state: ClusterState, dry_run: bool) -> Mapping[str, Source]:
+def acquire_archives(
+    session: Session, version: Version, state: ClusterState, dry_run: bool
+) -> Mapping[str, Source]:
     """Get a release for every architecture that some host still lacks it for, or ask the hosts for their packages."""
     if session.cluster.release.distribution:
         builds = {

@@ -39,7 +39,7 @@ READ = 0.2
 """Seconds between two reads."""
 LOOK = 0.05
 """Seconds between two status requests, over all members together."""
-MANY = 20_000
+SLOW_DOWN_AT_WRITES = 20_000
 """Writes slow down around this count, so that a task of several hours does not fill the database."""
 TTL = 300
 """Seconds the lease outlives a run that was killed."""
@@ -189,7 +189,7 @@ class Canary:
             else:
                 number += 1
                 self._tally.acked()
-                self._over.wait(max(PAUSE, (time.monotonic() - began) / MANY))
+                self._over.wait(max(PAUSE, (time.monotonic() - began) / SLOW_DOWN_AT_WRITES))
         if self._lease_renewed_at:
             self._finish(number)
 

@@ -16,7 +16,7 @@ from ...errors import Problem, Refused
 from ...observed.state import ClusterState
 from ...pki.generation import Generation
 from ...pki.profiles import Kind
-from ...plan.entries import beside, entries, lines
+from ...plan.entries import beside, entries, read_lines
 from ..session.session import Session
 from .desired_state import DesiredState
 
@@ -74,7 +74,7 @@ def deployed(cluster: ClusterSpec) -> bool:
     """Whether this inventory's journal has steps on hosts after the last successful `destroy`."""
     tasks: dict[str, object] = {}
     has_steps = False
-    for entry in entries(lines(beside(cluster.source))):
+    for entry in entries(read_lines(beside(cluster.source))):
         run = str(entry.get("run"))
         event = entry.get("event")
         if event == "start":

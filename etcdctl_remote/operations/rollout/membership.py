@@ -15,7 +15,7 @@ from ...plan.permit import risks
 from ...plan.quorum_view import quorum_view
 from ...plan.step import Gate, Plan
 
-CONFIRMED = 60.0
+CONFIRM_SECONDS = 60.0
 """Seconds for a change of the list to be seen by a majority: an election may come between."""
 
 
@@ -133,7 +133,7 @@ def not_leading(name: str, member: int | None) -> Gate:
     return gate
 
 
-def voter_to_ask(state: ClusterState, but: Collection[str] = ()) -> tuple[str, tuple[str, ...]]:
+def choose_voter(state: ClusterState, but: Collection[str] = ()) -> tuple[str, tuple[str, ...]]:
     """Choose the voter that gets a request, the leader if possible: its node, and etcdctl there."""
     candidates = [name for name, host in sorted(state.serving.items()) if host.installed and name not in but]
     candidates.sort(key=lambda name: (bool(state.hosts[name].missing), name != state.leader))

@@ -16,7 +16,7 @@ from ...desired.host.spec import DirSpec, FileSpec
 from ...desired.inventory.model import ClusterSpec
 from ...desired.layout import Layout
 from ...observed.state import ClusterState
-from ...plan.step import Stage, silently
+from ...plan.step import Stage, ignore_progress
 from ...plan.steps.node import Remove, WriteFiles
 from ...values import untrusted
 from ...values.codes import Coded
@@ -113,4 +113,4 @@ def clear(session: Session, state: ClusterState, names: Collection[str]) -> None
     This is not a step of the plan: if a run dies before it has verified its result, the note must still be there.
     """
     for host in _hosts_with_note(state, names):
-        deleting(host).run(session.fleet.hosts[host], silently)
+        deleting(host).run(session.fleet.hosts[host], ignore_progress)

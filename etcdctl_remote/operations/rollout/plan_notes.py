@@ -16,7 +16,7 @@ from ...pki.generation import Generation
 from ...pki.resealing import protection_warnings
 from ...pki.store import Store
 from ...plan.quorum_gate import Risk
-from ...plan.step import Loss, Plan
+from ...plan.step import LossNote, Plan
 from . import switch_certificates
 from .desired_state import DesiredState
 
@@ -28,7 +28,7 @@ def notes(desired: DesiredState, restart: Sequence[HostSpec], state: ClusterStat
     lines = list(desired.cluster.warnings)
     if restart and len(desired.cluster.nodes) <= 2:
         lines.append(
-            Loss(
+            LossNote(
                 "the cluster is unavailable while a member restarts, because it has no spare member",
                 restates=Risk.OUTAGE.value,
             )

@@ -1,6 +1,6 @@
 """Plan the steps that bring every host to the desired state, from one observation. Pure.
 
-The first deploy is in `first_start`, and a change to a working cluster in `rolling`. Dangers, and what is done:
+The first deploy is in `first_start`, and a change to a working cluster in `plan_rolling`. Dangers, and what is done:
 
 - A data directory that is not this cluster's: refused, never touched.
 - A member whose data is gone: refused. Started again under its old id it would have
@@ -28,7 +28,7 @@ from .desired_state import DesiredState
 from .first_start import as_stopped, bootstrap
 from .install import deploy_plan, installing, start_or_restart
 from .restart_member import RESTART_DEADLINE
-from .rolling import rolling
+from .rolling import plan_rolling
 
 
 def plan(desired: DesiredState, state: ClusterState) -> Plan:
@@ -40,7 +40,7 @@ def plan(desired: DesiredState, state: ClusterState) -> Plan:
     refuse_unsafe(desired, state)
     if not state.formed:
         return bootstrap(desired, state)
-    task_plan = rolling(desired, state) if state.has_quorum else repair_without_quorum(desired, state)
+    task_plan = plan_rolling(desired, state) if state.has_quorum else repair_without_quorum(desired, state)
     return without(task_plan, deferred(desired, state)).with_notes(downgrade_notes(state))
 
 

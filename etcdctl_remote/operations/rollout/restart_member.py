@@ -196,5 +196,5 @@ def peer_url_stages(step: MoveMember, state: ClusterState, repaired: Collection[
         (step,),
         gate=planned_permit(Intent(Act.RESTART, name), state=state, repaired=repaired),
         until=membership.listed_at(step.peer_url, name, state),
-        deadline=membership.CONFIRMED,
+        deadline=membership.CONFIRM_SECONDS,
     )

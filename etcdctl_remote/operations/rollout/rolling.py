@@ -26,7 +26,7 @@ from .plan_notes import notes, with_stalled
 from .restart_member import RESTART_DEADLINE, order, peer_url_stages, restart_stages, start_steps
 
 
-def rolling(desired: DesiredState, state: ClusterState) -> Plan:
+def plan_rolling(desired: DesiredState, state: ClusterState) -> Plan:
     """Write what needs no restart side by side; restart what does one by one, leader last.
 
     Unhealthy members restart first. That costs no quorum, and the gate lets no other member restart
@@ -157,7 +157,7 @@ def _move_step(
     name = turns[-1]
     nodes = desired.cluster.nodes
     if any(other not in turns for other in state.serving) or len(nodes) == 1:
-        via, etcdctl = membership.voter_to_ask(state, but=turns if len(nodes) > 1 else ())
+        via, etcdctl = membership.choose_voter(state, but=turns if len(nodes) > 1 else ())
     else:
         via = turns[0]
         etcdctl = argv(desired.cluster, desired.cluster.node(turns[0]))

@@ -279,7 +279,7 @@ def revoked_on_host(desired: DesiredState, host: HostState, file: str) -> frozen
     """Return the serials of a host's list; none where there is no list, or none that can be read."""
     present = host.paths.get(list_path(desired, file))
     try:
-        return crl.serials(present.content) if present and present.content else frozenset()
+        return crl.parse_serials(present.content) if present and present.content else frozenset()
     except ValueError:
         return frozenset()
 

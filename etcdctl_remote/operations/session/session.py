@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Failed, Problem, UsageError, none_reached
 from ...observed.member.answers import MemberConnections
-from ...plan.entries import Entry, beside, entries, lines
+from ...plan.entries import Entry, beside, entries, read_lines
 from ...remote.fleet import Fleet
 from .local_certificates import LocalCertificates, StoreAccess
 from .records import Records
@@ -142,7 +142,7 @@ class Session:
     def past(self) -> Iterator[Entry]:
         """Read the journal entries of earlier runs, and report damaged ones."""
         try:
-            yield from entries(lines(beside(self.cluster.source)), self.ui.tell)
+            yield from entries(read_lines(beside(self.cluster.source)), self.ui.tell)
         except UsageError as problem:
             self.ui.tell(problem.message)
 

@@ -18,9 +18,9 @@ from .etcdctl import choose
 
 Entry = tuple[int, str, str]
 """Microseconds since 1970 on the node's own clock, node, message."""
-LATEST = 10**16 - 1
+MAX_TIMESTAMP = 10**16 - 1
 """The latest accepted time, in the year 2286. Larger values may not fit a date."""
-SEARCHED = 20_000
+SEARCHED_LINES = 20_000
 """Lines of each journal in which `level` and `since` look."""
 
 
@@ -56,7 +56,7 @@ def log_file_notes(session: Session, names: Iterable[str]) -> Iterator[str]:
 def entries(host: Host, wanted: LogFilter, runner: Runner = OUR_UNIT) -> Iterator[Entry]:
     """Read one node's journal, oldest first."""
     searching = bool(wanted.level) and not wanted.follow
-    lines = max(wanted.lines, SEARCHED) if searching else wanted.lines
+    lines = max(wanted.lines, SEARCHED_LINES) if searching else wanted.lines
     with attribute_to_host(host.name):
         log = runner.log(host, lines, follow=wanted.follow, since=wanted.since)
         matching = (entry for line in log if (entry := _entry(host.name, line)))
@@ -70,6 +70,6 @@ def _entry(node: str, line: str) -> Entry | None:
         fields = json.loads(line)
         message = fields.get("MESSAGE") or ""
         text = bytes(message).decode("utf-8", "replace") if isinstance(message, list) else str(message)
-        return untrusted.digits(str(fields["__REALTIME_TIMESTAMP"]), LATEST), node, text
+        return untrusted.digits(str(fields["__REALTIME_TIMESTAMP"]), MAX_TIMESTAMP), node, text
     except (ValueError, KeyError, TypeError, AttributeError, RecursionError):
         return None

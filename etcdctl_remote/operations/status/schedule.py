@@ -8,7 +8,7 @@ from datetime import UTC, datetime
 from ...backups.on_nodes import OnNode, read_node_schedule
 from ...observed.state import ClusterState
 from ...values.codes import Coded
-from ..backups.schedule import LATE, is_late, most_common_schedule
+from ..backups.schedule import LATE_AFTER_INTERVALS, is_late, most_common_schedule
 from ..session.session import Session
 
 
@@ -37,5 +37,5 @@ def schedule_faults(session: Session, state: ClusterState) -> Iterator[Coded]:
         and not failed
         and is_late(on_nodes, schedule, datetime.now(UTC))
     ):
-        message = f"no node has a scheduled backup from the last {LATE} intervals"
+        message = f"no node has a scheduled backup from the last {LATE_AFTER_INTERVALS} intervals"
         yield Coded("schedule-failed", f"{message}: `backup.schedule` takes one, or shows why it cannot")

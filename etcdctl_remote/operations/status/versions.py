@@ -12,7 +12,7 @@ from ...desired.inventory.model import ClusterSpec, Version
 from ...errors import Refused, split_answers
 from ...observed.diagnosis.status_advice import advise_one_version, downgrade_notes
 from ...observed.state import ClusterState
-from ...releases.distribution import Offer, offer
+from ...releases.distribution import Offer, ask_for_offer
 from ...values.codes import Coded, coded
 from ..rollout.checks.release import release_of, unreleased_advice, version_of
 from ..rollout.checks.safety import refuse_unreachable
@@ -108,7 +108,7 @@ def _offers(session: Session, state: ClusterState) -> dict[str, Offer]:
     version = str(session.cluster.version)
     hosts = {name: session.fleet.hosts[name] for name in state.hosts}
     results = session.fleet.spread(
-        hosts, lambda host: offer(host, state.hosts[host.name].builds.get(version, ""))
+        hosts, lambda host: ask_for_offer(host, state.hosts[host.name].builds.get(version, ""))
     )
     offers, _ = split_answers(results, "look for etcd packages")
     return offers

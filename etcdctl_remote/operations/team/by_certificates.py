@@ -43,7 +43,7 @@ def own_directories(store: Store, stored: Generation, node: str) -> Iterator[str
                     yield directory(replace(earlier, shared=dict(subset)), node)
 
 
-def public_files(cluster: ClusterSpec, host: Host) -> Files:
+def read_public_files(cluster: ClusterSpec, host: Host) -> Files:
     """Read a host's certificates and revocation lists."""
     values = (cluster.paths.certificates, *(name for names in _NAMES.values() for name in names))
     command = Command(scripts.load("observe/read_files"), values, about="read certificates", writes=False)
@@ -80,7 +80,7 @@ def lost_revocations(stored: Generation, files: Files) -> set[str]:
     lost: set[str] = set()
     for port, name in crl.FILES.items():
         with suppress(KeyError, ValueError):
-            lost |= stored.revocations.forgotten(port, crl.serials(files[name]))
+            lost |= stored.revocations.forgotten(port, crl.parse_serials(files[name]))
     return lost
 
 

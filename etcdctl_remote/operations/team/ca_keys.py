@@ -39,7 +39,7 @@ def hashes(authorities: Iterable[Authority]) -> tuple[str, ...]:
 def has_new_key(session: Session, duties: Duties, generation: Generation, record: Record) -> bool:
     """Whether the store has the key of a CA that no host trusts yet. On blank hosts, a CA used before is not new."""
     fleet = session.fleet
-    answers = fleet.spread(fleet.hosts, lambda host: by_certificates.public_files(session.cluster, host))
+    answers = fleet.spread(fleet.hosts, lambda host: by_certificates.read_public_files(session.cluster, host))
     files_by_host, _ = split_answers(answers, "read certificates")
     bundles = b"".join(files.get(name, b"") for files in files_by_host.values() for name in BUNDLES)
     used_before = record.shared or (generation.formed and not duties.adopts)

@@ -120,7 +120,7 @@ def warnings(session: Session, duties: Duties, reverts: Sequence[Revert]) -> Pla
 
 
 @contextmanager
-def explaining(session: Session, reverts: Sequence[Revert]) -> Iterator[None]:
+def correct_advice(session: Session, reverts: Sequence[Revert]) -> Iterator[None]:
     """Correct the advice of a refusal in the block, which assumes that the inventory is up to date."""
     try:
         yield

@@ -35,7 +35,7 @@ def dangers(session: Session) -> Plan:
 def _details(session: Session) -> Iterator[str]:
     generation = require_certificates(session)
     fleet = session.fleet
-    answers = fleet.spread(fleet.hosts, lambda host: by_certificates.public_files(session.cluster, host))
+    answers = fleet.spread(fleet.hosts, lambda host: by_certificates.read_public_files(session.cluster, host))
     files_by_host, _ = split_answers(answers, "read certificates")
     names = {
         certificate.leaf.serial: certificate.name for certificate in read_register(session.certs.store().root)

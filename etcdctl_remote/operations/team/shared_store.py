@@ -61,7 +61,7 @@ def publish(session: Session, record: Record, number: int, *, again: bool = Fals
 
     name = f"{session.cluster.name}-store-{datetime.now(UTC):{STAMP}}-{secrets.token_hex(4)}.tar.age"
     history.extend(store.root, copies=[name])
-    with disk.exclusive(store.root / ".lock"):
+    with disk.hold_lock(store.root / ".lock"):
         packed = archive.pack(archive.StoreArchive(session.cluster.name, _files(store.root)))
         content = content_of(store.root)
     sealed = encrypt(packed, list(recipients.values()))
@@ -202,7 +202,7 @@ def _fetch(session: Session, copy: SharedCopy) -> archive.StoreArchive:
     if copy.name not in location.sizes():
         raise unchanged(Failed(f"{location.url} has no {copy.name}", "if that folder is in git, pull it"))
     with work_folder() as folder:
-        location.get(copy.name, folder / copy.name, at_most(archive.LARGEST, copy.name, lambda size: None))
+        location.get(copy.name, folder / copy.name, at_most(archive.MAX_BYTES, copy.name, lambda size: None))
         sealed = (folder / copy.name).read_bytes()
     if hashlib.sha256(sealed).hexdigest() != copy.sha256:
         message = f"{copy.name} in {location.url} is not the file that the hosts have recorded"

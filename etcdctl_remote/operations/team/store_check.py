@@ -56,7 +56,7 @@ def check_store(session: Session, duties: Duties, records: Records) -> Session:
         return session
     try:
         session = replace(session, records=_of_this_cluster(session, duties, generation))
-        behind = _behind(session, generation, session.records)
+        behind = _find_outdated_parts(session, generation, session.records)
         session = replace(session, access=replace(session.access, behind=behind))
     except UsageError as damage:
         if duties.installs:
@@ -116,7 +116,7 @@ def _of_this_cluster(session: Session, duties: Duties, generation: Generation) -
     )
 
 
-def _behind(session: Session, generation: Generation, records: Records) -> Behind:
+def _find_outdated_parts(session: Session, generation: Generation, records: Records) -> Behind:
     """Find the outdated parts of the store. Each host votes by its record, or else by its certificates."""
     store = session.certs.store()
     voters = records.voters
@@ -130,7 +130,9 @@ def _behind(session: Session, generation: Generation, records: Records) -> Behin
         if session.access.proven and name in voters.keys() - states.keys()
         if voters[name].directory not in by_certificates.own_directories(store, generation, name)
     }
-    answers = session.fleet.spread(unknown, lambda host: by_certificates.public_files(session.cluster, host))
+    answers = session.fleet.spread(
+        unknown, lambda host: by_certificates.read_public_files(session.cluster, host)
+    )
     files, failed = split_answers(answers, "read certificates")
     votes |= {
         name: dict.fromkeys(by_certificates.newer_parts(generation, name, host_files))

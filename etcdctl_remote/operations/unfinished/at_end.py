@@ -18,7 +18,7 @@ ETCD_SECONDS = 1.0
 
 
 @contextmanager
-def reporting_unfinished(session: Session) -> Iterator[None]:
+def report_unfinished_after(session: Session) -> Iterator[None]:
     """Give `session.ui` what is unfinished after the block. After Ctrl-C, no host is asked any more."""
     report = session.ui.unfinished
     if report is None:

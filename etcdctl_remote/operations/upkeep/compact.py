@@ -20,7 +20,7 @@ from ...observed.state import ClusterState
 from ...plan.events import AtRevision
 from ...plan.requests.choice import member_on
 from ...plan.requests.interface import COMPACTED, Requests
-from ...plan.step import Fact, Loss, Plan, Stage
+from ...plan.step import Fact, LossNote, Plan, Stage
 from ...plan.steps.upkeep import Compact
 from ...values.codes import Coded
 from ..carry_out import carry_out
@@ -100,7 +100,7 @@ def stage(state: ClusterState, revision: int) -> Stage:
 def describe_discarded(revision: int, current: int) -> str:
     """Describe what a compaction discards."""
     later_history = "" if revision == current else f" The later history, up to revision {current}, is kept."
-    return Loss(
+    return LossNote(
         f"clients that watch or read from before revision {revision} must list their keys again (Kubernetes does that "
         f"by itself).{later_history} Current keys and values are kept. Only a backup can bring the discarded history back"
     )
@@ -142,5 +142,5 @@ def is_compacted(session: Session, state: ClusterState, revision: int) -> bool:
 
 
 def _voter(session: Session, state: ClusterState, key: str) -> Requests:
-    node, _ = membership.voter_to_ask(state)
+    node, _ = membership.choose_voter(state)
     return member_on(session.fleet.hosts[node], state.installed[node].client, f"read {key}")

@@ -77,7 +77,7 @@ def plan_named_alarm(session: Session, state: ClusterState, name: str) -> Plan:
     """Plan an alarm for a member if the only alarm names none. Another member gets the request."""
     id = state.hosts[name].member_id or NO_ID
     alarms = raised(state)
-    via, _ = membership.voter_to_ask(state, but=[name])
+    via, _ = membership.choose_voter(state, but=[name])
     step = RaiseCorruptAlarm(via, name, id, partial(connect, session, via))
     needed = NO_ID in alarms and CORRUPT not in alarms.get(id, ())
     stages = (Stage("Report the member with the wrong data to etcd", (step,)),) if needed else ()

@@ -17,7 +17,7 @@ from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass
 
 from ...desired.inventory.model import ClusterSpec
-from ...observed.data.quota import wasted
+from ...observed.data.quota import is_filled_by_free_pages
 from ...observed.state import ClusterState, HostState
 from ...plan import conditions
 from ...plan.permit import risks
@@ -121,7 +121,8 @@ def _due(cluster: ClusterSpec, databases: DefragState, thresholds: Thresholds) -
     return [
         name
         for name, host in hosts.items()
-        if host.health.serves_reads and (thresholds.reached_by(host) or wasted(cluster.node(name), host))
+        if host.health.serves_reads
+        and (thresholds.reached_by(host) or is_filled_by_free_pages(cluster.node(name), host))
     ]
 
 

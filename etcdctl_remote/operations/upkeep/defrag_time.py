@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from ...plan.entries import Entry
 from ...values.quantities import seconds, size
 
-SLOWEST = 40e6
+MIN_BYTES_PER_SECOND = 40e6
 """Bytes a second. Seen with 3.4.23, 3.5.33, 3.6.14 and 3.7.1, 50 to 350 MB, on two busy cores: 44 to 168 million, the
 least with values of 200 bytes. Others saw 17 to 21 s for 2.1 GB (gardener/etcd-backup-restore#1061), and 2 to 2.6 s for
 950 MB (#1052)."""
@@ -21,7 +21,7 @@ MARGIN = 1.5
 """The factor on the last measurement, because the load may differ now."""
 START = 1.0
 """Seconds that do not depend on the size: seen up to 0.8 on two busy cores."""
-ENOUGH = 32 << 20
+MIN_SAMPLE_BYTES = 32 << 20
 """The smallest copy, in bytes, whose time is a useful measure of speed."""
 
 
@@ -48,11 +48,15 @@ class Estimate:
 
 
 def estimate(node: str, used: int, measurements: Sequence[Measurement]) -> Estimate:
-    """Use this node's last measurement, or else the slowest of the others' last ones, or else `SLOWEST`."""
-    last = {measurement.node: measurement for measurement in measurements if measurement.copied >= ENOUGH}
+    """Use this node's last measurement, or else the slowest of the others' last ones, or else `MIN_BYTES_PER_SECOND`."""
+    last = {
+        measurement.node: measurement
+        for measurement in measurements
+        if measurement.copied >= MIN_SAMPLE_BYTES
+    }
     if not last:
-        basis = f"{SLOWEST / 1e6:.0f} MB a second, the slowest speed seen with any etcd"
-        return Estimate(START + used / SLOWEST, basis)
+        basis = f"{MIN_BYTES_PER_SECOND / 1e6:.0f} MB a second, the slowest speed seen with any etcd"
+        return Estimate(START + used / MIN_BYTES_PER_SECOND, basis)
     measurement = last.get(node) or min(last.values(), key=lambda one: one.speed)
     took = f"{seconds(measurement.seconds)} for {size(measurement.copied)}"
     basis = f"the last run on {measurement.node} ({took}), times {MARGIN:g}"

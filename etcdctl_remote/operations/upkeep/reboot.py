@@ -114,7 +114,7 @@ def plan(
     _refuse_hosts({name: boots[name] for name in due})
     stages: list[Stage] = []
     for name in due:
-        stages += _turn(session, desired, state, request, name=name, due=due)
+        stages += _plan_turn(session, desired, state, request, name=name, due=due)
     notes: list[str] = []
     if spared := [name for name in wanted if name not in (*due, *unreachable)]:
         notes.append(Fact(f"the system asks for no reboot on {', '.join(spared)}"))
@@ -124,7 +124,7 @@ def plan(
     return Plan(title, tuple(stages), tuple(notes), left_out=tuple(unreachable), incomplete=bool(unreachable))
 
 
-def _turn(
+def _plan_turn(
     session: Session,
     desired: DesiredState,
     state: ClusterState,

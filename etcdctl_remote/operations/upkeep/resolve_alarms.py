@@ -20,7 +20,7 @@ from functools import partial
 
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Failed, Refused
-from ...observed.data.quota import NEARLY, advise_raising, filled, full, quota_of
+from ...observed.data.quota import NEARLY_FULL_SHARE, advise_raising, is_full, running_quota, used_share
 from ...observed.diagnosis.remedies import Remedy, wording_of
 from ...observed.diagnosis.vacancies import vacancies
 from ...observed.member.alarms import NOSPACE
@@ -103,7 +103,7 @@ def find_alarm_case(cluster: ClusterSpec, state: ClusterState) -> Case:
     full = [
         node.name
         for node in cluster.nodes
-        if (host := state.serving.get(node.name)) and filled(node, host) >= NEARLY
+        if (host := state.serving.get(node.name)) and used_share(node, host) >= NEARLY_FULL_SHARE
     ]
     return Case(kinds, tuple(full) if NOSPACE in kinds else ())
 
@@ -158,7 +158,7 @@ def disarm_stage(state: ClusterState, case: Case) -> Iterator[Stage]:
 
 
 def _disarming(state: ClusterState, *, agreed: bool) -> Stage:
-    node, _ = membership.voter_to_ask(state)
+    node, _ = membership.choose_voter(state)
     return Stage("Disarm the alarms", (DisarmAlarms(node, state.installed[node].client, agreed),))
 
 
@@ -190,9 +190,12 @@ def refuse_missing_voters(cluster: ClusterSpec, state: ClusterState, plan: Plan)
 def refuse_full(cluster: ClusterSpec, state: ClusterState, nodes: Collection[str]) -> None:
     """Refuse to disarm while a database is at its quota: the next write would raise the alarm again."""
     over = {
-        node.name: f"{size(host.endpoint.db_size)} of {size(quota_of(node, host) or 0)}"
+        node.name: f"{size(host.endpoint.db_size)} of {size(running_quota(node, host) or 0)}"
         for node in cluster.nodes
-        if node.name in nodes and (host := state.hosts.get(node.name)) and host.endpoint and full(node, host)
+        if node.name in nodes
+        and (host := state.hosts.get(node.name))
+        and host.endpoint
+        and is_full(node, host)
     }
     if over:
         how = wording_of(cluster).say(Remedy.DELETE_KEYS)

@@ -71,7 +71,7 @@ class Passwords:
 
 
 @contextmanager
-def watching(session: Session, password: Callable[[str], Secret]) -> Iterator[Watch]:
+def watch_members(session: Session, password: Callable[[str], Secret]) -> Iterator[Watch]:
     """Watch until the block ends. It begins once every member has answered, or has had the time to."""
     stop = threading.Event()
     cluster = session.cluster

@@ -19,7 +19,7 @@ NAME = re.compile(r"(?!(?i:ca)$)[A-Za-z0-9][A-Za-z0-9._@-]{0,63}", re.ASCII)
 `ca` is excluded because `ca.crt` is written to the same folder.
 """
 
-LONGEST = 100_000
+MAX_DAYS = 100_000
 """Days. Every CA expires sooner, and so does everything that it signed."""
 
 
@@ -119,9 +119,9 @@ def parse_application(cluster: ClusterSpec, options: IssueOptions) -> Applicatio
     dns, addresses = split_names(names)
     uris = () if names else (f"urn:etcdctl-remote:{quote(cluster.name, safe='')}:application:{quote(name)}",)
     common_name = "" if KINDS[kind].nameless else KINDS[kind].common_name or name
-    days = min(options.days or cluster.pki.leaf_days, LONGEST)
+    days = min(options.days or cluster.pki.leaf_days, MAX_DAYS)
     profile = Profile(common_name, dns, addresses, usages, days=days, key=cluster.pki.key, uris=uris)
-    return Application(name, kind, profile, min(options.days, LONGEST))
+    return Application(name, kind, profile, min(options.days, MAX_DAYS))
 
 
 def _node_of(cluster: ClusterSpec, name: str) -> str:

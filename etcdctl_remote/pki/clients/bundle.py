@@ -16,7 +16,7 @@ from cryptography import x509
 
 from ...errors import Refused, UsageError
 from ...local import gitignore, shared_files
-from ...local.disk import writing
+from ...local.disk import explain_write_errors
 from ...local.shared_files import ExistingFile
 from .. import chain
 from .applications import Application, stem
@@ -54,7 +54,7 @@ class Bundle:
     def write(self, files: Mapping[str, bytes]) -> Mapping[str, ExistingFile]:
         """Write all files with the permissions of those that they replace; return the replaced files."""
         hint = "the certificate is in the certificate store; fix the disk problem, then write the files with `certs.export`"
-        with writing("the files", self.folder, hint), self._opened(make=True) as folder:
+        with explain_write_errors("the files", self.folder, hint), self._opened(make=True) as folder:
             before = self._require_replaceable(folder)
             if any(name.endswith(".key") for name in files):
                 gitignore.ignore(self.folder, ("*.key",))

@@ -47,6 +47,6 @@ def write(store: Store, logins: Mapping[str, Login]) -> None:
     plain = store.keys.spec.protect == "none"
     written = text.reveal if plain else store.seal(text)
     hint = "the previous passwords are still in use; fix the disk problem, then run the task again"
-    with disk.writing("the passwords", store.root, hint), disk.exclusive(store.root / ".lock"):
+    with disk.explain_write_errors("the passwords", store.root, hint), disk.hold_lock(store.root / ".lock"):
         disk.put(store.root / (FILE if plain else SEALED), written)
         disk.forget(store.root / (SEALED if plain else FILE))

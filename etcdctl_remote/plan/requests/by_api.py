@@ -18,7 +18,17 @@ from ...observed.member.answers import READ
 from ...observed.member.member_state import Member
 from ...remote.host import Command, Host
 from ...values import untrusted
-from .interface import BEHIND, COMPACTED, HASH_WAIT, IN_SYNC, LEADERLESS, LINKED, MAX_WAIT, RAISED, UNHEALTHY
+from .interface import (
+    BEHIND,
+    COMPACTED,
+    EXIT_ALARM_ACTIVE,
+    HASH_WAIT,
+    IN_SYNC,
+    LEADERLESS,
+    LINK_SECONDS,
+    MAX_WAIT,
+    UNHEALTHY,
+)
 
 WAIT = 30.0
 """Seconds for an answer. etcd gives up on a request by itself before that."""
@@ -85,7 +95,9 @@ class ByApi:
         with self._changing() as etcd:
             raised = etcd.ask(ALARM, {}).get("alarms", [])
             if any(_ALARMS.get(alarm.get("alarm")) == never for alarm in raised):
-                raise CommandFailed(self.host.name, self.about, RAISED, f"the alarm {never} is active")
+                raise CommandFailed(
+                    self.host.name, self.about, EXIT_ALARM_ACTIVE, f"the alarm {never} is active"
+                )
             for alarm in raised:
                 etcd.ask(ALARM, {"action": _DEACTIVATE, **alarm})
 
@@ -111,7 +123,7 @@ class ByApi:
 
     def add_learner(self, name: str, peer_urls: Sequence[str]) -> None:
         self._ask_with_retries(
-            "/v3/cluster/member/add", {"peerURLs": peer_urls, "isLearner": True}, UNHEALTHY, LINKED
+            "/v3/cluster/member/add", {"peerURLs": peer_urls, "isLearner": True}, UNHEALTHY, LINK_SECONDS
         )
 
     def promote_member(self, member_id: int) -> None:

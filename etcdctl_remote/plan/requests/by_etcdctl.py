@@ -17,7 +17,7 @@ from ...remote import compression
 from ...remote.exchange import ErrorTail
 from ...remote.host import Command, Host
 from ...values import untrusted
-from .interface import BEHIND, HASH_WAIT, IN_SYNC, LINKED, MAX_WAIT, UNHEALTHY
+from .interface import BEHIND, HASH_WAIT, IN_SYNC, LINK_SECONDS, MAX_WAIT, UNHEALTHY
 
 _LONG_TIMEOUT = f"--command-timeout={MAX_WAIT}s"
 
@@ -97,7 +97,7 @@ class ByEtcdctl:
 
     def add_learner(self, name: str, peer_urls: Sequence[str]) -> None:
         words = ("member", "add", name, "--learner", f"--peer-urls={','.join(peer_urls)}")
-        self._run_with_retries(words, UNHEALTHY, LINKED)
+        self._run_with_retries(words, UNHEALTHY, LINK_SECONDS)
 
     def promote_member(self, member_id: int) -> None:
         self._run_with_retries(("member", "promote", f"{member_id:x}"), BEHIND, IN_SYNC)

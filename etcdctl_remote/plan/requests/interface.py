@@ -20,13 +20,13 @@ voter causes it. Later versions need only as many connected voters as the quorum
 BEHIND = "in sync with leader"
 """etcd's error while a learner has less than nine tenths of the leader's log."""
 
-LINKED = 20
+LINK_SECONDS = 20
 """Seconds to wait until etcd counts new links."""
 
 IN_SYNC = 60
 """Seconds to wait until etcd agrees that a learner has caught up."""
 
-RAISED = 65
+EXIT_ALARM_ACTIVE = 65
 """Exit status if an alarm is active that must not be disarmed (EX_DATAERR)."""
 LEADERLESS = 68
 """Exit status if the member has had no leader for three seconds (EX_NOHOST), so it is not the leader either."""
@@ -58,7 +58,7 @@ class Requests(Protocol):
         ...
 
     def disarm(self, never: str) -> None:
-        """Disarm all alarms, or fail with `RAISED` if one is of the kind `never`."""
+        """Disarm all alarms, or fail with `EXIT_ALARM_ACTIVE` if one is of the kind `never`."""
         ...
 
     def try_write(self) -> None:
@@ -74,7 +74,7 @@ class Requests(Protocol):
         ...
 
     def add_learner(self, name: str, peer_urls: Sequence[str]) -> None:
-        """Try for `LINKED` seconds while etcd answers `UNHEALTHY`."""
+        """Try for `LINK_SECONDS` seconds while etcd answers `UNHEALTHY`."""
         ...
 
     def promote_member(self, member_id: int) -> None:

@@ -28,7 +28,7 @@ class StopApiServer:
 
     def run(self, host: Host, progress: Progress) -> None:
         host.run(API_SERVER.stop_command())
-        if not api_server_becomes(host, "ended"):
+        if not wait_for_api_server(host, "ended"):
             raise TimedOut(f"{self.host}: kube-apiserver still runs after {SECONDS} s", SEE_KUBELET)
 
 
@@ -44,11 +44,11 @@ class StartApiServer:
 
     def run(self, host: Host, progress: Progress) -> None:
         host.run(API_SERVER.start_command())
-        if not api_server_becomes(host, "running"):
+        if not wait_for_api_server(host, "running"):
             raise TimedOut(f"{self.host}: kube-apiserver has not started after {SECONDS} s", SEE_KUBELET)
 
 
-def api_server_becomes(host: Host, state: Literal["running", "ended"]) -> bool:
+def wait_for_api_server(host: Host, state: Literal["running", "ended"]) -> bool:
     """Wait until the API server's process is in this state; False if the time is up."""
     values = ("kube-apiserver", state, str(SECONDS))
     wait = Command(

@@ -51,7 +51,9 @@ class WriteFolder:
     def run(self, host: Host, progress: Progress) -> None:
         place = self.folder / self.files.name
         links = [self.folder / name for name in self.links]
-        with disk.writing("the client's files", self.folder, "choose a folder that you can write to"):
+        with disk.explain_write_errors(
+            "the client's files", self.folder, "choose a folder that you can write to"
+        ):
             disk.make_directory(place)
             gitignore.ignore(self.folder, gitignore.CLIENT_FILES)
             for file in self.files.files:

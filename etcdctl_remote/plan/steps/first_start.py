@@ -13,7 +13,7 @@ from .restore import PREPARED, SwapData
 
 CATCH_UP = 3600.0
 """Seconds for a learner to receive a whole database: 8 GB over a slow link."""
-STALLED = 300
+STALL_SECONDS = 300
 """Seconds for which a learner's files need not grow: it loads the database after receiving it."""
 
 
@@ -32,7 +32,7 @@ class ReceiveData:
         return f"run a temporary etcd as the learner, until it has the data in {self.data}/{PREPARED}"
 
     def run(self, host: Host, progress: Progress) -> None:
-        values = (self.data, self.user, str(STALLED), *self.words)
+        values = (self.data, self.user, str(STALL_SECONDS), *self.words)
         try:
             host.run(Command(scripts.load("attach/join"), values, str(self), timeout=CATCH_UP))
         except CommandFailed as error:

@@ -17,9 +17,9 @@ from ..step import Progress, adding_up
 
 BAD_ARCHIVE = 65
 """Exit code of the script if the archive has no usable etcd (EX_DATAERR)."""
-LONG = 20.0
+SLOW_UPLOAD_SECONDS = 20.0
 """If an upload takes more seconds than this, the operator is told that hosts can download etcd."""
-SETTLED = 3.0
+SPEED_SAMPLE_SECONDS = 3.0
 """Seconds after which an upload's speed can be judged."""
 WINDOW = 2 << 20
 """Bytes that SSH accepts before it has sent any. They do not count for an upload's speed."""
@@ -92,13 +92,13 @@ def _naming_fetch(progress: Progress) -> Callable[[int, int], None]:
     def report(done: int, total: int) -> None:
         nonlocal advised
         took = time.monotonic() - began
-        fast_enough = took * (total - WINDOW) <= LONG * (done - WINDOW)
-        if advised or took < SETTLED or fast_enough:
+        fast_enough = took * (total - WINDOW) <= SLOW_UPLOAD_SECONDS * (done - WINDOW)
+        if advised or took < SPEED_SAMPLE_SECONDS or fast_enough:
             progress(done, total)
             return
         advised = True
         faster = "with `release: {fetch: hosts}` in the inventory, each host downloads etcd itself"
-        progress(done, total, f"this upload takes more than {LONG:g} s; {faster}")
+        progress(done, total, f"this upload takes more than {SLOW_UPLOAD_SECONDS:g} s; {faster}")
 
     return report
 

@@ -14,7 +14,7 @@ from ...values.untrusted import line
 from ..step import Progress
 from .node import write_units
 
-LONGEST = 7300.0
+MAX_RUN_SECONDS = 7300.0
 """Seconds: the service itself gives up after two hours."""
 
 
@@ -49,7 +49,9 @@ class TakeBackup:
     def run(self, host: Host, progress: Progress) -> str | None:
         host.run(Command(scripts.load("backups/start"), (SERVICE,), about=f"start {SERVICE}"))
         about = "take a backup"
-        wait = Command(scripts.load("backups/await"), (SERVICE,), about=about, writes=False, timeout=LONGEST)
+        wait = Command(
+            scripts.load("backups/await"), (SERVICE,), about=about, writes=False, timeout=MAX_RUN_SECONDS
+        )
         return line(host.run(wait).text) or None
 
 

@@ -15,7 +15,7 @@ from ...observed.member.member_state import CORRUPT
 from ...remote.host import Command, Host
 from ...values.quantities import seconds, size
 from ..requests.choice import member_on
-from ..requests.interface import RAISED
+from ..requests.interface import EXIT_ALARM_ACTIVE
 from ..step import Progress
 
 LOG = 64 << 20
@@ -112,7 +112,7 @@ class DisarmAlarms:
         try:
             member_on(host, self.client, str(self)).disarm(never)
         except CommandFailed as error:
-            if error.exit_status != RAISED:
+            if error.exit_status != EXIT_ALARM_ACTIVE:
                 raise
             raise Refused(
                 f"{host.name}: the alarm {CORRUPT} was raised in the meantime; no alarm was disarmed",

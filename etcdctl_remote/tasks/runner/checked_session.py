@@ -22,7 +22,7 @@ from ...operations.session.duties import Duties, Mode, StoreUse
 from ...operations.session.records import Records
 from ...operations.session.session import Session
 from ...operations.session.user_interface import UserInterface
-from ...operations.unfinished.at_end import reporting_unfinished
+from ...operations.unfinished.at_end import report_unfinished_after
 from ...remote.fleet import Fleet
 
 
@@ -41,7 +41,7 @@ def prepare_session(session: Session, path: Path, duties: Duties) -> Iterator[Se
             if cluster.managed:
                 report_from_store(cluster, session.ui)
             raise
-        with reporting_unfinished(ready):
+        with report_unfinished_after(ready):
             yield ready
 
 
@@ -74,7 +74,7 @@ def _prepare_managed(session: Session, duties: Duties) -> Iterator[Session]:
         session = replace(
             session,
             contact=replace(session.contact, connections=connections),
-            client_hosts=cache(lambda: stack.enter_context(_client_hosts(cluster, ui, duties.mode))),
+            client_hosts=cache(lambda: stack.enter_context(_connect_client_hosts(cluster, ui, duties.mode))),
         )
         if changes:
             connections.open_ahead(cluster, session.fleet.hosts)
@@ -122,7 +122,7 @@ def _start_reading_records(session: Session, duties: Duties) -> Callable[[], Rec
 
 
 @contextmanager
-def _client_hosts(
+def _connect_client_hosts(
     cluster: ClusterSpec, ui: UserInterface, mode: Mode
 ) -> Iterator[tuple[Fleet, Mapping[str, Problem]]]:
     """Connect to the hosts of the clients that can be reached. One that is also a node gets a second connection."""

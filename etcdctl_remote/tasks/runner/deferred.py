@@ -11,7 +11,7 @@ T = TypeVar("T")
 
 
 class Deferred(Generic[P, T]):
-    """A function that `open_session.session` loads during the logins.
+    """A function that `open_session` loads during the logins.
 
     Use it as the decorator of a loader, which imports the function and returns it.
     """

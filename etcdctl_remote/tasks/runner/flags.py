@@ -24,7 +24,7 @@ from ...values.secret import redacted
 from .inventory_choice import ENVIRONMENT, inventory_path
 from .last_lines import ending_with_unfinished
 from .printed_commands import commands, naming
-from .signals import terminable
+from .signals import interrupt_on_sigterm
 
 __all__ = ["ENVIRONMENT", "HELP", "SHORT", "ShortFlagTask", "command", "helps", "inventory_path"]
 
@@ -165,7 +165,7 @@ def command(body: Body) -> ShortFlagTask:
         output = str(arguments.get("output", "text"))
         changes = "dry_run" in arguments and not (arguments["dry_run"] or context.config.run.dry)
         with (
-            terminable(),
+            interrupt_on_sigterm(),
             naming(arguments.get("inventory", "")),
             ending_with_unfinished(),
             report_problems(output, changes=changes),

@@ -29,7 +29,7 @@ def _checked() -> Callable[[Session, Path, Duties], AbstractContextManager[Sessi
 
 
 @contextmanager
-def session(
+def open_session(
     path: Path,
     duties: Duties,
     *,
@@ -100,7 +100,7 @@ def _record_run(
 
 
 @contextmanager
-def offline(
+def open_offline(
     path: Path, task: str, arguments: Mapping[str, object], ui: UserInterface
 ) -> Iterator[tuple[ClusterSpec, Keyring]]:
     """Work with the certificates beside an inventory: the journal is kept, no host is asked."""
@@ -127,7 +127,7 @@ def changing_store(
         opened = None
         if reader.load(path).pki.shared and not arguments.get("dry_run"):
             try:
-                opened = stack.enter_context(session(path, duties, ui=ui, arguments=arguments))
+                opened = stack.enter_context(open_session(path, duties, ui=ui, arguments=arguments))
             except Unreachable as problem:
                 from ...operations.team.shared_store import not_shared
 
@@ -135,13 +135,13 @@ def changing_store(
         if opened:
             yield opened.cluster, opened.certs.store().keys
         else:
-            yield stack.enter_context(offline(path, task, arguments, ui))
+            yield stack.enter_context(open_offline(path, task, arguments, ui))
 
 
 def catch_up(path: Path, ui: UserInterface) -> None:
     """Take a newer shared store, for a task that reads the store before it connects."""
     if reader.load(path).pki.shared:
-        with session(path, looking("catch up", store=StoreUse.UNCHECKED), ui=ui):
+        with open_session(path, looking("catch up", store=StoreUse.UNCHECKED), ui=ui):
             pass
 
 
@@ -161,5 +161,5 @@ def fill_in_addresses(cluster: ClusterSpec, path: Path, ui: UserInterface) -> Cl
     if all(node.address or node.dns_name for node in cluster.nodes):
         return cluster
     duties = Duties("read addresses", "read", store=StoreUse.UNCHECKED)
-    with session(path, duties, ui=ui) as opened:
+    with open_session(path, duties, ui=ui) as opened:
         return opened.cluster

@@ -121,10 +121,12 @@ def look(
     store: StoreUse = StoreUse.OPTIONAL,
 ) -> T:
     """Run an operation that changes nothing. Unreachable hosts are skipped."""
-    from .open_session import session
+    from .open_session import open_session
 
     ui = user_interface(screen(output))
-    with session(inventory_path(inventory), looking(task, store=store), ui=ui, needs=[operation]) as opened:
+    with open_session(
+        inventory_path(inventory), looking(task, store=store), ui=ui, needs=[operation]
+    ) as opened:
         return operation(opened)
 
 
@@ -144,7 +146,7 @@ def change(
     from ...console.run.progress import progress
     from ...console.run.stage_numbers import StageNumbers
     from ...plan.events import broadcast
-    from .open_session import session
+    from .open_session import open_session
 
     out = screen(asked.output)
     path = inventory_path(asked.inventory)
@@ -155,7 +157,7 @@ def change(
             ui = replace(ui, tell=lambda line: None, unfinished=None)
         duties = replace(duties, mode="read") if asked.dry_run else duties
         arguments = {**asked.noted, **(noted or {})}
-        with session(path, duties, ui=ui, arguments=arguments, needs=[operation, _perform]) as opened:
+        with open_session(path, duties, ui=ui, arguments=arguments, needs=[operation, _perform]) as opened:
             followers = [numbers.follow, opened.journal.plan] if opened.journal else [numbers.follow]
             consent = replace(
                 consent_on(out, yes=asked.yes, dry_run=asked.dry_run, followers=followers, diffs=asked.diff),

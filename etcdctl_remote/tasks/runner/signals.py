@@ -15,12 +15,12 @@ from ...local.background import start_thread
 
 SAME_SIGNAL = 0.5
 """A second SIGTERM within this many seconds counts as the same signal."""
-AGAIN = 0.02
+RESEND_SECONDS = 0.02
 """Seconds after which a dropped interrupt is sent again."""
 
 
 @contextmanager
-def terminable() -> Iterator[None]:
+def interrupt_on_sigterm() -> Iterator[None]:
     """Make SIGTERM act like Ctrl-C: report it, record it in the journal, and release the locks.
 
     As with Ctrl-C, a second signal stops the program at once. But `timeout` sends SIGTERM to both the
@@ -46,10 +46,10 @@ def terminable() -> Iterator[None]:
         (on_interrupt if callable(on_interrupt) else signal.default_int_handler)(number, frame)
 
     def again() -> None:
-        if ended.wait(AGAIN):
+        if ended.wait(RESEND_SECONDS):
             return
         while _is_in(main_thread, dropped.__code__):  # it would be dropped there too
-            time.sleep(AGAIN)
+            time.sleep(RESEND_SECONDS)
         signal_times.clear()
         signal.pthread_kill(main_thread, signal.SIGTERM if handles_sigterm else signal.SIGINT)
 

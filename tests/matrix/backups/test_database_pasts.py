@@ -20,7 +20,7 @@ from etcdctl_remote.operations.backups.fetch import FetchedBackup
 from etcdctl_remote.operations.patroni import old_keys
 from etcdctl_remote.operations.recovery.restore_keys import keys_in_backup
 from etcdctl_remote.operations.status.usage import usage
-from etcdctl_remote.plan.step import silently
+from etcdctl_remote.plan.step import ignore_progress
 from etcdctl_remote.plan.steps.edit_snapshot import EditSnapshot
 from etcdctl_remote.values.secret import Login, Secret
 from tests.contract.plain_member import running_etcd, wait_for_leader
@@ -182,7 +182,7 @@ def test_a_snapshot_whose_passwords_are_lost_gets_our_login(member, version, use
     step = EditSnapshot(
         "n1", "edit", member.assert_read(), edited, lambda _: (), *where, Login(user, Secret(b"y"))
     )
-    step.run(LocalHost("n1"), silently)
+    step.run(LocalHost("n1"), ignore_progress)
     member.restore(version, edited)
     member.login = (f"--user={user}:y",)
     assert "known" in member.etcdctl("user", "list")

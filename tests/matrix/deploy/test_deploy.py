@@ -17,7 +17,7 @@ from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, LabNode, Shape
 from etcdctl_remote.observed.state import HostState
 from etcdctl_remote.operations.session.duties import looking
-from etcdctl_remote.tasks.runner.open_session import session
+from etcdctl_remote.tasks.runner.open_session import open_session
 from tests.cluster import drive
 
 pytestmark = pytest.mark.cluster
@@ -271,7 +271,7 @@ def test_uptime_package_updates_and_pending_shutdown_are_observed(cluster: Clust
 
 
 def _around(cluster: Cluster, node: LabNode) -> HostState:
-    with session(cluster.lab.inventory, looking("look")) as opened:
+    with open_session(cluster.lab.inventory, looking("look")) as opened:
         return opened.observe().hosts[node.name]
 
 

@@ -138,7 +138,7 @@ def test_misrouted_address_is_detected_in_a_large_cluster(
     lab3: labs.Lab, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Most ways are dialled without TLS then: still it is seen that another machine answers."""
-    monkeypatch.setattr(connections, "MANY", 2)
+    monkeypatch.setattr(connections, "MAX_HOSTS_FOR_ALL_PAIRS", 2)
     monkeypatch.setattr(connections, "WITNESSES", 1)
     one, two, three = lab3.nodes
     assert [f.message for f in check(lab3) if (f.node, f.check) == ("n1", "network")] == [

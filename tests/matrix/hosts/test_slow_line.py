@@ -16,7 +16,7 @@ from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.operations.rollout.verify import paths
 from etcdctl_remote.operations.session.duties import looking
 from etcdctl_remote.plan.steps import snapshot
-from etcdctl_remote.tasks.runner.open_session import session
+from etcdctl_remote.tasks.runner.open_session import open_session
 from tests.cluster import drive, saved_cluster
 from tests.cluster.database_load import GatewayClient, fill_with_text, trusted
 from tests.cluster.slow_line import slow_line
@@ -39,7 +39,10 @@ def test_an_observation_takes_at_most_30_kb_from_a_host(
     drive.edit(lab, settings=f"{{metrics: {metrics}}}")
     drive.deploy(lab)
     drive.must(lab, "backup.schedule", "--every", "6h", "-y")
-    with slow_line(lab, round_trip=0, down=1e9) as line, session(lab.inventory, looking("test")) as opened:
+    with (
+        slow_line(lab, round_trip=0, down=1e9) as line,
+        open_session(lab.inventory, looking("test")) as opened,
+    ):
         hosts = opened.fleet.hosts
         opened.observe()
         planned = paths(DesiredState(opened.cluster, opened.certs.prepare()))

@@ -16,11 +16,11 @@ from etcdctl_remote.backups.drill import (
     EXIT_UNRESTORABLE,
     NO_ROOM,
     ROOM,
+    DrillResult,
     NoRoom,
-    Restored,
     Unrestorable,
-    content_at,
     drill_on_node,
+    read_content_at,
 )
 from etcdctl_remote.backups.manifest import Content
 from etcdctl_remote.desired.layout import Layout
@@ -35,7 +35,7 @@ HASH = '[{"Endpoint":"x","HashKV":{"header":{"revision":%d},"hash":7,"compact_re
 KEYS = '{"header":{"revision":%d},"kvs":[{"key":"YQ=="}],"more":true,"count":5}\n'
 
 
-def drilled(tmp_path: Path, text: str = "", errors: str = "", exit: int = 0) -> Restored:
+def drilled(tmp_path: Path, text: str = "", errors: str = "", exit: int = 0) -> DrillResult:
     """Restore on a node where the script ends so."""
     (tmp_path / "x.db").touch()
     host: Any = CannedHost("n1", {"run a test restore": command_result(text, errors, exit)})
@@ -61,7 +61,7 @@ ODD = (
 def test_malformed_etcd_response_is_a_failure(tmp_path: Path, text: str) -> None:
     host: Any = CannedHost("n1", {"count the keys": command_result(text)})
     with pytest.raises(Failed, match=r"n1: unexpected output from `etcdctl (endpoint hashkv|get)`: "):
-        content_at(host, ("etcdctl",), 6, hashed=True)
+        read_content_at(host, ("etcdctl",), 6, hashed=True)
     for first in ("6\n", "", "six\n", "-1\n"):
         with pytest.raises(Failed, match="n1: unexpected response from etcd when counting its keys: "):
             drilled(tmp_path, first + text)
@@ -81,7 +81,7 @@ def stub(folder: Path, name: str, text: str) -> None:
     (folder / name).chmod(0o755)
 
 
-def on_node(tmp_path: Path) -> Restored:
+def on_node(tmp_path: Path) -> DrillResult:
     """Run the script, with the programs in `bin` before all others."""
     (tmp_path / "x.db").write_text("a snapshot")
     host: Any = LocalHost(
@@ -190,7 +190,7 @@ esac
     )
     tool.chmod(0o755)
     host: Any = LocalHost("n1")
-    assert content_at(host, (str(tool),), 6, hashed=True).hash == 7
+    assert read_content_at(host, (str(tool),), 6, hashed=True).hash == 7
     assert host.asked[0].timeout > 600
 
 

@@ -15,7 +15,7 @@ from hypothesis import strategies as st
 
 from etcdctl_remote.backups.folder import Folder
 from etcdctl_remote.backups.listing import MANIFESTS_TRIED, manifest_files, read_listing, store_manifest
-from etcdctl_remote.backups.manifest import LARGEST, Drill, Manifest
+from etcdctl_remote.backups.manifest import MAX_MANIFEST_BYTES, Drill, Manifest
 from etcdctl_remote.backups.provenance import Provenance, signed
 from etcdctl_remote.backups.store import Sent, at_most, visible_files
 from etcdctl_remote.errors import Damaged, Problem, Refused, Unreachable
@@ -44,7 +44,12 @@ def test_forged_manifest_with_a_higher_number_does_not_hide_the_signed_manifest(
     for each in (other, ours):
         store(folder, each)
     store_manifest(folder, again := signed(ours.after(FAILED), by.signer))
-    for number, lie in ((7, manifest().encode()), (8, b"{"), (9, other.encode()), (10, b"x" * (LARGEST + 1))):
+    for number, lie in (
+        (7, manifest().encode()),
+        (8, b"{"),
+        (9, other.encode()),
+        (10, b"x" * (MAX_MANIFEST_BYTES + 1)),
+    ):
         (folder.path / f"{ours.name}.{number}.json").write_bytes(lie)
     found = read_listing(folder, "demo", by)
     assert found.manifests == (again, other)

@@ -11,7 +11,16 @@ import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
-from etcdctl_remote.backups.manifest import DRILLS, FORMAT, LARGEST, Content, Drill, Manifest, name_of, pki_of
+from etcdctl_remote.backups.manifest import (
+    DRILLS,
+    FORMAT,
+    MAX_MANIFEST_BYTES,
+    Content,
+    Drill,
+    Manifest,
+    name_of,
+    pki_of,
+)
 from etcdctl_remote.backups.manifest_fields import MESSAGE_LENGTH
 from etcdctl_remote.desired.inventory.words import NAME
 from etcdctl_remote.errors import Failed
@@ -130,10 +139,10 @@ def test_drill_history_is_capped_and_oversized_manifests_are_refused() -> None:
     for number in range(DRILLS + 20):
         found = found.after(Drill(NOW + timedelta(hours=number), "n1", True, 1.0, "\U0001f4a5" * 5000))
     text = found.encode()
-    assert len(text) < LARGEST
+    assert len(text) < MAX_MANIFEST_BYTES
     again = Manifest.decode(text, "x.json")
     assert (len(again.drills), again.drills[-1].at) == (DRILLS, NOW + timedelta(hours=DRILLS + 19))
-    for large in (text + b" " * LARGEST, b"[" * LARGEST, b"9" * LARGEST):
+    for large in (text + b" " * MAX_MANIFEST_BYTES, b"[" * MAX_MANIFEST_BYTES, b"9" * MAX_MANIFEST_BYTES):
         with pytest.raises(Failed, match=r"x\.json is not a backup manifest"):
             Manifest.decode(large, "x.json")
 

@@ -92,7 +92,7 @@ def test_what_cannot_be_read_is_refused_with_its_cause(tmp_path, said):
 
 
 @pytest.mark.parametrize("form", ["RKE", "tar", "tar.gz"])
-@pytest.mark.parametrize(("limit", "value"), [("LARGEST", len(SNAPSHOT) - 1), ("ENTRIES", 1)])
+@pytest.mark.parametrize(("limit", "value"), [("MAX_UNPACKED_BYTES", len(SNAPSHOT) - 1), ("ENTRIES", 1)])
 def test_an_archive_beyond_a_limit_is_refused(tmp_path, monkeypatch, form, limit, value):
     monkeypatch.setattr(packed, limit, value)
     with pytest.raises(Refused, match="more than"):

@@ -46,10 +46,10 @@ from etcdctl_remote.observed.member.member_state import Endpoint
 from etcdctl_remote.observed.report import Status
 from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.operations.adoption.write_inventory import FoundCluster
-from etcdctl_remote.operations.attach.attach import Attached
+from etcdctl_remote.operations.attach.attach import AttachResult
 from etcdctl_remote.operations.backups.list import Listings, StoreListing
 from etcdctl_remote.operations.backups.schedule import ScheduleReport
-from etcdctl_remote.operations.backups.verify import Verification, Verified
+from etcdctl_remote.operations.backups.verify import Verification, VerifyResult
 from etcdctl_remote.operations.compare.comparison import Comparison
 from etcdctl_remote.operations.diagnose.diagnose import Findings
 from etcdctl_remote.operations.diagnose.evidence import Evidence
@@ -69,7 +69,7 @@ from etcdctl_remote.pki.profiles import Kind
 from etcdctl_remote.plan.quorum_gate import Act, Verdict
 from etcdctl_remote.plan.step import Plan, Stage
 from etcdctl_remote.plan.steps.node import RestartEtcd
-from etcdctl_remote.releases.newer_patches import Published
+from etcdctl_remote.releases.newer_patches import PublishedPatches
 from etcdctl_remote.remote.runners import KUBEADM_MANIFEST, StaticPod
 from tests.unit.backups.manifests import NOW, manifest
 from tests.unit.observed.certificates.certificate_states import generation
@@ -140,7 +140,7 @@ def _status(sample):
         *(NodeVersion(node, VERSION) for node in sample.good),
     )
     found = Versions(sample.cluster, VERSION, nodes, (VERSION,), (), (), (), "2026-12-20")
-    yield "versions", versions.versions_table(found, Published("https://example.com")), sample.nodes
+    yield "versions", versions.versions_table(found, PublishedPatches("https://example.com")), sample.nodes
 
 
 def _watched(sample):
@@ -205,7 +205,7 @@ def _backups(sample):
     backup = sample.backup
     timer = Schedule(sample.nodes)
     yield "backup.list", backup_list.BackupsView(_listings(sample)), [backup.name]
-    verified = Verification((Verified(backup, sample.store),))
+    verified = Verification((VerifyResult(backup, sample.store),))
     yield "backup.verify", backup_results.verified(verified), [backup.name, sample.store]
     kept = {
         node: OnNode(node, timer, True, NOW, "success", f"saved {backup.name}", NOW, (backup,))
@@ -248,7 +248,7 @@ def _changes(sample):
     pods = {node.host: pod for node in sample.spec.nodes}
     yield (
         "attach",
-        attached.table(Attached(replace(sample.spec, cluster_id=1), pods, ClusterState({}), ())),
+        attached.table(AttachResult(replace(sample.spec, cluster_id=1), pods, ClusterState({}), ())),
         sample.nodes,
     )
     stage = Stage("Restart all members", tuple(map(RestartEtcd, sample.nodes)))

@@ -15,7 +15,7 @@ from hypothesis import strategies as st
 
 from etcdctl_remote import scripts
 from etcdctl_remote.etcd_files import wal
-from etcdctl_remote.etcd_files.wal import LONGEST, HardState, Reading, Tail, crc32c
+from etcdctl_remote.etcd_files.wal import MAX_FILE_BYTES, HardState, Reading, Tail, crc32c
 from tests.shells import runs, sh
 from tests.unit.observed.bolt import PAGE, database
 from tests.unit.observed.wal_records import MEMBER, Log
@@ -114,8 +114,8 @@ def test_value_of_zeros_is_not_taken_for_a_torn_write() -> None:
 
 def test_reading_stops_at_the_size_limit(monkeypatch: pytest.MonkeyPatch) -> None:
     whole = filled()
-    assert tail(whole.text + struct.pack("<q", LONGEST) + b"x" * 99) == tail(whole.file)
-    monkeypatch.setattr(wal, "LONGEST", len(whole.text))
+    assert tail(whole.text + struct.pack("<q", MAX_FILE_BYTES) + b"x" * 99) == tail(whole.file)
+    monkeypatch.setattr(wal, "MAX_FILE_BYTES", len(whole.text))
     reading = Reading()
     reading.take(copy(whole).entry(2, 6).text)
     assert reading.ended

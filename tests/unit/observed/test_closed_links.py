@@ -6,7 +6,12 @@ import pytest
 
 from etcdctl_remote.errors import TimedOut
 from etcdctl_remote.observed.member import links
-from etcdctl_remote.observed.member.links import AGAIN, MOST, LinkProbe, questionable
+from etcdctl_remote.observed.member.links import (
+    MAX_MEMBERS_FOR_ALL_LINKS,
+    RETRY_SECONDS,
+    LinkProbe,
+    questionable,
+)
 from etcdctl_remote.plan.quorum_gate import Act, Intent, may
 from etcdctl_remote.remote.fleet import Fleet
 from tests.unit.observed.certificates.tls_servers import OURS
@@ -81,7 +86,7 @@ def test_link_is_dropped_after_two_timeouts_and_probed_again_later(monkeypatch):
     for _ in range(2):
         assert linked(probe.corrected(OURS, now), "n1") == set()
         assert host.dialled == [N2, N2]
-    host.now += AGAIN
+    host.now += RETRY_SECONDS
     host.answers.clear()
     assert linked(probe.corrected(OURS, now), "n1") == {2}
 
@@ -118,6 +123,6 @@ def test_only_links_of_serving_members_in_small_clusters_are_probed():
     assert len(claimed(state_with_links({}))) == 6
     assert len(list(claimed(state_with_links({"n1": None})))) == 4
     assert len(list(claimed(state_with_links({}, Voter(), Voter(alive=False), Voter())))) == 2
-    many = state_with_links({}, *([Voter()] * (MOST + 1)))
+    many = state_with_links({}, *([Voter()] * (MAX_MEMBERS_FOR_ALL_LINKS + 1)))
     wide = {n: replace(h, wire=replace(h.wire, links=ALL)) for n, h in many.hosts.items()}
     assert list(claimed(replace(many, hosts=wide))) == []

@@ -154,7 +154,7 @@ def test_garbled_observation_gives_only_safe_values_and_paths(data: st.DataObjec
     assert all(map(plain, seen.members or ()))
     if seen.installed:
         paths = seen.installed.data, seen.installed.wal, seen.installed.config, seen.installed.etcdctl
-        assert all(path == words.remote_path(path) for path in paths if path)
+        assert all(path == words.check_remote_path(path) for path in paths if path)
         assert all(word.isprintable() and " " not in word for word in seen.installed.argv)
 
 

@@ -87,7 +87,7 @@ def test_sparse_file_is_refused() -> None:
 
 
 def test_archive_with_too_many_files_is_refused(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(archive, "MOST", 9)
+    monkeypatch.setattr(archive, "MAX_FILES", 9)
     assert len(unpack(tar((f"demo/{number}", b"") for number in range(9)), "x.age").tree) == 9
     with pytest.raises(UsageError, match="more than 9 files"):
         unpack(tar((f"demo/{number}", b"") for number in range(10)), "x.age")

@@ -11,7 +11,7 @@ from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption,
 
 from etcdctl_remote.desired.inventory.model import ClusterSpec
 from etcdctl_remote.errors import Refused, UsageError
-from etcdctl_remote.local.disk import exclusive
+from etcdctl_remote.local.disk import hold_lock
 from etcdctl_remote.pki import backup_key
 from etcdctl_remote.pki.archive import tree
 from etcdctl_remote.pki.store import Store
@@ -26,7 +26,7 @@ def test_signing_key_is_created_with_mode_600_on_first_use(cluster: ClusterSpec,
     before = store.load()
     made = store.signer().sign(TEXT)
     assert (store.root / backup_key.FILE).stat().st_mode & 0o777 == 0o600
-    with exclusive(store.root / ".lock"):  # another run is at work there: whoever only signs need not wait
+    with hold_lock(store.root / ".lock"):  # another run is at work there: whoever only signs need not wait
         assert Store.beside(cluster).signer().signed(TEXT, made)
     assert not store.signer().signed(TEXT + b"!", made)
     assert store.load() == before

@@ -69,12 +69,12 @@ def sequence(content: bytes) -> bytes:
 def test_revocations_are_saved_in_the_crl_of_each_port(store: Store) -> None:
     found = revoked(store, APP)
     assert found.revocations.entries == (APP,)
-    assert crl.serials(found.revocations.files["ca.crl"]) == {"abc123"}
+    assert crl.parse_serials(found.revocations.files["ca.crl"]) == {"abc123"}
     assert found.node_files("n1")["ca.crl"] == found.revocations.files["ca.crl"]
     assert "peer-ca.crl" not in found.node_files("n1")
     both = revoked(store, Revoked("77", "", NOW, None, ("client", "peer")))
-    assert crl.serials(both.revocations.files["ca.crl"]) == {"abc123", "77"}
-    assert crl.serials(both.revocations.files["peer-ca.crl"]) == {"77"}
+    assert crl.parse_serials(both.revocations.files["ca.crl"]) == {"abc123", "77"}
+    assert crl.parse_serials(both.revocations.files["peer-ca.crl"]) == {"77"}
 
 
 def test_openssl_reads_the_list_and_its_signature(store: Store, tmp_path: Path) -> None:
@@ -93,7 +93,7 @@ def test_openssl_reads_the_list_and_its_signature(store: Store, tmp_path: Path) 
 def test_expired_certificates_leave_the_crl_but_stay_recorded(store: Store) -> None:
     revoked(store, APP, Revoked("77", "", NOW, None, ("client",)))
     later = revoked(store, Revoked("88", "", YEAR, None, ("client",)), now=YEAR)
-    assert crl.serials(later.revocations.files["ca.crl"]) == {"77", "88"}
+    assert crl.parse_serials(later.revocations.files["ca.crl"]) == {"77", "88"}
     assert later.revocations.serials == {"abc123", "77", "88"}
 
 
@@ -165,7 +165,7 @@ def test_the_documented_crl_cnf_makes_a_list_that_is_taken(store: Store, tmp_pat
         subprocess.run([program, "ca", "-config", "crl.cnf", *words], cwd=tmp_path, check=True)
     ports, der = crl.import_list((tmp_path / "etcd.crl").read_bytes(), "etcd.crl", signers(held(store)))
     assert ports == ("client",)
-    assert crl.serials(der) == {held(store).leaf("n1", Kind.SERVER).serial}
+    assert crl.parse_serials(der) == {held(store).leaf("n1", Kind.SERVER).serial}
 
 
 def test_foreign_version_1_and_garbage_crls_are_refused(store: Store, cluster: ClusterSpec) -> None:

@@ -65,7 +65,7 @@ def test_every_certificate_format_gives_the_same_pem_chain(
     signer = openssl.below(root, tmp_path, "signer")
     leaf = openssl.sign(signer, asked.csr, tmp_path)
     sent = FORMS[form](leaf, signer.certificate.read_bytes(), root.certificate.read_bytes())
-    certificates = formats.certificates(sent)
+    certificates = formats.parse_certificates(sent)
     made = accept_answer(asked, trusting(root), certificates, datetime.now(UTC))
     assert made.certificate_pem == leaf + signer.certificate.read_bytes()
 
@@ -112,7 +112,7 @@ def test_pkcs12_file_is_refused_with_a_working_conversion_command(tmp_path: Path
         with pytest.raises(
             ValueError, match="contains no certificate in PEM, DER or PKCS#7 format"
         ) as caught:
-            formats.certificates(content)
+            formats.parse_certificates(content)
     line = str(caught.value).split("`")[1].replace("FILE", str(packed)).split()[1:]
     printed = openssl.openssl(*line, "-passin", "pass:x")
-    assert formats.certificates(printed) == chain.load(ca.certificate.read_bytes())
+    assert formats.parse_certificates(printed) == chain.load(ca.certificate.read_bytes())

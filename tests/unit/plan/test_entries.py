@@ -12,7 +12,7 @@ import pytest
 from etcdctl_remote.operations.session.user_interface import UserInterface
 from etcdctl_remote.operations.upkeep import defrag_time, revision_times
 from etcdctl_remote.plan import entries as module
-from etcdctl_remote.plan.entries import Entry, backwards, beside, entries, recorded_backups
+from etcdctl_remote.plan.entries import Entry, beside, entries, read_backwards, recorded_backups
 from tests.simulation.fake_hosts import cluster_spec, fake_session
 
 SOUND: list[Entry] = [
@@ -105,4 +105,4 @@ def test_backwards_reads_lines_from_the_end_for_any_block_size(
         monkeypatch.setattr(module, "BLOCK", size)
         for text in ("", "a", "a\n", "ä\nbb\n\nccccccc\ndd\n", "\n\n"):
             path.write_text(text, encoding="utf-8")
-            assert list(backwards(path))[::-1] == text.split("\n")
+            assert list(read_backwards(path))[::-1] == text.split("\n")

@@ -186,7 +186,7 @@ from etcdctl_remote.plan.step import Plan, Stage
 from etcdctl_remote.remote import fleet
 from etcdctl_remote.remote.fleet import Fleet
 from tests.unit.plan.executor_harness import FunctionStep, NamedHost
-fleet.ENDING = 0.01  # these threads never end
+fleet.THREAD_EXIT_SECONDS = 0.01  # these threads never end
 def hang(host, progress):
     os.write(1, b"running\n")
     time.sleep(600)

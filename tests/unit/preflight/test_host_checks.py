@@ -15,7 +15,7 @@ from etcdctl_remote.observed.host.findings import Finding, Grade
 from etcdctl_remote.observed.host.unit_state import UnitState
 from etcdctl_remote.observed.state import Data
 from etcdctl_remote.preflight import host_checks
-from etcdctl_remote.preflight.facts import DataDirOverride, Facts, FileSystem, Occupied, Process
+from etcdctl_remote.preflight.facts import DataDirOverride, Facts, FileSystem, OccupiedDirectory, Process
 from etcdctl_remote.preflight.packages import Package
 from etcdctl_remote.preflight.sockets import End, Socket
 from etcdctl_remote.preflight.storage import room_to_join
@@ -167,31 +167,31 @@ CASES: list[tuple[str, Change, Grade, str]] = [
     ),
     (
         "config",
-        lambda f: replace(f, occupied=(Occupied("/etc/etcd", "0755 root:root", ("ssl",)),)),
+        lambda f: replace(f, occupied=(OccupiedDirectory("/etc/etcd", "0755 root:root", ("ssl",)),)),
         Grade.PASS,
         "/etc/etcd also holds other files (ssl), so it stays 0755 root:root",
     ),
     (
         "config",
-        lambda f: replace(f, occupied=(Occupied("/etc/etcd", "0700 root:root", ("ssl",)),)),
+        lambda f: replace(f, occupied=(OccupiedDirectory("/etc/etcd", "0700 root:root", ("ssl",)),)),
         Grade.FAIL,
         "stays 0700 root:root. This cluster's files there must be controlled by root and readable by etcd",
     ),
     (
         "config",
-        lambda f: replace(f, occupied=(Occupied("/etc/etcd", "0755 etcd:etcd", ("ssl",)),)),
+        lambda f: replace(f, occupied=(OccupiedDirectory("/etc/etcd", "0755 etcd:etcd", ("ssl",)),)),
         Grade.FAIL,
         "files there must be controlled by root",
     ),
     (
         "config",
-        lambda f: replace(f, occupied=(Occupied("/etc/etcd", "0777 root:root", tuple("abcd")),)),
+        lambda f: replace(f, occupied=(OccupiedDirectory("/etc/etcd", "0777 root:root", tuple("abcd")),)),
         Grade.FAIL,
         "other files (a, b, c and more)",
     ),
     (
         "config",
-        lambda f: replace(f, occupied=(Occupied("/etc/etcd", "0750 root:etcd", ("notes",)),)),
+        lambda f: replace(f, occupied=(OccupiedDirectory("/etc/etcd", "0750 root:etcd", ("notes",)),)),
         Grade.PASS,
         "stays 0750 root:etcd",
     ),

@@ -11,7 +11,7 @@ import pytest
 from etcdctl_remote.desired.etcd import release, versions
 from etcdctl_remote.desired.inventory.model import ReleaseSpec, Version
 from etcdctl_remote.releases import newer_patches
-from etcdctl_remote.releases.newer_patches import Published
+from etcdctl_remote.releases.newer_patches import PublishedPatches
 from tests.ports import free_port
 from tests.unit.mirror import Mirror, serve
 from tests.waiting import PATIENCE
@@ -43,20 +43,20 @@ def publish(site: Mirror, *new: Version) -> None:
         )
 
 
-def ask(url: str, *in_use: Version) -> Published:
+def ask(url: str, *in_use: Version) -> PublishedPatches:
     return newer_patches.ask(ReleaseSpec(url), in_use, PATIENCE)
 
 
 def test_site_without_newer_releases_gets_few_requests(site: Mirror) -> None:
     publish(site, *map(versions.newest, versions.lines()))
-    assert ask(site.url) == Published(site.url)
+    assert ask(site.url) == PublishedPatches(site.url)
     assert site.asked == ["SHA256SUMS"] * 12
 
 
 def test_newer_patches_past_gaps_and_the_next_minor_version_are_found(site: Mirror) -> None:
     following = Version(3, versions.newest().minor + 1, 0)
     publish(site, later("3.6", 1), later("3.6", 2), later("3.6", 5), later("3.7", 1), following)
-    assert ask(site.url) == Published(site.url, (later("3.6", 5), later("3.7", 1), following))
+    assert ask(site.url) == PublishedPatches(site.url, (later("3.6", 5), later("3.7", 1), following))
 
 
 def test_the_search_starts_after_the_version_in_use(site: Mirror) -> None:
@@ -68,7 +68,7 @@ def test_the_search_starts_after_the_version_in_use(site: Mirror) -> None:
 def test_the_login_is_sent_and_never_shown(site: Mirror) -> None:
     site.login = "ops:hunter2"
     publish(site, later("3.6", 1))
-    assert ask(site.url.replace("//", "//ops:hunter2@")) == Published(site.url, (later("3.6", 1),))
+    assert ask(site.url.replace("//", "//ops:hunter2@")) == PublishedPatches(site.url, (later("3.6", 1),))
     denied = ask(site.url.replace("//", "//ops:hunter3@"))
     assert "the server answered 401" in denied.error
     assert "hunter" not in str(denied)

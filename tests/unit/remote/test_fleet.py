@@ -108,7 +108,7 @@ PROMPT = """
 import signal, termios
 from etcdctl_remote.remote import fleet
 from getpass import getpass
-fleet.ENDING = 0.01  # the thread that asks never ends
+fleet.THREAD_EXIT_SECONDS = 0.01  # the thread that asks never ends
 try:
     fleet.Fleet({}).spread({"a": 1, "b": 2}, lambda item: getpass("asked") if item == 1 else None)
 finally:

@@ -25,7 +25,7 @@ from etcdctl_remote.errors import (
     UsageError,
 )
 from etcdctl_remote.remote import lock as locks
-from etcdctl_remote.remote.fence import BUSY, TAKEN
+from etcdctl_remote.remote.fence import BUSY, EXIT_LOCK_TAKEN
 from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.remote.host import Command
 from etcdctl_remote.remote.lock import hold_most
@@ -61,7 +61,7 @@ class Side:
             raise self.sick
         with self.node.turn:
             if self.node.owner:
-                raise CommandFailed(self.name, command.about, TAKEN, f"{self.node.owner}\n7\n")
+                raise CommandFailed(self.name, command.about, EXIT_LOCK_TAKEN, f"{self.node.owner}\n7\n")
             self.node.owner = holder
         return Given(self.node, "held")
 
@@ -222,7 +222,7 @@ def both(them: list[Node], unhealthy: dict[str, tuple[str, ...]]) -> list[str]:
 
 
 def test_the_lock_has_exit_codes_of_its_own() -> None:
-    own = re.compile(rf"exit ({TAKEN}|{BUSY})\b")
+    own = re.compile(rf"exit ({EXIT_LOCK_TAKEN}|{BUSY})\b")
     found = {
         path.name for path in scripts.FOLDER.rglob("*.sh") if own.search(path.read_text(encoding="utf-8"))
     }

@@ -63,7 +63,7 @@ def test_wrong_archives(refusal, tmp_path, monkeypatch):
     assert "a path that leaves it" in refusal(source=archive(tmp_path, "../member/snap/db"))
     assert "in several places" in refusal(source=archive(tmp_path, "a/member/snap/db", "b/member/snap/db"))
     assert "is no data directory" in refusal(source=archive(tmp_path, "db", "member/snap.bak/db"))
-    monkeypatch.setattr(packed, "LARGEST", 1000)
+    monkeypatch.setattr(packed, "MAX_UNPACKED_BYTES", 1000)
     assert "more than the limit" in refusal(source=archive(tmp_path, "member/snap/db"))
 
 

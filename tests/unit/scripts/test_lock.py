@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.remote.fence import LATE, LOST, TAKEN
+from etcdctl_remote.remote.fence import EXIT_LOCK_TAKEN, EXIT_TOO_LATE, LOST
 from tests.shells import runs
 
 from .programs import Programs
@@ -27,7 +27,7 @@ def held(host: Programs, folder: Path, holder: str) -> Iterator[subprocess.Popen
 def test_second_run_gets_the_name_and_pid_of_the_lock_holder(host: Programs, tmp_path: Path) -> None:
     with held(host, tmp_path, "ann") as process:
         found = host.run("lock/hold", tmp_path / "lock", tmp_path / "busy", "bob", 600)
-    assert found == (TAKEN, "", f"ann\n{process.pid}\n")
+    assert found == (EXIT_LOCK_TAKEN, "", f"ann\n{process.pid}\n")
 
 
 @runs("lock/hold")
@@ -48,8 +48,8 @@ def test_command_runs_only_for_the_lock_holder(host: Programs, tmp_path: Path) -
     with held(host, tmp_path, "ann"):
         assert under("ann") == (0, "", "")
         assert (tmp_path / "busy").read_text().endswith(" restart etcd\n")
-        assert under("bob")[0] == TAKEN
-    assert under("ann") == (TAKEN, "", f"{LOST}\n")
+        assert under("bob")[0] == EXIT_LOCK_TAKEN
+    assert under("ann") == (EXIT_LOCK_TAKEN, "", f"{LOST}\n")
 
 
 @runs("lock/beside")
@@ -58,17 +58,17 @@ def test_check_runs_only_while_the_lock_is_free(host: Programs, tmp_path: Path) 
     assert host.run("lock/beside", *values) == (0, "", "")
     assert (tmp_path / "busy").read_text().endswith(" listen\n")
     with held(host, tmp_path, "ann"):
-        assert host.run("lock/beside", *values)[0] == TAKEN
+        assert host.run("lock/beside", *values)[0] == EXIT_LOCK_TAKEN
 
 
 @runs("lock/due")
 def test_command_past_its_deadline_is_refused(host: Programs) -> None:
     up = int(float(Path("/proc/uptime").read_text().split()[0]))
-    assert [host.run("lock/due", by, "")[0] for by in (up - 1, up + 600)] == [LATE, 0]
+    assert [host.run("lock/due", by, "")[0] for by in (up - 1, up + 600)] == [EXIT_TOO_LATE, 0]
 
 
 @runs("lock/due")
 @pytest.mark.parametrize("sign", ["/run/nologin", "/run/systemd/shutdown/scheduled"])
 def test_command_is_refused_after_a_shutdown_that_the_gate_did_not_see(host, tmp_path, sign):
     codes = [host.run("lock/due", 10**9, seen, swapped={sign: tmp_path})[0] for seen in ("", "halting")]
-    assert codes == [LATE, 0]
+    assert codes == [EXIT_TOO_LATE, 0]

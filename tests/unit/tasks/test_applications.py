@@ -111,7 +111,7 @@ def test_export_asks_the_hosts_for_addresses_that_only_they_know(
         known = reader.load(path).with_addresses({"n1": "10.255.255.7"})
         yield SimpleNamespace(cluster=known)
 
-    monkeypatch.setattr("etcdctl_remote.tasks.runner.open_session.session", opened)
+    monkeypatch.setattr("etcdctl_remote.tasks.runner.open_session.open_session", opened)
     certs_export(Context(), out=str(path.parent / "client"), inventory=str(path))
     assert "--endpoints=https://10.255.255.7:2379,https://10.255.255.2:2379" in capsys.readouterr().out
 

@@ -165,7 +165,7 @@ def test_logs_warns_about_unreachable_nodes_and_exits_3(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     opened = fake_session(CannedHost("n1"), unreachable={"n2": Unreachable("n2: no route to host")})
-    monkeypatch.setattr("etcdctl_remote.tasks.runner.open_session.session", opening(opened, []))
+    monkeypatch.setattr("etcdctl_remote.tasks.runner.open_session.open_session", opening(opened, []))
     (tmp_path / "i.yaml").touch()
     with pytest.raises(Exit) as caught:
         TASKS["logs"](Context(), inventory=str(tmp_path / "i.yaml"))
@@ -186,7 +186,7 @@ def test_etcdctl_member_remove_is_refused_before_connecting(
 ) -> None:
     seen: list[object] = []
     monkeypatch.setattr(
-        "etcdctl_remote.tasks.runner.open_session.session", opening(fake_session(unreachable={}), seen)
+        "etcdctl_remote.tasks.runner.open_session.open_session", opening(fake_session(unreachable={}), seen)
     )
     with pytest.raises(Exit) as caught:
         TASKS["etcdctl"](Context(), command="-w json member remove 1")
@@ -197,7 +197,7 @@ def test_etcdctl_member_remove_is_refused_before_connecting(
 def test_the_journal_gets_the_flags(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     seen: list[object] = []
     monkeypatch.setattr(
-        "etcdctl_remote.tasks.runner.open_session.session", opening(fake_session(unreachable={}), seen)
+        "etcdctl_remote.tasks.runner.open_session.open_session", opening(fake_session(unreachable={}), seen)
     )
     path = tmp_path / "i.yaml"
     path.touch()
@@ -233,7 +233,9 @@ def test_plan_is_journaled_even_without_confirmation(tmp_path: Path) -> None:
 def test_logs_is_short_only_on_a_terminal_and_says_so(terminal, flags, lines, tmp_path, monkeypatch):
     host = CannedHost("n1")
     out, _, err = (terminals if terminal else files)(flags.get("output", "text"))
-    monkeypatch.setattr("etcdctl_remote.tasks.runner.open_session.session", opening(fake_session(host), []))
+    monkeypatch.setattr(
+        "etcdctl_remote.tasks.runner.open_session.open_session", opening(fake_session(host), [])
+    )
     monkeypatch.setattr("etcdctl_remote.tasks.status.screen", lambda _: out)
     (tmp_path / "i.yaml").touch()
     TASKS["logs"](Context(), inventory=str(tmp_path / "i.yaml"), **flags)

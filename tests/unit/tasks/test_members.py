@@ -28,7 +28,7 @@ def folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     def session(*arguments: object, **options: object) -> AbstractContextManager[object]:
         raise Dialled
 
-    monkeypatch.setattr("etcdctl_remote.tasks.runner.open_session.session", session)
+    monkeypatch.setattr("etcdctl_remote.tasks.runner.open_session.open_session", session)
     (tmp_path / "i.yaml").write_text(TEXT)
     return tmp_path
 

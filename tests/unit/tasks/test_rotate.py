@@ -62,7 +62,7 @@ def call(monkeypatch: pytest.MonkeyPatch) -> Call:
         made.noted = options.get("arguments")
         yield fake_session()
 
-    monkeypatch.setattr("etcdctl_remote.tasks.runner.open_session.session", opening)
+    monkeypatch.setattr("etcdctl_remote.tasks.runner.open_session.open_session", opening)
     monkeypatch.setattr("etcdctl_remote.operations.certificates.rotate.rotate", made.leaves)
     monkeypatch.setattr("etcdctl_remote.operations.certificates.roll_back.roll_back", made.back)
     monkeypatch.setattr("etcdctl_remote.operations.certificates.replace_ca.replace_ca", made.cas)

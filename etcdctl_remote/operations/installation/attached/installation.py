@@ -78,7 +78,9 @@ class AttachedInstallation(Installation):
 
     def with_release(self, state: ClusterState, *, dry_run: bool) -> Self:
         official = replace(self.cluster, release=replace(self.cluster.release, distribution=False))
-        archives = apply.archives(replace(self.session, cluster=official), official.version, state, dry_run)
+        archives = apply.acquire_archives(
+            replace(self.session, cluster=official), official.version, state, dry_run
+        )
         return replace(self, archives=cast("Mapping[str, Archive]", archives))
 
     def tool_steps(self, state: ClusterState, node: str) -> Iterator[Step]:

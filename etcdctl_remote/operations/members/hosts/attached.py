@@ -203,14 +203,14 @@ class AttachedHost(MemberHosts):
         node = self.node
         data = self.located.data
         stopped = conditions.none_runs([node])
-        voter, _ = membership.voter_to_ask(state, but=[node])
+        voter, _ = membership.choose_voter(state, but=[node])
         yield Stage(f"Install on {node}", tuple(self.installation.tool_steps(state, node)))
         yield Stage(
             f"Add {node} as a learner",
             (AddLearner(voter, node, urls, state.installed[voter].client),),
             gate=conditions.all_gates(stopped, lambda later: unaddable(self.cluster, change.new, later)),
             until=membership.listed_at(urls[0], node, state),
-            deadline=membership.CONFIRMED,
+            deadline=membership.CONFIRM_SECONDS,
         )
         receive = ReceiveData(node, self.located.etcd.user, data, self._command(members, urls))
         yield Stage(f"Copy the cluster's data to {node}", (receive,), gate=stopped)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from ....desired.inventory.model import ClusterSpec
 from ....errors import Refused
-from ....observed.data.quota import FLAG, LARGEST, quota, quota_of
+from ....observed.data.quota import FLAG, MAX_WRITE_BYTES, parse_quota, running_quota
 from ....observed.diagnosis.remedies import Remedy, wording_of
 from ....observed.state import ClusterState
 from ....values.quantities import size
@@ -16,11 +16,13 @@ def quota_too_small(desired: DesiredState, state: ClusterState) -> dict[str, str
     reasons = {}
     for node in desired.cluster.nodes:
         host = state.hosts.get(node.name)
-        wanted = quota(node.settings.get(FLAG, "0"))
+        wanted = parse_quota(node.settings.get(FLAG, "0"))
         if host is None or host.endpoint is None or wanted is None:
             continue
-        running_quota = quota_of(node, host)
-        if host.endpoint.db_size + LARGEST >= wanted and (running_quota is None or wanted < running_quota):
+        current_quota = running_quota(node, host)
+        if host.endpoint.db_size + MAX_WRITE_BYTES >= wanted and (
+            current_quota is None or wanted < current_quota
+        ):
             reasons[node.name] = (
                 f"its database is {size(host.endpoint.db_size)}, so with a `{FLAG}` of {size(wanted)} it would reject "
                 "all writes. Set a higher quota, or run `defrag` first if that frees enough space"
@@ -30,12 +32,14 @@ def quota_too_small(desired: DesiredState, state: ClusterState) -> dict[str, str
 
 def refuse_beyond_quota(cluster: ClusterSpec, what: str, database: int) -> None:
     """Refuse to create members from a database that fills their quota: they would start, but reject writes."""
-    quotas = {node.name: quota(node.settings.get(FLAG, "0")) for node in cluster.nodes}
-    if small := {name: limit for name, limit in quotas.items() if limit and database + LARGEST >= limit}:
+    quotas = {node.name: parse_quota(node.settings.get(FLAG, "0")) for node in cluster.nodes}
+    if small := {
+        name: limit for name, limit in quotas.items() if limit and database + MAX_WRITE_BYTES >= limit
+    }:
         where = wording_of(cluster).say(Remedy.SET_QUOTA)
         raise Refused(
             f"the database of {what} is {size(database)}, so members with a `{FLAG}` of {size(min(small.values()))} "
             "would reject all writes; nothing was changed",
-            f"set `{FLAG}` to more than {database + LARGEST} in {where}, then run the task again",
+            f"set `{FLAG}` to more than {database + MAX_WRITE_BYTES} in {where}, then run the task again",
             {name: f"`{FLAG}` is {size(limit)}" for name, limit in small.items()},
         )

@@ -14,7 +14,7 @@ from ....desired.layout import Layout
 from ....observed.data.location import directory
 from ....observed.member.ports import as_running
 from ....observed.state import ClusterState, HostState
-from ....plan.step import silently
+from ....plan.step import ignore_progress
 from ....plan.steps.trial_start import PKI, TrialStart
 from ....remote.host import Host
 from ....values.secret import Secret
@@ -80,7 +80,7 @@ def refuse_unstartable(
 
     def ask(host: Host) -> None:
         for step in trials[host.name]:
-            step.run(host, silently)
+            step.run(host, ignore_progress)
 
     session.fleet.each(ask, tuple(trials), doing="checking that etcd accepts its settings")
 

@@ -106,7 +106,7 @@ def test_long_step_without_progress_stays_animated() -> None:
 
 
 def test_download_shows_size_and_speed_only_on_a_terminal(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(module, "LONG", 0.0)
+    monkeypatch.setattr(module, "SHOW_TIME_AFTER_SECONDS", 0.0)
     output, _, err = terminals(environ={"NO_COLOR": "1"})
     with transfer_progress(output, "fetch the backup") as sent:
         sent(3 << 20)

@@ -8,7 +8,7 @@ from etcdctl_remote.console.run import plans
 from etcdctl_remote.console.terminal.style import Paint, ansi, plain
 from etcdctl_remote.plan.permit import Permit
 from etcdctl_remote.plan.quorum_gate import Act, Intent, Risk
-from etcdctl_remote.plan.step import Loss, Plan, Progress, Stage
+from etcdctl_remote.plan.step import LossNote, Plan, Progress, Stage
 from etcdctl_remote.remote.host import Host
 
 NEW = "--- /etc/etcd/e.env\n+++ /etc/etcd/e.env (new, 0644 root:root)\n@@ -0,0 +1,2 @@\n+A=1\n+B={node}"
@@ -192,14 +192,16 @@ def test_a_stage_that_reverts_another_edit_is_not_folded():
 
 
 def test_a_loss_stands_last_but_needs_no_cluster_name():
-    plan = Plan("p", notes=(Loss("history is lost"), "a remark"))
+    plan = Plan("p", notes=(LossNote("history is lost"), "a remark"))
     assert shown(plan) == "p\nnote: a remark\nnothing to do\n\nwarning: history is lost"
     assert plans.document(plan)["notes"] == ["history is lost", "a remark"]
     assert plans.document(plan)["confirm"] is False
 
 
 def test_a_loss_is_shown_although_the_plan_lacks_the_danger_that_it_restates():
-    assert plans.losses(Plan("p", notes=(Loss("no service", restates=Risk.OUTAGE.value),))) == ["no service"]
+    assert plans.losses(Plan("p", notes=(LossNote("no service", restates=Risk.OUTAGE.value),))) == [
+        "no service"
+    ]
 
 
 def test_an_outline_hides_no_changed_setting():

@@ -12,7 +12,7 @@ import pytest
 from etcdctl_remote.console.terminal.style import plain
 from etcdctl_remote.console.views import audit as history
 from etcdctl_remote.errors import UsageError
-from etcdctl_remote.plan.entries import backwards
+from etcdctl_remote.plan.entries import read_backwards
 from etcdctl_remote.plan.events import StageStarted, StepDone, StepFailed, StepStarted
 from etcdctl_remote.plan.journal import Journal
 from etcdctl_remote.plan.step import Plan
@@ -98,7 +98,7 @@ def test_mode_flag_such_as_undo_is_shown_with_the_task_name(tmp_path: Path) -> N
 
 
 def test_single_run_shows_its_entries_and_error(journal: Path) -> None:
-    run = history.find_run(backwards(journal), "20261121T051233-f")
+    run = history.find_run(read_backwards(journal), "20261121T051233-f")
     when = "2026-11-21T05:12:33Z"
     assert history.run_table(run).text(plain) == (
         f"run 20261121T051233-failed: deploy by {run.who}, failed, 0 steps done\n"
@@ -124,7 +124,7 @@ def test_single_run_shows_its_entries_and_error(journal: Path) -> None:
 def test_an_unknown_or_ambiguous_id_is_a_usage_error(journal: Path) -> None:
     for id, seen in (("nope", "no run"), ("2026", "several runs")):
         with pytest.raises(UsageError, match=seen) as error:
-            history.find_run(backwards(journal), id)
+            history.find_run(read_backwards(journal), id)
         assert "`audit`" in error.value.hint
 
 
@@ -171,7 +171,7 @@ def test_newest_runs_are_listed_without_reading_the_whole_journal(tmp_path: Path
     path = tmp_path / "inventory.journal.jsonl"
     path.write_text("\n".join(many(5000)) + "\n")
     taken: list[str] = []
-    back = (taken.append(line) or line for line in backwards(path))
+    back = (taken.append(line) or line for line in read_backwards(path))
     found, older = history.newest(back, 20)
     assert [run.id for run in found] == [f"run-{number:05}" for number in range(4980, 5000)]
     assert {(run.outcome, run.steps, run.task) for run in found} == {("done", 1, "x")}
@@ -184,14 +184,14 @@ def test_damaged_line_among_the_newest_runs_is_reported(journal: Path) -> None:
     messages: list[str] = []
     with journal.open("a") as file:
         file.write("\n[1, 2]\n")
-    history.newest(backwards(journal), 1, messages.append)
+    history.newest(read_backwards(journal), 1, messages.append)
     assert messages == ["skipped a damaged line of the journal: '[1, 2]'"]
 
 
 def test_short_journal_is_listed_in_full(journal: Path) -> None:
-    found, older = history.newest(backwards(journal), 20)
+    found, older = history.newest(read_backwards(journal), 20)
     assert [replace(run, entries=()) for run in read(journal)] == list(found)
     assert not older
-    assert history.newest(backwards(journal), 2) == (found[1:], True)
-    assert history.newest(backwards(journal), 3) == (found, False)
-    assert history.newest(backwards(journal.with_name("none")), 3) == ([], False)
+    assert history.newest(read_backwards(journal), 2) == (found[1:], True)
+    assert history.newest(read_backwards(journal), 3) == (found, False)
+    assert history.newest(read_backwards(journal.with_name("none")), 3) == ([], False)

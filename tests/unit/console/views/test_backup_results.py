@@ -8,7 +8,7 @@ import pytest
 
 from etcdctl_remote.backups.agreement import Agreement, Confirmation
 from etcdctl_remote.console.views.backup_results import saved
-from etcdctl_remote.operations.backups.publish import Saved
+from etcdctl_remote.operations.backups.publish import SavedBackup
 from tests.unit.backups.manifests import manifest
 
 
@@ -23,7 +23,7 @@ from tests.unit.backups.manifests import manifest
 def test_summary_states_the_result_of_the_test_restore(ok: bool, why: str, proof: str) -> None:
     found = manifest()
     lines = saved(
-        Saved(replace(found, drills=(replace(found.drills[0], ok=ok, said=why),)), ("/backups",))
+        SavedBackup(replace(found, drills=(replace(found.drills[0], ok=ok, said=why),)), ("/backups",))
     ).splitlines()
     assert lines[0].endswith(f"from n1; {proof}")
     assert why in "\n".join(lines)
@@ -41,12 +41,14 @@ def test_summary_states_the_result_of_the_test_restore(ok: bool, why: str, proof
 )
 def test_summary_states_which_members_agreed(verdict, line):
     found = replace(manifest(), agreement=Agreement(Confirmation(verdict), ("n1", "n2"), why="a reason"))
-    assert line in saved(Saved(found, ())).splitlines()
+    assert line in saved(SavedBackup(found, ())).splitlines()
 
 
 def test_summary_states_that_no_test_restore_ran() -> None:
-    assert "no test restore has shown that it can be restored" in saved(Saved(manifest(drilled=None), ()))
+    assert "no test restore has shown that it can be restored" in saved(
+        SavedBackup(manifest(drilled=None), ())
+    )
 
 
 def test_summary_ends_with_not_stored_when_every_store_failed() -> None:
-    assert saved(Saved(manifest(), (), ("no room",))).splitlines()[-1].startswith("not stored")
+    assert saved(SavedBackup(manifest(), (), ("no room",))).splitlines()[-1].startswith("not stored")

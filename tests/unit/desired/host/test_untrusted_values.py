@@ -95,13 +95,13 @@ def test_service_option_ending_in_a_backslash_is_refused(text: str) -> None:
 
 
 PLAIN: tuple[Callable[[str], str], ...] = (
-    words.name,
-    words.address,
-    words.advertised,
-    words.remote_path,
-    words.own_path,
-    words.log_file,
-    words.user,
+    words.check_name,
+    words.check_address,
+    words.check_advertised,
+    words.check_remote_path,
+    words.check_own_path,
+    words.check_log_file,
+    words.check_user,
 )
 """What checks the values of all other lines: of units, scripts, the environment and the timer."""
 

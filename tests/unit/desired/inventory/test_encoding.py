@@ -19,7 +19,7 @@ from etcdctl_remote.tasks.runner import inventory_choice
 READERS: dict[str, Callable[[Path], object]] = {
     "-i": inventory.load,
     "--crl": lambda path: revocation_import._read(str(path)),
-    "an identity": keyring.identities,
+    "an identity": keyring.read_identities,
     "pki.external.trust": lambda path: external_roots.read(ExternalSpec(trust=path)),
     "ssh.key": lambda path: login.read_key(path, None),
 }

@@ -5,7 +5,7 @@ from dataclasses import dataclass, field, replace
 import pytest
 
 from etcdctl_remote.observed.certificates.tls import contexts
-from etcdctl_remote.observed.member.links import AGAIN, CONNECTED, LinkProbe, questionable
+from etcdctl_remote.observed.member.links import CONNECT_SECONDS, RETRY_SECONDS, LinkProbe, questionable
 from etcdctl_remote.plan.quorum_gate import Act, Intent, may
 from etcdctl_remote.remote.fleet import Fleet
 from tests.unit.observed.certificates.tls_servers import OURS, LoopbackHost, http_response, tls_server
@@ -29,7 +29,7 @@ def links(now):
         (state_with_links({"n1": frozenset(), "n3": frozenset((1,))}), {("n1", 2), ("n1", 3), ("n3", 2)}),
         (state_with_links({"n1": None}), set()),
         (state_with_links({"n1": frozenset((3,))}, Voter(), Voter(alive=False), Voter()), set()),
-        (state_with_links({"n1": frozenset((3,))}, age=CONNECTED - 1), set()),
+        (state_with_links({"n1": frozenset((3,))}, age=CONNECT_SECONDS - 1), set()),
         (state_with_links({"n1": frozenset((3,))}, age=None), set()),
     ],
     ids=["none", "one", "several", "untold", "to one that is down", "just started", "of unknown age"],
@@ -65,7 +65,7 @@ def test_failed_probe_is_repeated_only_after_a_pause(monkeypatch):
     host = Door("n1")
     probe = LinkProbe(Fleet({"n1": host}))
     now = state_with_links({"n1": frozenset()}, Voter(), Voter())
-    for later, tries in ((0, 1), (AGAIN / 2, 1), (AGAIN, 2)):
+    for later, tries in ((0, 1), (RETRY_SECONDS / 2, 1), (RETRY_SECONDS, 2)):
         monkeypatch.setattr("etcdctl_remote.observed.member.links.clock", lambda later=later: 1000 + later)
         assert probe.corrected(OURS, now) == now
         assert len(host.dialled) == tries

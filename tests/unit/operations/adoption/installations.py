@@ -12,7 +12,7 @@ from etcdctl_remote.observed.member.member_state import Member
 from etcdctl_remote.observed.state import HostState
 from etcdctl_remote.operations.adoption.describe import merged
 from etcdctl_remote.operations.adoption.inventory import inventory_text, parse_described
-from etcdctl_remote.operations.adoption.running_etcd import only_running, read_process
+from etcdctl_remote.operations.adoption.running_etcd import read_process, require_one_running
 from etcdctl_remote.operations.installation.discovery.candidates import HostScan
 
 SHOW = "MainPID=7\nFragmentPath=/etc/systemd/system/etcd.service\nExecStart={ path=/usr/bin/etcd }\n"
@@ -43,7 +43,7 @@ def output(**changed):
 
 
 def read(text):
-    return read_process(only_running(HostScan(text)), text)
+    return read_process(require_one_running(HostScan(text)), text)
 
 
 def installation(number=1, version="3.5.37", advertised="", **flags):

@@ -51,8 +51,8 @@ def test_other_tasks_neither_connect_nor_write_a_file(tmp_path, monkeypatch):
     path = tmp_path / "k8s.yaml"
     path.write_text(PLAIN + ATTACHED)
     for opening in (
-        open_session.session(path, Duties("destroy")),
-        open_session.offline(path, "certs.init", {}, UserInterface()),
+        open_session.open_session(path, Duties("destroy")),
+        open_session.open_offline(path, "certs.init", {}, UserInterface()),
     ):
         with pytest.raises(Refused, match="another tool manages"), opening:
             pass

@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from etcdctl_remote.backups.drill import Restored
+from etcdctl_remote.backups.drill import DrillResult
 from etcdctl_remote.backups.manifest import Content, Drill
 from etcdctl_remote.errors import CommandFailed, ConnectionLost, Problem
 from etcdctl_remote.observed.host.unit_state import UnitConfig
@@ -50,9 +50,9 @@ class Copy:
 
     compacted: list[int] = field(default_factory=list)
 
-    def __call__(self, at: DrillSite, snapshot: Path, sent: object, compact: int = 0) -> Restored:
+    def __call__(self, at: DrillSite, snapshot: Path, sent: object, compact: int = 0) -> DrillResult:
         self.compacted.append(compact)
-        return Restored(hashed(compact) if compact else MINE, (), False, "laptop", 1.0)
+        return DrillResult(hashed(compact) if compact else MINE, (), False, "laptop", 1.0)
 
 
 def hashed(compacted: int) -> Content:
@@ -60,7 +60,7 @@ def hashed(compacted: int) -> Content:
     return replace(MINE, compacted=compacted, hash=MINE.hash + compacted)
 
 
-Compare = Callable[..., tuple[Restored, Drill]]
+Compare = Callable[..., tuple[DrillResult, Drill]]
 
 
 @pytest.fixture
@@ -75,7 +75,7 @@ def compare(copy: Copy, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Comp
     snapshot = tmp_path / "x.db"
     snapshot.touch()
 
-    def run(*answers: Content | Problem) -> tuple[Restored, Drill]:
+    def run(*answers: Content | Problem) -> tuple[DrillResult, Drill]:
         host: Any = Member(iter(answers))
         opened = fake_session(host)
         at = DrillSite(opened, ClusterState({"n1": SOURCE}), opened.cluster.version)

@@ -21,7 +21,7 @@ from etcdctl_remote.console.views.backup_list import BackupsView, document
 from etcdctl_remote.desired.inventory.model import KeepSpec
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.operations.backups.list import Listings, read_listings, write_metrics
-from etcdctl_remote.operations.backups.prune import Pruned, prune
+from etcdctl_remote.operations.backups.prune import PruneResult, prune
 from etcdctl_remote.operations.session.consent import Declined
 from etcdctl_remote.plan.events import Event, StepDone, StepFailed
 from tests.unit.backups.manifests import NOW, manifest, store, with_signing_key
@@ -37,7 +37,7 @@ def look_at(*stores: BackupStore, keep: KeepSpec = KEEP_ONE, at: datetime = NOW)
     return read_listings(retention_spec(keep), stores, at)
 
 
-def pruned(*stores: BackupStore, keep: KeepSpec = KEEP_ONE, events: list[Event] | None = None) -> Pruned:
+def pruned(*stores: BackupStore, keep: KeepSpec = KEEP_ONE, events: list[Event] | None = None) -> PruneResult:
     messages = [] if events is None else events
     return prune(look_at(*stores, keep=keep, at=LATER), stores, lambda: True, messages.append)
 

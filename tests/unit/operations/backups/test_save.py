@@ -14,7 +14,7 @@ from pathlib import Path
 import pyrage
 import pytest
 
-from etcdctl_remote.backups.drill import Restored
+from etcdctl_remote.backups.drill import DrillResult
 from etcdctl_remote.backups.folder import Folder
 from etcdctl_remote.backups.listing import read_listing
 from etcdctl_remote.backups.manifest import Content, Drill
@@ -25,7 +25,13 @@ from etcdctl_remote.desired.inventory.model import BackupSpec
 from etcdctl_remote.errors import Failed, Refused, UsageError
 from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.operations.backups import save as operation
-from etcdctl_remote.operations.backups.save import BackupRequest, Saved, backup, refuse_locked_out, seal_pki
+from etcdctl_remote.operations.backups.save import (
+    BackupRequest,
+    SavedBackup,
+    backup,
+    refuse_locked_out,
+    seal_pki,
+)
 from etcdctl_remote.operations.backups.source import choose_member, save_from_member
 from etcdctl_remote.operations.session.progress import StageReporter
 from etcdctl_remote.operations.session.session import Session
@@ -125,7 +131,7 @@ class Broken(Folder):
         raise Failed(f"{self.url}: connection reset", "look there")
 
 
-Back = Callable[..., Saved]
+Back = Callable[..., SavedBackup]
 
 
 @pytest.fixture
@@ -148,12 +154,12 @@ def save(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Back:
         version: str = "3.6.14",
         clocks: timedelta | None = None,
         diverged: dict[str, str] | None = None,
-    ) -> Saved:
+    ) -> SavedBackup:
         at = time.time() + clocks.total_seconds() if clocks is not None else 0.0
         seen = replace(now, hosts={name: replace(host, clock=at) for name, host in now.hosts.items()})
         monkeypatch.setattr(Session, "observe", lambda self, *asked: running(seen, version))
         drill = Drill(datetime(2026, 12, 20, tzinfo=UTC), "laptop", ok, 1.0, "" if ok else "n2 has 57 keys")
-        restored = Restored(Content(1, 0, 2, 3), (), False, "laptop", 1.0)
+        restored = DrillResult(Content(1, 0, 2, 3), (), False, "laptop", 1.0)
         monkeypatch.setattr(operation, "drill_and_compare", lambda *given: (restored, drill))
         folder = tmp_path / "run"
         folder.mkdir(exist_ok=True)

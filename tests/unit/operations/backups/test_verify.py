@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.backups.drill import NoRoom, Restored, Unrestorable
+from etcdctl_remote.backups.drill import DrillResult, NoRoom, Unrestorable
 from etcdctl_remote.backups.folder import Folder
 from etcdctl_remote.backups.listing import read_listing, store_manifest
 from etcdctl_remote.backups.manifest import Content, Manifest
@@ -18,7 +18,7 @@ from etcdctl_remote.backups.provenance import signed
 from etcdctl_remote.backups.store import Sent
 from etcdctl_remote.errors import Failed, Locked, Problem, Refused, UsageError
 from etcdctl_remote.operations.backups.drill import DrillSite
-from etcdctl_remote.operations.backups.verify import Verified, verify
+from etcdctl_remote.operations.backups.verify import VerifyResult, verify
 from tests.simulation.fake_hosts import fake_session
 from tests.unit.backups.manifests import NOW, manifest, store, with_signing_key
 
@@ -41,13 +41,13 @@ class Drills:
 
     ends: Content | Problem
 
-    def __call__(self, at: DrillSite, snapshot: Path, sent: object, compact: int = 0) -> Restored:
+    def __call__(self, at: DrillSite, snapshot: Path, sent: object, compact: int = 0) -> DrillResult:
         if isinstance(self.ends, Problem):
             raise self.ends
-        return Restored(self.ends, (), False, "laptop", 1.0)
+        return DrillResult(self.ends, (), False, "laptop", 1.0)
 
 
-Drill = Callable[[Content | Problem], Verified]
+Drill = Callable[[Content | Problem], VerifyResult]
 
 
 @pytest.fixture
@@ -59,7 +59,7 @@ def folder(tmp_path: Path) -> Folder:
 def drill(folder: Folder, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Drill:
     """Verify the newest backup, with an outcome."""
 
-    def run(ends: Content | Problem) -> Verified:
+    def run(ends: Content | Problem) -> VerifyResult:
         monkeypatch.setattr(DrillSite, "restore", lambda *given: Drills(ends)(*given))
         (found,) = verify(fake_session(), [folder], tmp_path).backups
         assert [path.name for path in tmp_path.iterdir()] == ["backups"], "nothing is left in the clear"

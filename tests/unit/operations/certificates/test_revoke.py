@@ -277,7 +277,7 @@ def test_without_the_ca_key_a_supplied_revocation_list_is_used(tmp_path: Path) -
     path.write_bytes(owners(ca, serial, "77"))
     lists = build_revocations(want.generation, chosen, RevokeOptions("app", crl=str(path)), NOW)
     assert lists.serials == {serial, "77"}
-    assert crl.serials(lists.files["ca.crl"]) == {serial, "77"}
+    assert crl.parse_serials(lists.files["ca.crl"]) == {serial, "77"}
 
     path.write_bytes(owners(ca, serial))
     kept = replace(want.generation, revocations=lists)

@@ -235,7 +235,7 @@ def test_expired_certificates_may_be_dropped_from_the_revocation_list() -> None:
     later = crl.revoke(
         older, [Revoked("def", "", now, None, ("client",))], {"client": ca}, now + timedelta(days=2)
     )
-    assert crl.serials(later.files["ca.crl"]) == {"def"}
-    assert later.forgotten("client", crl.serials(older.files["ca.crl"])) == frozenset()
-    assert later.forgotten("peer", crl.serials(older.files["ca.crl"])) == {"abc"}
-    assert older.forgotten("client", crl.serials(later.files["ca.crl"])) == {"def"}
+    assert crl.parse_serials(later.files["ca.crl"]) == {"def"}
+    assert later.forgotten("client", crl.parse_serials(older.files["ca.crl"])) == frozenset()
+    assert later.forgotten("peer", crl.parse_serials(older.files["ca.crl"])) == {"abc"}
+    assert older.forgotten("client", crl.parse_serials(later.files["ca.crl"])) == {"def"}

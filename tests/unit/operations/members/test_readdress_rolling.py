@@ -14,7 +14,7 @@ from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.operations.deploy.start_stop import plan_start
 from etcdctl_remote.operations.members import readdress_one, readdress_rolling, ssh_address
 from etcdctl_remote.operations.members.readdress import follow_inventory
-from etcdctl_remote.operations.members.readdress_rolling import staying
+from etcdctl_remote.operations.members.readdress_rolling import keep_running_address
 from etcdctl_remote.operations.recovery.recover import refuse_startable
 from etcdctl_remote.operations.rollout import apply, stability
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
@@ -165,7 +165,7 @@ def test_without_a_quorum_deploy_start_and_recover_advise_readdress(tmp_path: Pa
 
 def test_address_that_the_hosts_certificate_does_not_name_is_refused(tmp_path: Path) -> None:
     want, world = begun(tmp_path, n1="10.1.0.1", n2="10.1.0.2")
-    there = staying(want.cluster, world.observe(), "n2", want.generation)
+    there = keep_running_address(want.cluster, world.observe(), "n2", want.generation)
     assert there.node("n2").bind == "10.0.0.2"
     world.machines["n2"].flags = tuple(
         flag.replace("10.0.0.2", "10.0.0.3") for flag in world.machines["n2"].flags or ()
@@ -173,14 +173,14 @@ def test_address_that_the_hosts_certificate_does_not_name_is_refused(tmp_path: P
     with pytest.raises(
         Refused, match=r"n2 reports the address 10\.0\.0\.3, which its certificate does not name"
     ):
-        staying(want.cluster, world.observe(), "n2", want.generation)
+        keep_running_address(want.cluster, world.observe(), "n2", want.generation)
 
 
 @pytest.mark.parametrize("name", ["", "n1", "n3"])
 def test_readdress_advises_replace_node_for_a_blank_host(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, name: str
 ) -> None:
-    monkeypatch.setattr(readdress_rolling, "source_addresses", lambda *given: {})
+    monkeypatch.setattr(readdress_rolling, "read_source_addresses", lambda *given: {})
     want, world = begun(tmp_path, **ALL)
     shutil.copytree(tmp_path / "certs", tmp_path / "kept", symlinks=True)
     shutil.copytree(tmp_path / "kept", Store.beside(want.cluster).root, symlinks=True)
@@ -200,7 +200,7 @@ def test_certificates_name_the_old_address_until_all_is_done(
     for place, name in (
         (apply, "_refuse_unready"),
         (apply, "refuse_rejected_leaves"),
-        (readdress_rolling, "source_addresses"),
+        (readdress_rolling, "read_source_addresses"),
     ):
         monkeypatch.setattr(place, name, lambda *given, **more: {})
     monkeypatch.setattr(readdress_rolling, "with_package_warnings", lambda todo, *given: todo)
@@ -233,7 +233,7 @@ def test_a_new_address_is_in_the_inventory_before_the_first_step(
     for place, name in (
         (apply, "_refuse_unready"),
         (apply, "refuse_rejected_leaves"),
-        (readdress_rolling, "source_addresses"),
+        (readdress_rolling, "read_source_addresses"),
         (readdress_one, "_refuse_absent"),
         (ssh_address, "refuse_out_of_reach"),
     ):
@@ -265,7 +265,7 @@ def test_the_inventory_stays_until_the_certificates_are_signed(
     """An outside CA may take days; with the new address in the inventory `deploy` and `upgrade` would refuse meanwhile."""
     for place, name in (
         (apply, "_refuse_unready"),
-        (readdress_rolling, "source_addresses"),
+        (readdress_rolling, "read_source_addresses"),
         (readdress_one, "_refuse_absent"),
         (ssh_address, "refuse_out_of_reach"),
     ):

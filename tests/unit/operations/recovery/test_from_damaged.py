@@ -2,7 +2,7 @@
 
 import pytest
 
-from etcdctl_remote.backups.drill import Restored
+from etcdctl_remote.backups.drill import DrillResult
 from etcdctl_remote.backups.manifest import Content
 from etcdctl_remote.console.run.plans import losses
 from etcdctl_remote.errors import Refused
@@ -19,7 +19,7 @@ def simulated_salvage(session, state, folder, request):
     path = folder / "salvaged.db"
     path.touch()
     session.world.snapshots[path] = [*session.world.lying("n1", state.installed["n1"].data)[1], "salvaged"]
-    proof = Restored(Content(3, 0, 3, 0), (), auth=False, where="laptop", seconds=0)
+    proof = DrillResult(Content(3, 0, 3, 0), (), auth=False, where="laptop", seconds=0)
     result = Salvaged(path, Outcome.EVERYTHING, proof, (), had_all_writes=True)
     return SalvagedMember("n1", 1, 1, session.cluster.version, result)
 

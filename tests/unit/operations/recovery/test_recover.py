@@ -232,7 +232,7 @@ def test_undo_hint_is_printed_only_once_an_undo_is_possible(
 
     monkeypatch.setattr(SimulatedSession, "execute", execute)
     monkeypatch.setattr(module, "read_logs", lambda session, now: {"n1": survivor("n1", 9)})
-    monkeypatch.setattr(apply, "archives", lambda *given: {})
+    monkeypatch.setattr(apply, "acquire_archives", lambda *given: {})
     with pytest.raises(Exit), report_problems("text", changes=True):
         module.recover(cluster.session(), unattended_consent([], confirm="demo"), tmp_path)
     assert (
@@ -450,7 +450,7 @@ def test_unreadable_log_is_refused_unless_a_node_is_named(
         cluster.world.stop(name)
         cluster.world.machines[name].log = None
     monkeypatch.setattr(module, "read_logs", lambda session, now: {"n1": survivor("n1", 9)})
-    monkeypatch.setattr(apply, "archives", lambda *given: {})
+    monkeypatch.setattr(apply, "acquire_archives", lambda *given: {})
     with pytest.raises(
         Refused, match=r"^the log of n2 could not be read, and it may have the newest"
     ) as caught:

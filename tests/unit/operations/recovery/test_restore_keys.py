@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.console.run.plans import LISTED, PlanView
+from etcdctl_remote.console.run.plans import MAX_LISTED_LINES, PlanView
 from etcdctl_remote.errors import UsageError
 from etcdctl_remote.observed.data.keys import KeyValue, Selection
 from etcdctl_remote.operations.backups.fetch import FetchedBackup
@@ -70,8 +70,8 @@ def test_a_selection_that_matches_nothing_is_an_error():
 def test_the_question_lists_the_first_keys(width):
     todo = planned([KeyValue(b"k%03d" % number, b"") for number in range(100)])
     shown = PlanView(todo, diffs=False).text(width=width)
-    assert shown.count("+k") == LISTED
-    assert f"and {100 - LISTED} more" in shown
+    assert shown.count("+k") == MAX_LISTED_LINES
+    assert f"and {100 - MAX_LISTED_LINES} more" in shown
     assert PlanView(todo, diffs=True).text(width=width).count("+k") == 100
 
 

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.backups.drill import NoRoom, Restored
+from etcdctl_remote.backups.drill import DrillResult, NoRoom
 from etcdctl_remote.backups.manifest import Manifest
 from etcdctl_remote.errors import Problem, Refused
 from etcdctl_remote.observed.state import ClusterState
@@ -21,7 +21,7 @@ from tests.simulation.builders import blank_world, deployed_world, desired_clust
 from tests.simulation.fake_hosts import fake_session
 from tests.unit.backups.manifests import manifest
 
-Try = Callable[..., Restored | None]
+Try = Callable[..., DrillResult | None]
 
 
 @pytest.fixture
@@ -43,12 +43,12 @@ def trial(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, events: list[Event]) 
         *,
         running: bool = True,
         dry_run: bool = False,
-    ) -> Restored | None:
-        def restore(at: DrillSite, snapshot: Path, sent: object) -> Restored:
+    ) -> DrillResult | None:
+        def restore(at: DrillSite, snapshot: Path, sent: object) -> DrillResult:
             if isinstance(ends, Problem):
                 raise ends
             assert ends.content
-            return Restored(ends.content, (), False, "laptop", 1.0)
+            return DrillResult(ends.content, (), False, "laptop", 1.0)
 
         monkeypatch.setattr(DrillSite, "restore", restore)
         now: ClusterState = live if running else blank

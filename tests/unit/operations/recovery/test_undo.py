@@ -214,7 +214,7 @@ def test_a_release_that_cannot_raise_revisions_renames_unless_patroni_uses_it(
     found, _ = restored(tmp_path, monkeypatch)
     monkeypatch.setattr(module.revisions, "can_raise", lambda version: False)
     monkeypatch.setattr(
-        patroni, "in_cluster", lambda session: scopes({"a": member()}) if with_patroni else {}
+        patroni, "read_scopes", lambda session: scopes({"a": member()}) if with_patroni else {}
     )
     todo = module.undo(found.session(), unattended_consent([], confirm="demo"), tmp_path)
     assert any(isinstance(step, SwapData) for step in todo.steps) == with_patroni
@@ -223,7 +223,7 @@ def test_a_release_that_cannot_raise_revisions_renames_unless_patroni_uses_it(
 def test_undo_does_not_fall_back_to_renames_while_patroni_runs(tmp_path, monkeypatch):
     found, world = restored(tmp_path, monkeypatch)
     world.fails[PrepareData] = Refused("n1: there is no room")
-    monkeypatch.setattr(patroni, "in_cluster", lambda session: scopes({"a": member()}))
+    monkeypatch.setattr(patroni, "read_scopes", lambda session: scopes({"a": member()}))
     with pytest.raises(Refused, match=r"no room.*promote a replica"):
         module.undo(found.session(), unattended_consent([], confirm="demo"), tmp_path)
     assert world.holds() == [["since"]] * 3

@@ -15,7 +15,7 @@ from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.observed.state import HostState
 from etcdctl_remote.operations.compare.member_lists import refuse_list_mismatch
 from etcdctl_remote.operations.releases import upgrade as up
-from etcdctl_remote.operations.releases.release_change import snapshot
+from etcdctl_remote.operations.releases.release_change import plan_snapshot
 from tests.simulation.consent import unattended_consent
 from tests.simulation.deployment import Deployment, DeploymentFactory
 from tests.unit.operations.releases.upgrades import (
@@ -154,10 +154,10 @@ def test_without_a_known_leader_the_snapshot_comes_from_another_member(
     blind = {name: _seen(host, leader=1, raft_index=999) for name, host in now.hosts.items()}
     blind["n2"] = _seen(blind["n2"], raft_applied=999)
     assert replace(now, hosts=blind).leader is None
-    assert snapshot(deployment.cluster, replace(now, hosts=blind), datetime.now(UTC)).host == "n2"
+    assert plan_snapshot(deployment.cluster, replace(now, hosts=blind), datetime.now(UTC)).host == "n2"
     silent = {name: replace(host, installed=None) for name, host in blind.items()}
     with pytest.raises(Refused, match="can provide a snapshot"):
-        snapshot(deployment.cluster, replace(now, hosts=silent), datetime.now(UTC))
+        plan_snapshot(deployment.cluster, replace(now, hosts=silent), datetime.now(UTC))
 
 
 def _seen(host: HostState, **what: Any) -> HostState:

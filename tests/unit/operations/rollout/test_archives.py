@@ -10,7 +10,7 @@ from etcdctl_remote.desired.etcd import upgrade_path
 from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, ReleaseSpec, Version
 from etcdctl_remote.errors import UsageError
 from etcdctl_remote.observed.state import ClusterState, HostState
-from etcdctl_remote.operations.rollout.apply import all_archives, archives
+from etcdctl_remote.operations.rollout.apply import acquire_archives, all_archives
 from etcdctl_remote.operations.session.session import Session
 from etcdctl_remote.operations.session.user_interface import UserInterface
 from etcdctl_remote.remote.fleet import Fleet
@@ -27,7 +27,7 @@ def session(release: ReleaseSpec, messages: list[str]) -> Session:
 def test_a_release_that_is_not_there_is_refused_in_a_dry_run(tmp_path: Path) -> None:
     nowhere = ReleaseSpec(archive=f"{tmp_path}/etcd-v{{version}}-linux-{{arch}}.tar.gz")
     with pytest.raises(UsageError, match=r"there is no such archive \(etcd 3\.6\.99, amd64\)"):
-        archives(session(nowhere, []), NEW, NOW, dry_run=True)
+        acquire_archives(session(nowhere, []), NEW, NOW, dry_run=True)
 
 
 @pytest.mark.parametrize("dry_run", [True, False])
@@ -55,5 +55,5 @@ def test_unreachable_mirror_is_only_reported_in_a_dry_run(
     """What would be done is still worth knowing."""
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
     messages: list[str] = []
-    assert archives(session(ReleaseSpec("https://127.0.0.1:1"), messages), NEW, NOW, dry_run=True)
+    assert acquire_archives(session(ReleaseSpec("https://127.0.0.1:1"), messages), NEW, NOW, dry_run=True)
     assert messages[0].startswith("could not check whether etcd 3.6.99 is available: https://127.0.0.1:1/")

@@ -14,7 +14,7 @@ from etcdctl_remote.errors import ConnectionLost, Refused, Unreachable
 from etcdctl_remote.observed.state import HostState
 from etcdctl_remote.operations.releases import upgrade as up
 from etcdctl_remote.operations.status.versions import look_up_versions
-from etcdctl_remote.releases.newer_patches import Published
+from etcdctl_remote.releases.newer_patches import PublishedPatches
 from tests.simulation.cluster import ClusterWorld
 from tests.simulation.consent import unattended_consent
 from tests.simulation.deployment import Deployment, DeploymentFactory
@@ -23,7 +23,7 @@ from tests.simulation.machine import Machine
 from tests.simulation.releases import ReleaseWorld, reload_inventory
 
 CLEAN = "to fix all advisories in the built-in list: "
-SITE = Published("https://mirror.example")
+SITE = PublishedPatches("https://mirror.example")
 
 
 def test_report_lists_advisories_and_the_upgrade_commands(deploy_release: DeploymentFactory) -> None:

@@ -86,7 +86,7 @@ def test_a_restore_is_reported_if_it_was_seen_at_login_or_the_task_fails(operato
     reported = []
     session = operator.session()
     session = replace(session, ui=replace(session.ui, unfinished=reported.extend), found_unfinished=not fails)
-    with pytest.raises(Failed) if fails else nullcontext(), at_end.reporting_unfinished(session):
+    with pytest.raises(Failed) if fails else nullcontext(), at_end.report_unfinished_after(session):
         if fails:
             raise Failed("n1 does not start")
     assert [change.code for change in reported] == ["restore-unfinished"]

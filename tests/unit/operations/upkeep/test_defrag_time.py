@@ -7,9 +7,9 @@ import json
 import pytest
 
 from etcdctl_remote.operations.upkeep.defrag_time import (
-    ENOUGH,
     MARGIN,
-    SLOWEST,
+    MIN_BYTES_PER_SECOND,
+    MIN_SAMPLE_BYTES,
     START,
     Measurement,
     estimate,
@@ -33,20 +33,20 @@ def test_estimate_without_measurements_uses_the_slowest_known_speed(
     who: str, used: float, took: float
 ) -> None:
     found = estimate("n1", int(used), ())
-    assert took <= found.seconds == START + used / SLOWEST
+    assert took <= found.seconds == START + used / MIN_BYTES_PER_SECOND
     assert "40 MB a second" in found.by
 
 
 def test_estimate_prefers_the_same_nodes_last_measurement() -> None:
     known = (
-        Measurement("n1", ENOUGH * 10, 100.0),
-        Measurement("n1", ENOUGH * 10, 2.0),
-        Measurement("n2", ENOUGH * 10, 4.0),
+        Measurement("n1", MIN_SAMPLE_BYTES * 10, 100.0),
+        Measurement("n1", MIN_SAMPLE_BYTES * 10, 2.0),
+        Measurement("n2", MIN_SAMPLE_BYTES * 10, 4.0),
         Measurement("n1", 1000, 5.0),
     )
-    assert estimate("n1", ENOUGH * 20, known).seconds == pytest.approx(START + MARGIN * 4)
-    assert estimate("n2", ENOUGH * 20, known).seconds == pytest.approx(START + MARGIN * 8)
-    found = estimate("n3", ENOUGH * 20, known)
+    assert estimate("n1", MIN_SAMPLE_BYTES * 20, known).seconds == pytest.approx(START + MARGIN * 4)
+    assert estimate("n2", MIN_SAMPLE_BYTES * 20, known).seconds == pytest.approx(START + MARGIN * 8)
+    found = estimate("n3", MIN_SAMPLE_BYTES * 20, known)
     assert found.seconds == pytest.approx(START + MARGIN * 8)
     assert found.by == "the last run on n2 (4.0 s for 320 MiB), times 1.5"
 

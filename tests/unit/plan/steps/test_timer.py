@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from etcdctl_remote.errors import CommandFailed
-from etcdctl_remote.plan.steps.timer import LONGEST, ForgetTimer, TakeBackup
+from etcdctl_remote.plan.steps.timer import MAX_RUN_SECONDS, ForgetTimer, TakeBackup
 from tests.shells import runs
 from tests.simulation.fake_hosts import CannedHost, LocalHost, command_result
 
@@ -30,7 +30,7 @@ def test_long_wait_for_a_backup_is_a_read_only_command() -> None:
     result: Any = TakeBackup("n1").run(host, lambda done, total: None)  # type: ignore[arg-type]
     assert result == "it is the turn of n2"
     assert all(command.timeout < 120 for command in host.asked if command.writes)
-    assert host.asked[-1].timeout == LONGEST
+    assert host.asked[-1].timeout == MAX_RUN_SECONDS
 
 
 @pytest.mark.parametrize("result", ["success", "exit-code"])
