@@ -99,7 +99,7 @@ def cluster(programs, tmp_path, monkeypatch):
         cluster = Cluster(int(client.rpartition(":")[2]))
         for module in (patroni, outage):
             monkeypatch.setattr(module, "serving", lambda session: ["n1"])
-        monkeypatch.setattr(patroni.admin, "as_node", cluster.connect)
+        monkeypatch.setattr(patroni.admin, "connect_as_node", cluster.connect)
         cluster.ask("lease/grant", ID=LEASE, TTL=600)
         cluster.put("config", json.dumps(CONFIG))
         cluster.put("initialize", "7")

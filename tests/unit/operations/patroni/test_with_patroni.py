@@ -1,0 +1,32 @@
+"""What a real `start` says before it ends Patroni's pause."""
+
+from dataclasses import replace
+
+import pytest
+
+from etcdctl_remote.operations.patroni import with_patroni as module
+from etcdctl_remote.operations.session.user_interface import UserInterface
+from etcdctl_remote.plan.step import Plan
+from tests.simulation.consent import unattended_consent
+from tests.simulation.fake_hosts import fake_session
+
+
+@pytest.mark.parametrize("shows_plan", [True, False])
+def test_the_promotion_is_announced_once_before_it_happens(monkeypatch, shows_plan):
+    events = []
+
+    def start(session, consent):
+        if shows_plan:
+            consent.given(Plan("start"))
+        return Plan("start")
+
+    def resume(session):
+        events.append("promoted")
+        return Plan("")
+
+    monkeypatch.setattr(module, "resume", resume)
+    monkeypatch.setattr(module, "with_resume_notes", lambda session, plan: plan.with_notes(["announced"]))
+    session = replace(fake_session(), ui=UserInterface(tell=events.append))
+    consent = replace(unattended_consent([], confirm="demo"), show=lambda plan: events.extend(plan.notes))
+    module.with_patroni(start, revives=True)(session, consent)
+    assert events == ["announced", "promoted"]
