@@ -74,7 +74,7 @@ class Attach(Section):
     root_password: Source | None = Field(
         None, description="with etcd's auth on: where to read root's password: ask, env:NAME or fd:NUMBER"
     )
-    members: dict[str, AttachMember] = Field({}, description="by node: where `attach` has found its member")
+    members: dict[str, AttachMember] = Field({}, description="by node: where its member was found")
 
 
 def errors(data: object) -> Iterator[InventoryFault]:

@@ -13,9 +13,9 @@ WITH_ETCDUTL = (
     "NEW/member in its place with the same owner, and start all members"
 )
 _CLUSTER_RESET = (
-    "On one, run `sudo {program} server --cluster-reset --cluster-reset-restore-path=FILE --etcd-s3=false --data-dir={root}` "
-    "with the absolute path of a snapshot, and on a new host with --token too. Without a path it keeps its own data. Start "
-    "{unit} there. On the others, move {root}/server/db aside, and start {unit}"
+    "On one, run `sudo {program} server --cluster-reset --cluster-reset-restore-path=FILE --etcd-s3=false "
+    "--data-dir={root}` with the absolute path of a snapshot, and on a new host with --token too. Without a path it "
+    "keeps its own data. Start {unit} there. On the others, move {root}/server/db aside, and start {unit}"
 )
 _ROTATE = (
     "sudo systemctl stop {unit} && sudo {program} certificate rotate --service etcd --data-dir={root} && "
