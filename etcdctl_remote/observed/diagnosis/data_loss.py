@@ -175,11 +175,34 @@ def advise_replacement(cluster: ClusterSpec, state: ClusterState, name: str) -> 
 
 def quorum_has_data(cluster: ClusterSpec, state: ClusterState) -> bool:
     """Whether enough members for a quorum are known to have their data."""
-    return len(_alive(cluster, state)) >= quorum(state.size(len(cluster.nodes)))
+    return len(_alive(cluster, state)) >= quorum(voter_count(cluster, state))
+
+
+def voters_with_data(state: ClusterState) -> tuple[str, ...]:
+    """Name the hosts whose start would count towards a quorum."""
+    return tuple(name for name in with_data(state) if not _has_no_vote(state, state.hosts[name]))
+
+
+def voter_count(cluster: ClusterSpec, state: ClusterState) -> int:
+    """Count the voters. In the middle of a member change, the units and the inventory have one more."""
+    if any(_has_no_vote(state, state.hosts[name]) for name in with_data(state)):
+        return len(_last_voters(state))
+    return state.size(len(cluster.nodes))
+
+
+def _has_no_vote(state: ClusterState, host: HostState) -> bool:
+    """Whether a host's data is that of a learner, or of a member that its cluster has removed."""
+    voters = _last_voters(state)
+    cluster_ids = {other.marker.cluster_id for other in state.hosts.values() if other.marker}
+    return bool(voters and host.holds) and len(cluster_ids) == 1 and host.holds not in voters
+
+
+def _last_voters(state: ClusterState) -> set[int]:
+    return {member.id for member in state.last_members if not member.learner}
 
 
 def _alive(cluster: ClusterSpec, state: ClusterState) -> list[HostState]:
-    sound = with_data(state)
+    sound = voters_with_data(state)
     return [
         host
         for name, host in state.hosts.items()
@@ -240,7 +263,7 @@ def advise_start(cluster: ClusterSpec, state: ClusterState, node: str = "") -> s
             )
         return f"run {readdress} to move the members to their addresses in the inventory"
     able = _alive(cluster, state)
-    size = state.size(len(cluster.nodes))
+    size = voter_count(cluster, state)
     alive = len(able)
     blocked = {host.node: why for host in able if (why := current_obstacle(host))}
     if alive - len(blocked) < quorum(size) <= alive:

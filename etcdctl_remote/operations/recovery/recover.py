@@ -313,9 +313,9 @@ def _may_serve_unseen(state: ClusterState) -> list[str]:
 def refuse_startable(cluster: ClusterSpec, state: ClusterState, node: str) -> None:
     """Refuse if no data is left, or if a majority has its data and the operator named no `node`."""
     name = cluster.name
-    size = state.size(len(cluster.nodes))
-    with_data = data_loss.with_data(state)
-    if len(with_data) >= quorum(size) and not node:
+    size = data_loss.voter_count(cluster, state)
+    voters = data_loss.voters_with_data(state)
+    if len(voters) >= quorum(size) and not node:
         if data_loss.majority_readdressed(cluster, state):
             advice = data_loss.advise_start(cluster, state)
         else:
@@ -324,11 +324,11 @@ def refuse_startable(cluster: ClusterSpec, state: ClusterState, node: str) -> No
                 "from the data of node N"
             )
         raise Refused(
-            f"{len(with_data)} of {size} members of {name} still have their data, which is enough for a quorum: there is "
+            f"{len(voters)} of {size} members of {name} still have their data, which is enough for a quorum: there is "
             "nothing to recover; nothing was changed",
             advice,
         )
-    if not (with_data or node or state.unreachable):
+    if not (data_loss.with_data(state) or node or state.unreachable):
         raise Refused(
             f"no host has any usable data of {name}; nothing was changed",
             "restore a backup with `restore --from latest`",

@@ -191,3 +191,12 @@ def test_an_emptied_member_is_never_started_by_hand(healthy):
     cluster, state = healthy
     said = " ".join(advice(cluster, faulty(state, "k3s", "stopped", "stopped", "emptied")))
     assert set(re.findall(r"k3s.service` on (n\d)", said)) == {"n1", "n2"}
+
+
+def test_the_data_of_a_removed_member_does_not_count_towards_a_quorum(healthy):
+    cluster, before = healthy
+    state = faulty(before, "unit", "stopped", "emptied", "none")
+    assert "`start`" in status(cluster, state, {}).advice[0]
+    survivor = replace(state.hosts["n3"], own_members=tuple(m for m in before.members if m.name != "n1"))
+    state = replace(state, hosts={**state.hosts, "n3": survivor})
+    assert "`recover --confirm" in status(cluster, state, {}).advice[0]
