@@ -11,6 +11,8 @@ from __future__ import annotations
 import os
 import struct
 from collections.abc import Iterator
+from contextlib import suppress
+from pathlib import Path
 from typing import BinaryIO, NamedTuple
 
 MAGIC = 0xED0CDAED
@@ -71,6 +73,14 @@ def read_states(file: BinaryIO) -> list[DatabaseState]:
     if not states:
         raise Malformed("it has no valid meta page")
     return sorted(states, reverse=True)
+
+
+def size_for_quota(path: Path) -> int:
+    """Return the bytes that etcd's quota counts. A member's own file has up to 16 MiB more, which bbolt has reserved."""
+    with path.open("rb") as file, suppress(Malformed):
+        newest = read_states(file)[0]
+        return newest.pages * newest.page_size
+    return path.stat().st_size
 
 
 class Database:

@@ -27,6 +27,7 @@ from pathlib import Path
 from ...backups.drill import DrillResult
 from ...backups.manifest import Content
 from ...desired.inventory.model import ClusterSpec
+from ...etcd_files.bbolt import size_for_quota
 from ...local.background import start_in_background
 from ...plan.quorum_gate import Risk
 from ...plan.step import LossNote, Plan, Stage
@@ -100,7 +101,7 @@ def restore(session: Session, consent: Consent, backup: FetchedBackup, folder: P
 
 def _refuse_unfit(cluster: ClusterSpec, backup: FetchedBackup) -> None:
     backup_checks.refuse_newer(cluster, backup)
-    refuse_beyond_quota(cluster, backup.name, backup.path.stat().st_size)
+    refuse_beyond_quota(cluster, backup.name, size_for_quota(backup.path))
 
 
 def plan(job: Rebuild, backup: FetchedBackup, trial: DrillResult | None) -> Plan:
