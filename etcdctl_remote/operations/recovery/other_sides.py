@@ -118,14 +118,21 @@ def _hosts_apart(
         try:
             kept = downloads.database(chosen)
             given_up = downloads.database(node)
-            if apart_by_ids or _have_diverged(kept, given_up):
+            has_older_log = logs[node].rank < logs[chosen].rank
+            if apart_by_ids or _have_diverged(kept, given_up, has_older_log=has_older_log):
                 yield node, other_keys(read_digests(given_up.path), read_digests(kept.path))
         except (Failed, Damaged, Malformed):
             if apart_by_ids or describe_split(downloads.state):
                 yield node, None
 
 
-def _have_diverged(kept: History, given_up: History) -> bool:
-    """Whether keys or member lists differ. `--force-new-cluster` keeps the IDs, but changes the member list."""
-    same_members = stored_cluster(kept.path).peer_urls == stored_cluster(given_up.path).peer_urls
-    return not same_members or any(differences(kept, given_up))
+def _have_diverged(kept: History, given_up: History, *, has_older_log: bool) -> bool:
+    """Whether keys or member lists differ. `--force-new-cluster` keeps the IDs, but changes the member list.
+
+    A member that has missed a member change has another list too. It is no side if the kept history has all its writes.
+    """
+    if any(differences(kept, given_up)):
+        return True
+    if has_older_log and kept.compacted < given_up.last <= kept.last:
+        return False
+    return stored_cluster(kept.path).peer_urls != stored_cluster(given_up.path).peer_urls

@@ -23,7 +23,7 @@ LIVES = {
     "undo-with-lost-password": "percona,3.5.37,auth restore replace-ca lost-laptop undo",
     "half-lost-during-upgrade": "deployed,3.5.37 add-node open-upgrade-3.6 lost-half",
     "learner-left-unsaid": "deployed,3.5.37 killed-addition:a:5",
-    "disk-lost-during-replacement": "attached-kubespray,3.5.37 killed-replacement:b:6 lost-disk:a:4",
+    "disk-lost-during-replacement": "attached-kubespray,3.5.37 killed-replacement:b:6 lost-disk:a:4 finish restore",
     "salvage-after-a-restore": "attached-percona,3.5.37,alone restore damaged-databases",
 }
 FOUND_IN_RELEASES = {
