@@ -291,8 +291,10 @@ class MissingRunner(Runner):
                 f"create the container {container} on {node} again with its data in {self.data}, as with "
                 f'"{engine} compose up -d", or start {engine} if that is stopped'
             )
+        if self.former.endswith(".service"):
+            return f"unmask {self.former} on {node}, or put it and its settings back, with its data in {self.data}"
         if self.former:
-            return f"put {self.former} and its settings back on {node}, with its data in {self.data}"
+            return f"put {self.former} back on {node}, with its data in {self.data}"
         return f"start etcd on {node} in a unit or a container, with its data in {self.data}"
 
 
