@@ -37,7 +37,9 @@ def read_pod(pod: StaticPod, manifest: str, processes: Sequence[EtcdProcess]) ->
 
 
 def _mounts(spec: Mapping[str, Any], container: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
-    volumes = {volume["name"]: volume["hostPath"]["path"] for volume in spec["volumes"] if "hostPath" in volume}
+    volumes = {
+        volume["name"]: volume["hostPath"]["path"] for volume in spec["volumes"] if "hostPath" in volume
+    }
     for mount in container["volumeMounts"]:
         if mount["name"] in volumes:
             source = posixpath.join(volumes[mount["name"]], mount.get("subPath", ""))
@@ -61,5 +63,3 @@ def _probes(container: Mapping[str, Any]) -> Iterator[str]:
             yield f"{kind} ({target})"
         else:
             yield kind
-
-
