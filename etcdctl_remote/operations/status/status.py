@@ -90,9 +90,12 @@ def status(session: Session) -> Status:
         "client-port-closed", client_port.check_client_ports(cluster, session.fleet, state, suspects.result())
     )
     causes = (*network.advice, *dict.fromkeys(pending.values()))
-    urgent = _urgent_changes(session, state, paused=state.has_quorum and paused.result())
+    unfinished = _list_unfinished(session, state, paused=state.has_quorum and paused.result())
+    urgent = _urgent_changes(state, unfinished)
     restoring = any(change.code == "restore-unfinished" for change in urgent)
     usual = () if restoring else result.advice  # it would start members with mixed data
+    if not (state.has_quorum or state.denied):  # otherwise the members' answers have shown it
+        usual += tuple(change for change in unfinished if change.code == "mixed-versions")
     result = replace(result, last_change=session.records.last)
     if has_store(cluster):
         usual = (*causes, *(_not_ours(session, state) or usual), *closed)
@@ -124,16 +127,20 @@ def _put_first(result: Status, advice: Iterable[Coded], unhealthy: Iterable[str]
     return replace(result, advice=(*advice, *result.advice), unhealthy=names)
 
 
-def _urgent_changes(session: Session, state: ClusterState, *, paused: bool) -> list[Coded]:
-    """Return the unfinished changes that come before all other advice. Lost data comes before an adoption."""
+def _list_unfinished(session: Session, state: ClusterState, *, paused: bool) -> list[Coded]:
     if not (paused or session.found_unfinished or has_traces(session.cluster, state)):
         return []
     from ..unfinished.changes import unfinished_changes  # noqa: PLC0415 (slow to load)
 
+    return unfinished_changes(session, state)
+
+
+def _urgent_changes(state: ClusterState, unfinished: Iterable[Coded]) -> list[Coded]:
+    """Select the changes that come before all other advice. Lost data comes before an adoption."""
     urgent = {"restore-unfinished", "patroni-paused"}
     if not any(host.marker and host.data is not Data.MEMBER for host in state.hosts.values()):
         urgent.add("adoption-unfinished")
-    return [change for change in unfinished_changes(session, state) if change.code in urgent]
+    return [change for change in unfinished if change.code in urgent]
 
 
 def _not_ours(session: Session, state: ClusterState) -> list[Coded]:

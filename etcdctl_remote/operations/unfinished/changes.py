@@ -17,10 +17,10 @@ from ..installation.attached.record import read_restores
 from ..patroni.resume import still_paused
 from ..rollout import pending_change, restore_state
 from ..rollout.checks.identity import CONTINUE, describe_adoption
-from ..rollout.checks.release import member_versions
 from ..session.session import Session
 from ..team.ca_keys import pending_lockout
 from .in_store import ca_replacement
+from .traces import versions_on_hosts
 
 
 def unfinished_changes(session: Session, state: ClusterState) -> list[Coded]:
@@ -67,7 +67,7 @@ def _version_change(session: Session, state: ClusterState) -> Iterator[Coded]:
     cluster = session.cluster
     if not allows(cluster, "upgrade"):
         return
-    versions = member_versions(cluster, state)
+    versions = versions_on_hosts(cluster, state)
     if downgrades := list(downgrade_notes(state)):
         yield from coded("downgrade-unfinished", downgrades)
     elif len(set(versions.values())) > 1:

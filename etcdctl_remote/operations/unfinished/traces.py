@@ -5,12 +5,12 @@ A task looks for unfinished changes only after it has seen such a trace, so the 
 
 from __future__ import annotations
 
-from ...desired.inventory.model import ClusterSpec
+from ...desired.inventory.model import ClusterSpec, Version
 from ...desired.layout import Layout
-from ...observed.state import ClusterState
+from ...observed.state import ClusterState, Data
 from ...plan.version_conditions import downgrade_target
 from ..rollout import restore_state
-from ..rollout.checks.release import member_versions
+from ..rollout.checks.release import version_of
 
 
 def trace_paths(cluster: ClusterSpec) -> tuple[str, ...]:
@@ -18,11 +18,17 @@ def trace_paths(cluster: ClusterSpec) -> tuple[str, ...]:
     return cluster.paths.restore_note, Layout.PENDING_CHANGE, cluster.paths.etcd
 
 
+def versions_on_hosts(cluster: ClusterSpec, state: ClusterState) -> dict[str, Version]:
+    """Return the version of each member, also of one that has lost its data."""
+    members = (host for host in state.hosts.values() if host.marker or host.data is Data.MEMBER)
+    return {host.node: version for host in members if (version := version_of(cluster.paths.etcd, host))}
+
+
 def has_traces(cluster: ClusterSpec, state: ClusterState) -> bool:
     return bool(
         restore_state.unfinished(cluster, state)
         or any(host.old_unit or Layout.PENDING_CHANGE in host.paths for host in state.hosts.values())
         or any(member.learner for member in state.members)
-        or len(set(member_versions(cluster, state).values())) > 1
+        or len(set(versions_on_hosts(cluster, state).values())) > 1
         or downgrade_target(state)
     )

@@ -42,6 +42,7 @@ def test_a_paused_upgrade_and_a_paused_ca_replacement_block_neither_recover_nor_
     *older, upgraded = sorted(releases, key=releases.get)
     for name in older[:2]:
         lose_data(lab.node(name))
+    assert "mixed-versions" in drive.document(lab, "status")["advice_codes"]
 
     recovered = drive.must(lab, "recover", "--node", upgraded, *confirm)
     assert f"{upgraded} has etcd {NEW}" in recovered.err

@@ -101,6 +101,7 @@ def test_a_rebuild_during_an_upgrade_ends_on_the_old_version(
     upgrade(deployment, NEW, pause=True)
     survivor = next(name for name, version in deployment.world.runs.items() if version == survivor_runs)
     operator = after_disaster(deployment, survivor)
+    assert "mixed-versions" in listed(operator.deployment)
     plan = task(operator)
     operator.assert_serves("first")
     assert set(operator.world.runs.values()) == {OLD}
