@@ -37,6 +37,7 @@ ADOPT = Duties("adopt", clients=None, keeps_schedule=False, needs_users=False, a
     key="the SSH private key file (default: from your OpenSSH configuration)",
     known_hosts="the file of known host keys (default: from your OpenSSH configuration)",
     endpoint="the URL at which each host reaches its member (default: from etcd's settings)",
+    inventory="the file to write; it must not exist (default: inventory.yaml)",
     run_by="chooses among several etcd on a host: NAME.service, docker:NAME or podman:NAME",
     data_dir="the member's data directory on each host, if nothing there points to it",
     root_password="with etcd's auth on: where to read root's password: ask, env:NAME or fd:NUMBER (default: ask)",  # noqa: S106

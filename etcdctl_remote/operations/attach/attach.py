@@ -117,7 +117,8 @@ def _refuse_other_data(members: Members, place: MemberPlace) -> None:
     """Refuse flags that contradict the host, instead of silently following the host."""
     for host, member in members.items():
         runner = member.etcd.runner
-        if place.data_dir not in (None, member.data) or place.run_by not in (None, runner.key):
+        has_other_runner = place.run_by and not member.etcd.is_run_by(place.run_by)
+        if has_other_runner or place.data_dir not in (None, member.data):
             raise Refused(
                 f"{host}: etcd runs in {runner} with {member.data}; nothing was written",
                 "give only one of --run-by and --data-dir",
@@ -184,8 +185,9 @@ def _choose_cluster_id(state: ClusterState) -> int:
     counts = Counter(filter(None, ids.values()))
     if not counts:
         raise Refused(
-            "no member answers, and no host has a member's data; nothing was written",
-            "name other hosts, or give --data-dir with the directory that holds member/",
+            "these data directories hold no member, and no etcd that uses them answers; nothing was written",
+            "check --host. Leave --data-dir out to search the hosts, or give it the directory that holds member/",
+            {name: config.data for name, config in state.installed.items()},
         )
     ((id, count),) = counts.most_common(1)
     if 2 * count <= counts.total():

@@ -22,7 +22,7 @@ def choose(cluster: ClusterSpec, node: str, candidates: Sequence[FoundEtcd]) -> 
     if not any(etcd.pid for etcd in fitting):
         fitting = [etcd for etcd in fitting if etcd.has_volume] or fitting
     if place:
-        fitting = [etcd for etcd in fitting if etcd.runner.key == place.run_by] or fitting
+        fitting = [etcd for etcd in fitting if etcd.is_run_by(place.run_by)] or fitting
         fitting = [etcd for etcd in fitting if etcd.data == place.data_dir] or fitting
     if _is_ambiguous(cluster, fitting):
         raise _refusal(cluster, node, fitting)
@@ -42,7 +42,7 @@ def _lists(etcd: FoundEtcd, other: FoundEtcd) -> bool:
 
 
 def _is_at(etcd: FoundEtcd, place: MemberPlace) -> bool:
-    return etcd.runner.key == place.run_by or etcd.data == place.data_dir
+    return etcd.is_run_by(place.run_by) or etcd.data == place.data_dir
 
 
 def _has_moved(cluster: ClusterSpec, node: str, etcd: FoundEtcd) -> bool:

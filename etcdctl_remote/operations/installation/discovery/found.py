@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from pathlib import PurePosixPath
 
 from ....observed.host.addresses import Addresses, HostNetwork
-from ....remote.runners import Runner
+from ....remote.runners import ContainerUnit, Runner
 from . import config
 from .platforms import KnownPlatform
 
@@ -79,6 +79,12 @@ class FoundEtcd:
     @property
     def addresses(self) -> Addresses:
         return Addresses(self.flags, HostNetwork() if self.own_network else self.host_network)
+
+    def is_run_by(self, key: str | None) -> bool:
+        """Whether the key names its runner, or the container inside its unit."""
+        runner = self.runner
+        names_container = isinstance(runner, ContainerUnit) and key == f"{runner.engine}:{runner.container}"
+        return names_container or key == runner.key
 
     def source_of(self, flag: str) -> str:
         """Say what decides a setting."""

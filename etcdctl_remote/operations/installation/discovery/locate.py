@@ -97,7 +97,7 @@ def _read_candidates(host: Host, scan: HostScan, place: MemberPlace) -> list[Fou
         try:
             candidates.append(read_settings(host, etcd))
         except Failed:
-            is_member = etcd.runner.key == place.run_by if place.run_by else etcd is unread[0]
+            is_member = etcd.is_run_by(place.run_by) if place.run_by else etcd is unread[0]
             if etcd.pid or is_member:
                 raise
     return candidates

@@ -128,3 +128,7 @@ def test_old_data_is_not_taken_while_a_member_of_that_name_runs_in_a_container()
 def test_a_plain_unit_may_start_a_container_beside_etcd():
     output = process("etcd", "--data-dir=/d") + unit("/run.sh", 7, script="docker start exporter")
     assert find(output).data == "/d"
+
+
+def test_the_name_of_a_container_leads_to_the_unit_around_it():
+    assert find(container(pid=7) + unit(RUN, 5), run_by="docker:store").runner.key == "store.service"
