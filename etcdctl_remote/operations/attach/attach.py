@@ -201,16 +201,19 @@ def _choose_cluster_id(state: ClusterState) -> int:
 
 def _peers(members: Members, state: ClusterState) -> dict[str, SplitResult]:
     """Return each member's peer URL by its name. The settings may be stale, so they count only if no member answers."""
-    urls = {each.name or f"{each.id:x}": url for each in state.last_members for url in each.peer_urls[:1]}
+    urls = {
+        member.name or f"{member.id:x}": url for member in state.last_members for url in member.peer_urls[:1]
+    }
     if not urls:
-        flags = [member.etcd.flags for member in members.values()]
+        settings = [member.etcd.flags for member in members.values()]
         urls = dict(
             untrusted.name_and_value(pair)
-            for each in flags
-            for pair in each.get("initial-cluster", "").split(",")
+            for flags in settings
+            for pair in flags.get("initial-cluster", "").split(",")
         )
         urls |= {
-            each["name"]: each.get("initial-advertise-peer-urls", "http://localhost:2380") for each in flags
+            flags["name"]: flags.get("initial-advertise-peer-urls", "http://localhost:2380")
+            for flags in settings
         }
     return {
         name: urlsplit(url) for name, text in urls.items() if (url := untrusted.url(text.partition(",")[0]))
