@@ -59,7 +59,7 @@ def destroy(session: Session, consent: Consent, *, delete_data: bool, outdated: 
         destroy_plan = replace(destroy_plan, notes=(_only_record_note(cluster, generation),))
     elif not destroy_plan:
         return destroy_plan
-    destroy_plan = _with_dangers(cluster, destroy_plan)
+    destroy_plan = _with_dangers(cluster, destroy_plan, delete_data=delete_data)
     if not carry_out(session, consent, destroy_plan, state, canary=False):
         return destroy_plan
     if remaining := plan_for(session.observe(installed_paths(cluster))):
@@ -68,10 +68,10 @@ def destroy(session: Session, consent: Consent, *, delete_data: bool, outdated: 
     return destroy_plan
 
 
-def _with_dangers(cluster: ClusterSpec, destroy_plan: Plan) -> Plan:
+def _with_dangers(cluster: ClusterSpec, destroy_plan: Plan, *, delete_data: bool) -> Plan:
     """Make the plan ask for the cluster's name. A deletion of data stands last, just above the question."""
     dangers = [Coded("destroys", f"this permanently stops {cluster.name} and removes it from all its hosts")]
-    if DATA_DELETED in destroy_plan.notes:
+    if delete_data and destroy_plan.stages:
         dangers.append(Coded("destroys", DATA_DELETED))
     return replace(destroy_plan, dangers=tuple(dangers))
 

@@ -63,12 +63,14 @@ def test_data_is_deleted_only_with_delete_data(tmp_path: Path) -> None:
     world = deployed_world(want)
     todo = planned(want, world, delete_data=True)
     assert todo.notes[0] == "data directories are DELETED"
-    shown = _with_dangers(want.cluster, todo).with_dangers([Coded("outage", "added by a shared duty")])
+    shown = _with_dangers(want.cluster, todo, delete_data=True).with_dangers(
+        [Coded("outage", "added by a shared duty")]
+    )
     assert losses(shown)[-2:] == [
         "this permanently stops demo and removes it from all its hosts",
         "data directories are DELETED",
     ]
-    assert "DELETED" not in str(losses(_with_dangers(want.cluster, planned(want, world))))
+    assert "DELETED" not in str(losses(_with_dangers(want.cluster, planned(want, world), delete_data=False)))
     run(todo, world)
     assert all(machine.deleted == [["first"]] and not machine.aside for machine in world.machines.values())
 
