@@ -1,7 +1,7 @@
 """Recognise a host that runs a copy of another member's data directory. Pure.
 
 The id is in the data, so the copy answers as that member, and writes its own name into that member's entry in the
-list. Taken at their word, these answers would make every task mistake one member for the other.
+list. If they were believed, these answers would make every task mistake one member for the other.
 """
 
 from __future__ import annotations
@@ -16,28 +16,32 @@ from ..state import ClusterState, HostState
 
 def without_copies(cluster: ClusterSpec, state: ClusterState) -> ClusterState:
     """Drop the answers of copies, and give the members whose data was copied their own names back."""
-    nodes = {node.name for node in cluster.nodes}
+    node_names = {node.name for node in cluster.nodes}
     owners = {
         member.id: node.name
         for node in cluster.nodes
         if node.name in state.unreachable
         and (member := member_at_url(state.members, peer_url(cluster, node)))
     }
-    marked = {
+    owners_by_marker = {
         host.marker.member_id: name
         for name, host in state.hosts.items()
         if host.marker and host.marker.name == name
     }
-    owners |= marked
+    owners |= owners_by_marker
 
-    def named(member: Member) -> Member:
-        name = marked.get(member.id, member.name)
-        return replace(member, name=name, listed_as=member.name) if member.name in nodes - {name} else member
+    def with_own_name(member: Member) -> Member:
+        name = owners_by_marker.get(member.id, member.name)
+        return (
+            replace(member, name=name, listed_as=member.name)
+            if member.name in node_names - {name}
+            else member
+        )
 
     def corrected(host: HostState) -> HostState:
         owner = owners.get(host.holds or 0, host.node)
-        if owner == host.node or not host.unit.running or host.node not in marked.values():
-            return replace(host, members=host.members and tuple(map(named, host.members)))
+        if owner == host.node or not host.unit.running or host.node not in owners_by_marker.values():
+            return replace(host, members=host.members and tuple(map(with_own_name, host.members)))
         error = f"it runs a copy of {owner}'s data"
         return replace(host, copy_of=owner, endpoint=None, endpoint_error=error, members=None, listed_by=None)
 

@@ -42,7 +42,7 @@ NOT_OURS = (
 
 
 def shared_with_others(cluster: ClusterSpec, path: str) -> str:
-    """Say why we do not take a directory with other files. One that etcd's user owns already needs no change."""
+    """Say why a directory that also has other files cannot become etcd's, unless etcd's user owns it already."""
     key = "paths.data" if path == cluster.paths.data else "paths.wal"
     return (
         f"{path} contains files that are not etcd's, and does not belong to {cluster.user}: move those files "
@@ -63,7 +63,7 @@ def describe_missing(cluster: ClusterSpec, host: HostState) -> str:
     """
     paths = data_paths(cluster, host)
     unproven = (Data.MEMBER, Data.UNKNOWN)
-    return " and ".join(f"{path} {HOLDS[what]}" for path, what in paths if what not in unproven)
+    return " and ".join(f"{path} {HOLDS[contents]}" for path, contents in paths if contents not in unproven)
 
 
 def runs_without_data(cluster: ClusterSpec, host: HostState) -> bool:
@@ -77,8 +77,8 @@ def runs_without_data(cluster: ClusterSpec, host: HostState) -> bool:
 
 def runs_without_data_advice(cluster: ClusterSpec, state: ClusterState, host: HostState) -> str:
     """Describe a member that runs without its data, and what to do."""
-    seen = f"is running, but {describe_missing(cluster, host)}. Do not restart it: it will not come back"
-    return f"{seen}. Run {rescue_commands(cluster, state, host.node)}"
+    problem = f"is running, but {describe_missing(cluster, host)}. Do not restart it: it will not come back"
+    return f"{problem}. Run {rescue_commands(cluster, state, host.node)}"
 
 
 def rescue_commands(cluster: ClusterSpec, state: ClusterState, name: str) -> str:
@@ -101,7 +101,8 @@ def describe_loss(cluster: ClusterSpec, state: ClusterState, row: StatusRow) -> 
     marked = host.marker is not None and (row.role != "unstarted" or row.id == host.marker.member_id)
     listed = any(member.id == row.id and member.started for member in state.members)
     never_blank = not allows(cluster, "deploy") and row.role != "unstarted"
-    proven = runs_without_data(cluster, host) if host.unit.running else marked or listed or never_blank
+    was_member = marked or listed or never_blank
+    proven = runs_without_data(cluster, host) if host.unit.running else was_member
     return describe_missing(cluster, host) if proven else ""
 
 
@@ -128,7 +129,7 @@ def _without_unit_or_marker(state: ClusterState) -> dict[str, HostState]:
 
 def unasked(cluster: ClusterSpec, state: ClusterState) -> bool:
     """Whether a quorum may exist among members that run, but lack the files with which we would ask them."""
-    if not has_store(cluster):  # the certificates that we borrow on a host may not get us in
+    if not has_store(cluster):  # etcd may reject the certificates that we borrow on its host
         return any(name not in state.endpoints for name in state.uncertain)
     lacking = sum(bool(state.hosts[name].missing) for name in state.uncertain)
     return lacking >= quorum(state.size(len(cluster.nodes)))
@@ -175,7 +176,7 @@ def advise_replacement(cluster: ClusterSpec, state: ClusterState, name: str) -> 
 
 def quorum_has_data(cluster: ClusterSpec, state: ClusterState) -> bool:
     """Whether enough members for a quorum are known to have their data."""
-    return len(_alive(cluster, state)) >= quorum(voter_count(cluster, state))
+    return len(_able_to_vote(cluster, state)) >= quorum(voter_count(cluster, state))
 
 
 def voters_with_data(state: ClusterState) -> tuple[str, ...]:
@@ -201,7 +202,8 @@ def _last_voters(state: ClusterState) -> set[int]:
     return {member.id for member in state.last_members if not member.learner}
 
 
-def _alive(cluster: ClusterSpec, state: ClusterState) -> list[HostState]:
+def _able_to_vote(cluster: ClusterSpec, state: ClusterState) -> list[HostState]:
+    """List the hosts that have a voter's sound data, or whose member still runs without its data."""
     sound = voters_with_data(state)
     return [
         host
@@ -233,10 +235,10 @@ def moved(cluster: ClusterSpec, state: ClusterState) -> tuple[str, ...]:
 
 def majority_readdressed(cluster: ClusterSpec, state: ClusterState) -> bool:
     """Whether the quorum is lost and too few members with data are at their inventory address to form one."""
-    away = moved(cluster, state)
+    readdressed = moved(cluster, state)
     size = state.size(len(cluster.nodes))
-    alive = [name for name, host in state.hosts.items() if host.data is Data.MEMBER]
-    return not state.has_quorum and len(alive) - len(away) < quorum(size) <= len(alive)
+    having_data = [name for name, host in state.hosts.items() if host.data is Data.MEMBER]
+    return not state.has_quorum and len(having_data) - len(readdressed) < quorum(size) <= len(having_data)
 
 
 def advise_check(cluster: ClusterSpec) -> str:
@@ -249,54 +251,71 @@ def advise_start(cluster: ClusterSpec, state: ClusterState, node: str = "") -> s
     say = wording_of(cluster, state).say
     if mount_advice := [fix for host in state.hosts.values() if (fix := hidden_data(host))]:
         return mount_advice[0]
-    lacking = [path for host in state.hosts.values() if not host.health.serves_reads for path in host.missing]
-    if lacking and not state.unreachable and (fix := _put_back(cluster, state, lacking)):
+    missing_paths = [
+        path for host in state.hosts.values() if not host.health.serves_reads for path in host.missing
+    ]
+    if (
+        missing_paths
+        and not state.unreachable
+        and (fix := _advise_missing_files(cluster, state, missing_paths))
+    ):
         return fix
     if state.has_quorum or any(by_hand(host) and host.data is Data.UNKNOWN for host in state.hosts.values()):
         return say(Remedy.START if state.unreachable or state.denied else Remedy.REPAIR_OR_START, node)
     if majority_readdressed(cluster, state):
-        readdress = f"`readdress --confirm {cluster.name}`"
-        if all(state.hosts[name].unit.active == "inactive" for name in moved(cluster, state)):
-            return (
-                "run `start`, then `readdress` to move the stopped members one by one. If their old addresses no "
-                f"longer exist, run {readdress} instead"
-            )
-        return f"run {readdress} to move the members to their addresses in the inventory"
-    able = _alive(cluster, state)
-    size = voter_count(cluster, state)
-    alive = len(able)
-    blocked = {host.node: why for host in able if (why := current_obstacle(host))}
-    if alive - len(blocked) < quorum(size) <= alive:
+        return _advise_readdress(cluster, state)
+    return _advise_without_quorum(cluster, state, node)
+
+
+def _advise_readdress(cluster: ClusterSpec, state: ClusterState) -> str:
+    """Advise how to move the members if too few of them are at their addresses in the inventory."""
+    readdress = f"`readdress --confirm {cluster.name}`"
+    if all(state.hosts[name].unit.active == "inactive" for name in moved(cluster, state)):
+        return (
+            "run `start`, then `readdress` to move the stopped members one by one. If their old addresses no "
+            f"longer exist, run {readdress} instead"
+        )
+    return f"run {readdress} to move the members to their addresses in the inventory"
+
+
+def _advise_without_quorum(cluster: ClusterSpec, state: ClusterState, node: str) -> str:
+    """Advise a start if enough voters have their data, and otherwise what must happen first, or a recovery."""
+    able_hosts = _able_to_vote(cluster, state)
+    voters = voter_count(cluster, state)
+    needed = quorum(voters)
+    able = len(able_hosts)
+    blocked = {host.node: obstacle for host in able_hosts if (obstacle := current_obstacle(host))}
+    if able - len(blocked) < needed <= able:
         first = min(blocked)
         return f"fix what keeps {', '.join(sorted(blocked))} from running. For {first}: {blocked[first].fix}"
     is_new = allows(cluster, "deploy") and not (state.formed or state.unreachable)
-    task = "run `deploy`" if is_new else say(Remedy.START, node)
+    task = "run `deploy`" if is_new else wording_of(cluster, state).say(Remedy.START, node)
     waiting = [
         name for name, host in state.hosts.items() if host.unit.running and not host.health.serves_reads
     ]
-    if alive >= quorum(size) and len(waiting) >= max(size, alive):
+    if able >= needed and len(waiting) >= max(voters, able):
         return advise_check(cluster)
-    if alive >= quorum(size) or is_new:
+    if able >= needed or is_new:
         return task
     if state.unreachable:
-        if alive + len(state.unreachable) < quorum(size):
+        if able + len(state.unreachable) < needed:
             task = f"run `recover --confirm {cluster.name}`"
         return f"make {' '.join(sorted(state.unreachable))} reachable, then {task}"
     return advise_recovery(cluster, state)
 
 
-def _put_back(cluster: ClusterSpec, state: ClusterState, lacking: list[str]) -> str:
+def _advise_missing_files(cluster: ClusterSpec, state: ClusterState, missing_paths: list[str]) -> str:
     """Name the task that writes missing files. `deploy` refuses while a member has lost its data."""
-    lost = " ".join(
+    without_data = " ".join(
         name for name, host in state.hosts.items() if host.marker and describe_missing(cluster, host)
     )
-    if state.has_quorum or not lost:
+    if state.has_quorum or not without_data:
         return "run `deploy`"
     if not quorum_has_data(cluster, state):
         return ""
-    if all(Layout.CURRENT in path for path in lacking):
+    if all(Layout.CURRENT in path for path in missing_paths):
         return "run `rotate-certs`, which writes the missing certificates"
-    return f"take {lost} out of the inventory for one `deploy`, which repairs and starts the other members"
+    return f"take {without_data} out of the inventory for one `deploy`, which repairs and starts the other members"
 
 
 def advise_start_or_replace(cluster: ClusterSpec, state: ClusterState) -> str:

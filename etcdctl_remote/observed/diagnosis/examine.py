@@ -1,4 +1,4 @@
-"""The deeper look at a host whose member is unhealthy: its journal and, without a quorum, its own member list."""
+"""Examine a host whose member is unhealthy: read its journal and, without a quorum, its own member list."""
 
 from __future__ import annotations
 
@@ -30,14 +30,14 @@ LINES = 400
 def examine(
     cluster: ClusterSpec, generation: Generation | None, state: ClusterState, host: Host
 ) -> HostState:
-    """Return what `state` has of the host, with what the deeper look adds. Never raises."""
+    """Return the host's state, with the failure in its journal and its own member list. Never raises."""
     observed = state.hosts[host.name]
-    asks = (
+    needs_own_list = (
         generation
         and observed.unit.running
         and not (state.has_quorum or observed.unit.frozen or describe_split(state))
     )
-    members = _own_members(cluster, generation, host) if asks else ()
+    members = _own_members(cluster, generation, host) if needs_own_list else ()
     return replace(observed, failure=read_failure(observed, host), own_members=members)
 
 
@@ -53,11 +53,14 @@ def read_failure(observed: HostState, host: Host) -> Failure | None:
 
 def failure_in(observed: HostState, journal: Iterable[str]) -> Failure | None:
     """Find why a member fails, in the end of its journal."""
-    settled = observed.unit.running and (
+    past_startup = observed.unit.running and (
         observed.unit.active == "active" or (observed.unit.age or 0) >= YOUNG
     )
     failure = find_failure(
-        observed.node, journal, observed.clock if settled else 0.0, new_data=command_for_lost_data(observed)
+        observed.node,
+        journal,
+        observed.clock if past_startup else 0.0,
+        new_data=command_for_lost_data(observed),
     )
     if failure is None:
         return None
@@ -70,10 +73,15 @@ def failure_in(observed: HostState, journal: Iterable[str]) -> Failure | None:
 
 def _own_members(cluster: ClusterSpec, generation: Generation | None, host: Host) -> tuple[Member, ...]:
     """Ask on the peer port, which answers from memory, even before the member is ready."""
-    own = wire.credential_to_present(generation, (host.name, Kind.PEER))
+    credential = wire.credential_to_present(generation, (host.name, Kind.PEER))
     _, text = wire.request_port(
-        host, cluster.node(host.name).bind, cluster.ports.peer, own, "/members", plain=cluster.tls.plain_peers
+        host,
+        cluster.node(host.name).bind,
+        cluster.ports.peer,
+        credential,
+        "/members",
+        plain=cluster.tls.plain_peers,
     )
     with suppress(ValueError, LookupError, TypeError, AttributeError, RecursionError):
-        return etcdctl.listed({"members": [{**each, "ID": each["id"]} for each in json.loads(text)]})
+        return etcdctl.listed({"members": [{**member, "ID": member["id"]} for member in json.loads(text)]})
     return ()

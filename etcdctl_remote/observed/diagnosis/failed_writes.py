@@ -46,7 +46,7 @@ class WriteTimeouts:
     waiting: Collection[str]
     """The nodes whose test write still waited when the observation `during` ended."""
     cut_logs: Mapping[str, str]
-    """For each node without an answer: the path of its `.wal.broken`, or nothing."""
+    """For each node without an answer: the path of its `.wal.broken`; empty if it has none."""
 
 
 def explain(cluster: ClusterSpec, timeouts: WriteTimeouts) -> list[WriteFault]:
@@ -63,7 +63,10 @@ def explain(cluster: ClusterSpec, timeouts: WriteTimeouts) -> list[WriteFault]:
 
 
 def waits_for_own_write(host: HostState) -> bool:
-    """Whether nothing else explains the silence of an only member. One that still loads its data logs no timeout."""
+    """Whether only a skipped write can explain why an only member does not answer.
+
+    A member that still loads its data does not count: it logs no timeout.
+    """
     if host.unit.frozen or host.missing or full(host) or (host.endpoint and not host.endpoint.leader):
         return False
     if host.failure:
@@ -83,10 +86,10 @@ def silent_fault(cluster: ClusterSpec, node: str, cut_log: str) -> WriteFault:
 
 
 def _skips_entries(timeouts: WriteTimeouts, name: str) -> bool:
-    """Whether a member passed log entries without any effect, and without an answer.
+    """Whether a member advanced in its log although its revision stayed the same and our write got no answer.
 
-    With a slow disk it applies nothing meanwhile, or its reads wait too. It may have caught up once the wait is over,
-    so a late observation counts only together with a cut log.
+    A member with a slow disk applies nothing meanwhile, or its reads wait too. But it may have caught up once the test
+    write has timed out, so an observation after that counts only together with a cut log.
     """
     before = timeouts.before.endpoints.get(name)
     during = timeouts.during.endpoints.get(name)

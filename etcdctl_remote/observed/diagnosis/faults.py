@@ -91,7 +91,7 @@ def listed(state: ClusterState, row: StatusRow) -> Member | None:
 
 
 def _data_gone(cluster: ClusterSpec, state: ClusterState, all_rows: Sequence[StatusRow]) -> _AdviceByRow:
-    """Running members come first, because they look healthy until they restart."""
+    """Report the members that lost their data. Running ones come first, because they look healthy until they restart."""
     losses = [
         (row, state.hosts[row.node], loss)
         for row in all_rows
@@ -110,15 +110,24 @@ def _data_gone(cluster: ClusterSpec, state: ClusterState, all_rows: Sequence[Sta
 
 
 def _membership(cluster: ClusterSpec, state: ClusterState, all_rows: Sequence[StatusRow]) -> _AdviceByRow:
-    """A new node that can replace a lost member comes first: one replacement fixes both."""
+    """Report where the member list and the inventory disagree.
+
+    A new node that can replace a lost member comes first, because one replacement fixes both.
+    """
     say = wording_of(cluster, state).say
-    paired = {
-        name: str(place) for place in vacancies(cluster, state, all_rows) for name in (place.lost, place.new)
+    replacement_advice = {
+        name: str(vacancy)
+        for vacancy in vacancies(cluster, state, all_rows)
+        for name in (vacancy.lost, vacancy.new)
     }
     names = {row: row.node or matching.name_argument(cluster, state, row.id or 0) for row in all_rows}
-    yield from ((row, Coded("replaceable", paired[name])) for row, name in names.items() if name in paired)
+    yield from (
+        (row, Coded("replaceable", replacement_advice[name]))
+        for row, name in names.items()
+        if name in replacement_advice
+    )
     for row, name in names.items():
-        if name in paired:
+        if name in replacement_advice:
             continue
         if row.role == "unstarted" and not allows(cluster, "add-node"):
             fix = say(Remedy.REPLACE, name) if row.node else f"`remove-node --name {name}`"
@@ -130,7 +139,7 @@ def _membership(cluster: ClusterSpec, state: ClusterState, all_rows: Sequence[St
                 fix = "It may well be healthy: tasks ask only one member on each host"
             yield row, Coded("not-in-inventory", f"{row.name}: {row.error}. {fix}")
         elif row.role == "unstarted" and not data_loss.describe_loss(cluster, state, row):
-            fix = _first_start(cluster, state, row)
+            fix = _advise_first_start(cluster, state, row)
             yield row, Coded("never-started", f"{name} is in the member list but never started: {fix}")
         elif row.role == "not a member":
             fix = say(Remedy.JOIN, name, task=data_loss.task_to_join(state.hosts.get(name)))
@@ -139,15 +148,18 @@ def _membership(cluster: ClusterSpec, state: ClusterState, all_rows: Sequence[St
             yield row, Coded("not-a-member", f"{name} is in the inventory but not in the member list: {fix}")
 
 
-def _first_start(cluster: ClusterSpec, state: ClusterState, row: StatusRow) -> str:
-    """`deploy` starts a member that has data, and a founding member, whose id follows from its URL and the token."""
+def _advise_first_start(cluster: ClusterSpec, state: ClusterState, row: StatusRow) -> str:
+    """Name the task that starts a listed member which has never started.
+
+    `deploy` starts one that has data, and a founding member, whose id follows from its URL and the token.
+    """
     host = state.hosts[row.node or ""]
     if host.holds not in (None, row.id):
         return (
             f"its host has the data of another member ({host.holds:x}). Run `replace-node --name {row.node}`"
         )
     url = matching.peer_url(cluster, cluster.node(host.node))
-    token = next((each.token for each in state.hosts.values() if each.token), "")
+    token = next((other.token for other in state.hosts.values() if other.token), "")
     if host.data is Data.MEMBER or (url and token and row.id == member_id([url], token)):
         return "run `deploy`"
     resume = f"run `add-node --name {row.node}` to finish adding it"
@@ -171,13 +183,14 @@ def _identity(cluster: ClusterSpec, state: ClusterState, all_rows: Sequence[Stat
 
 
 def _down(cluster: ClusterSpec, state: ClusterState, all_rows: Sequence[StatusRow]) -> _AdviceByRow:
-    replaced = {place.lost for place in vacancies(cluster, state, all_rows)}
+    replaceable = {vacancy.lost for vacancy in vacancies(cluster, state, all_rows)}
     for row in all_rows:
         if row.role == "unreachable":
             hint = state.hints.get(row.name)
             parts = [f"the state of {row.node} is unknown: {row.error}", hint]
-            answers = hint and allows(cluster, "deploy")  # our own observer has hints only for such hosts
-            if not answers and state.has_quorum and row.node not in replaced and listed(state, row):
+            # In a cluster that we manage, only a host that answers has a hint.
+            host_answers = hint and allows(cluster, "deploy")
+            if not host_answers and state.has_quorum and row.node not in replaceable and listed(state, row):
                 fix = wording_of(cluster).say(Remedy.GIVE_UP_MEMBER, row.name)
                 parts.append(f"if it never comes back, {fix}")
             yield row, Coded("unreachable", "; ".join(filter(None, parts)))
@@ -189,8 +202,8 @@ def _why_down(cluster: ClusterSpec, state: ClusterState, row: StatusRow, host: H
     """Explain why a member on a reachable host is unhealthy or would not start again; None if it is fine."""
     name = host.node
     fix = data_loss.advise_start(cluster, state, name)
-    disturbed = name in state.stalled and any(each.copy_of for each in state.hosts.values())
-    if disturbed or serves_alone(host) or data_loss.describe_loss(cluster, state, row):
+    disturbed_by_copy = name in state.stalled and any(other.copy_of for other in state.hosts.values())
+    if disturbed_by_copy or serves_alone(host) or data_loss.describe_loss(cluster, state, row):
         return None
     if description := describe_other_data(state, host):
         return Coded("wrong-data", f"{name} {description}")
@@ -215,7 +228,10 @@ def _why_down(cluster: ClusterSpec, state: ClusterState, row: StatusRow, host: H
 
 
 def _coded_cause(cluster: ClusterSpec, host: HostState, message: str) -> Coded:
-    """Give a cause its code. Released versions have two more codes for attached clusters, and scripts may use them."""
+    """Give a cause its code.
+
+    Only attached clusters get `frozen` and `data-lost` here. Earlier releases gave those codes, and scripts may use them.
+    """
     if host.health.ok or host.denied or obstacles(host) or host.missing:
         return Coded("needs-repair", message)
     if not allows(cluster, "deploy"):

@@ -45,7 +45,7 @@ class FirstIdentity:
 
     node: str
     member: str
-    """Its name in its settings."""
+    """The member's name in etcd's settings."""
     runner: Runner
     data: str
     wal: str
@@ -54,14 +54,14 @@ class FirstIdentity:
 
     @property
     def seen(self) -> Coded:
-        held = "an unknown number of keys" if self.keys is None else counted(self.keys, "key")
+        key_count = "an unknown number of keys" if self.keys is None else counted(self.keys, "key")
         return Coded(
-            "first-identity", f"{self.node}: it keeps the identity of its first start, and holds {held}"
+            "first-identity", f"{self.node}: it keeps the identity of its first start, and holds {key_count}"
         )
 
     def advice(self, state: ClusterState) -> str:
         """Say how it joins the observed cluster. A member that has run there must never start without its data."""
-        entry = next((each for each in state.last_members if each.name == self.member), None)
+        entry = next((member for member in state.last_members if member.name == self.member), None)
         if self.keys is None:
             return f"{CAUSE}. Keep its data. If it is down, {self.runner.advise_start(self.node)}; then run `status`"
         if entry and entry.started:

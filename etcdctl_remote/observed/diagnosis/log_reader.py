@@ -16,7 +16,7 @@ FATAL = ("fatal", "panic", "dpanic")
 NORMAL_STOP_ERRORS = re.compile("use of closed network connection|http: Server closed|context canceled")
 """Errors that etcd logs at every normal stop."""
 RECENT = 60.0
-"""Seconds before the end of a start, or before now, in which a warning can explain it."""
+"""Seconds before the end of a start, or before now, in which a warning can explain a failure."""
 _USUAL = {"level", "ts", "logger", "caller", "msg", "error", "reason", "stacktrace"}
 """The fields that are not appended when a fatal line is shown."""
 _PLACES = {"remote-peer-id", "remote-addr", "ip-addresses", "dir", "path"}
@@ -84,8 +84,8 @@ def find_failure(
         ended = any(_FAILED.search(line.text) for line in lines)
         since = (running_at or max((line.at for line in lines), default=0)) - RECENT
         decisive = _decisive([line for line in lines if line.at >= since])
-        if known := _recognise(decisive):
-            cause, hits = known
+        if recognised := _recognise(decisive):
+            cause, hits = recognised
             values = _values(cause, hits, node)
             values["new_data"] = new_data or f"`replace-node --name {node}`"
             means = cause.means.format_map(values).rstrip(": ")
@@ -98,14 +98,19 @@ def find_failure(
                 ended=ended,
                 at=hits[-1].at,
             )
-        fatal = [
-            line
-            for line in decisive
-            if line.level in (*FATAL, "error") and not NORMAL_STOP_ERRORS.search(line.summary)
-        ]
-        if fatal := _distinct(fatal or (line for line in decisive if _DIED.match(line.text))):
-            return Failure(tuple(map(_short, fatal[-SHOWN:])), ended=ended, at=fatal[-1].at)
+        if errors := _error_lines(decisive):
+            return Failure(tuple(map(_short, errors[-SHOWN:])), ended=ended, at=errors[-1].at)
     return None
+
+
+def _error_lines(lines: Sequence[Line]) -> list[Line]:
+    """Select etcd's own errors, or else what Go and systemd logged when it died."""
+    errors = [
+        line
+        for line in lines
+        if line.level in (*FATAL, "error") and not NORMAL_STOP_ERRORS.search(line.summary)
+    ]
+    return _distinct(errors or [line for line in lines if _DIED.match(line.text)])
 
 
 def _decisive(lines: Sequence[Line]) -> list[Line]:
@@ -170,7 +175,7 @@ def _distinct(lines: Iterable[Line]) -> list[Line]:
 
 
 class _Blank(dict[str, str]):
-    """Leaves out what a pattern did not catch."""
+    """Values for `format_map`, in which a group that a pattern did not capture is empty."""
 
     def __missing__(self, key: str) -> str:
         return ""
@@ -193,8 +198,8 @@ def _short(line: Line) -> str:
     """Show a line as a person reads it: level, message, and the fields that matter."""
     if not line.fields:
         return _quoted(line.text, 300)
-    more = line.fields.keys() - _USUAL if line.level in FATAL else line.fields.keys() & _PLACES
-    extra = "".join(f" {key}={line.fields[key]}" for key in sorted(more))
+    shown_fields = line.fields.keys() - _USUAL if line.level in FATAL else line.fields.keys() & _PLACES
+    extra = "".join(f" {key}={line.fields[key]}" for key in sorted(shown_fields))
     return _quoted(f"{line.level}: {line.summary}{extra}", 400)
 
 

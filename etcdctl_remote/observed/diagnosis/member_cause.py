@@ -1,7 +1,7 @@
 """Why one member is unhealthy or would not start again, and what helps. Pure.
 
-`status`, `check`, `start`, `plan` and a failed wait all ask here, so they agree. They first have the observation
-examined (`Observer.examined`), which adds the journals.
+`status`, `check`, `start`, `plan` and a failed wait all use this module, so they agree. They first call
+`Observer.examine`, which adds the journals to the observation.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ def find_cause(cluster: ClusterSpec, state: ClusterState, name: str) -> Obstacle
     host = state.hosts[name]
     if host.health.ok or "member list" in host.denied:
         return next(iter(obstacles(host)), missing_files(host) if host.missing else None)
-    if copies := [each.node for each in state.hosts.values() if each.copy_of == name]:
+    if copies := [other.node for other in state.hosts.values() if other.copy_of == name]:
         return Obstacle(
             f"{copies[0]} has taken its place", f"keep its data, and stop etcd on {copies[0]} first"
         )
@@ -38,11 +38,12 @@ def find_cause(cluster: ClusterSpec, state: ClusterState, name: str) -> Obstacle
         )
     if cause := current_obstacle(host):
         return cause
-    old = rebinding(cluster, state).get(name)
-    outdated = old not in (None, "127.0.0.1", "::1") and allows(cluster, "readdress")
+    bound_address = rebinding(cluster, state).get(name)
+    outdated = bound_address not in (None, "127.0.0.1", "::1") and allows(cluster, "readdress")
     if outdated and name not in data_loss.moved(cluster, state):
         return Obstacle(
-            f"it still binds {old}, not its new address {cluster.node(name).bind}", "run `readdress`"
+            f"it still binds {bound_address}, not its new address {cluster.node(name).bind}",
+            "run `readdress`",
         )
     if host.failure and host.failure.ended and not host.failure.means:
         start = wording_of(cluster, state).say(Remedy.START, name)
@@ -51,7 +52,7 @@ def find_cause(cluster: ClusterSpec, state: ClusterState, name: str) -> Obstacle
 
 
 def describe_cause(cluster: ClusterSpec, state: ClusterState, name: str) -> str:
-    """Describe a member with its `find_cause`, to follow its name; empty if there is none."""
+    """Put the result of `find_cause` into words that follow the member's name; empty if there is no cause."""
     host = state.hosts[name]
     cause = find_cause(cluster, state, name)
     if cause is None:
@@ -59,7 +60,8 @@ def describe_cause(cluster: ClusterSpec, state: ClusterState, name: str) -> str:
     if host.unit.frozen:
         return f"does not respond: {cause}"
     if cause in host.overrides:
-        return f"{'is running but must not be restarted' if host.unit.running else 'must not be started'}: {cause}"
+        warning = "is running but must not be restarted" if host.unit.running else "must not be started"
+        return f"{warning}: {cause}"
     if host.unit.running and host.unit.active == "active" and not obstacles(host):
         return f"is running, but {cause}"
     if host.unit.running and host.unit.active == "active":
@@ -72,18 +74,22 @@ def describe_cause(cluster: ClusterSpec, state: ClusterState, name: str) -> str:
 def describe_unhealthy(cluster: ClusterSpec, state: ClusterState, name: str) -> str:
     """Describe a running but unhealthy member, and what to do. If the others have a quorum, a restart is harmless."""
     host = state.hosts[name]
-    unit = state.hosts[name].unit
+    unit = host.unit
     if cause := describe_cause(cluster, state, name):
         return cause
     if unit.active == "activating" and unit.crashes > EARLY_EXITS and (unit.age or 0) < YOUNG:
         return f"keeps exiting and restarting ({unit.crashes} times so far): `logs --node {name}` shows why"
     why = host.endpoint_error or host.members_error or f"etcd does not respond ({unit.active})"
-    spare = state.has_quorum and (state.tolerates or 0) >= 0
-    fix = "the others keep the quorum" if spare else "one node at a time, as the quorum may depend on it"
+    quorum_is_safe = state.has_quorum and (state.tolerates or 0) >= 0
+    quorum_note = (
+        "the others keep the quorum"
+        if quorum_is_safe
+        else "one node at a time, as the quorum may depend on it"
+    )
     say = wording_of(cluster, state).say
-    by_hand = f"If it stays unhealthy, {say(Remedy.RESTART, name)} ({fix})"
+    restart_advice = f"If it stays unhealthy, {say(Remedy.RESTART, name)} ({quorum_note})"
     if (logged := host.failure) and logged.fix and logged.kind is not Topic.PEERS:
-        return f"is running but unhealthy: {why}. Its log shows that {logged.means}; {logged.fix}. {by_hand}"
+        return f"is running but unhealthy: {why}. Its log shows that {logged.means}; {logged.fix}. {restart_advice}"
     if unit.active == "activating":
         return (
             f"was started but is not ready: {why}. etcd may be loading a large database, which takes minutes, or "
@@ -91,7 +97,7 @@ def describe_unhealthy(cluster: ClusterSpec, state: ClusterState, name: str) -> 
         )
     return (
         f"is running but unhealthy: {why}. It may only be slow: run `diagnose`. See `logs --node {name}`, and fix what "
-        f"{say(Remedy.CHECK)} finds. {by_hand}"
+        f"{say(Remedy.CHECK)} finds. {restart_advice}"
     )
 
 

@@ -1,4 +1,4 @@
-"""What helps a member of ours whose host has got another address. Pure."""
+"""Advise what to do when the host of a member that we manage has a new address. Pure."""
 
 from __future__ import annotations
 

@@ -21,7 +21,7 @@ class Obstacle:
     seen: str
     fix: str
     by_deploy: bool = False
-    """Whether writing the member's files removes it."""
+    """Whether `deploy` removes it, by writing the member's files."""
 
     def __str__(self) -> str:
         return f"{self.seen}; {self.fix}"
@@ -48,7 +48,7 @@ class SystemAccount:
 
 @dataclass(frozen=True)
 class NextStart:
-    """What etcd's next start would find on its host. No default value is an obstacle."""
+    """What etcd's next start would find on its host. Each default means that nothing is in the way."""
 
     user: SystemAccount = SystemAccount()
     group: SystemAccount = SystemAccount()
@@ -59,13 +59,13 @@ class NextStart:
     read_only: str = ""
     """The mount point of its data or log, if that is mounted read-only."""
     limits: Mapping[str, Limit] = field(default_factory=dict)
-    """By systemd's name, where the unit or a drop-in sets one to a number."""
+    """The limits that the unit or a drop-in sets to a number, by systemd's name for them."""
     needs: tuple[tuple[str, str], ...] = ()
-    """Absent files and programs that it requires, each with the drop-in that names it, if one does."""
+    """Absent files and programs that the unit requires, each with the drop-in that names it, if one does."""
     flags: tuple[str, ...] = ()
     """The names of the flags in the unit file."""
     unusable: tuple[str, ...] = ()
-    """Its certificates and keys that are garbled. Only `certificates.unusable` looks for them."""
+    """etcd's certificates and keys that are garbled. Only `certificates/unloadable_files.py` looks for them."""
     damaged: bool = False
     """Whether both meta pages of its database are overwritten."""
 

@@ -14,8 +14,8 @@ def inventory_cluster_id(state: ClusterState, nodes: int) -> int | None:
     """Return the id of the inventory's cluster. None if that cannot be decided, or only one cluster responds.
 
     A cluster counts if one of its hosts still responds for the cluster in its marker, or if it is healthy on a majority
-    of the inventory's `nodes`. Two that count are one cluster before and after a recovery. Only their keys show which
-    one is in use.
+    of the inventory's `nodes`. If two count, they are the same cluster before and after a recovery, and only their
+    keys show which one is in use.
     """
     if len(state.cluster_ids) < 2:
         return None
@@ -42,15 +42,15 @@ def advise_other_clusters(state: ClusterState) -> dict[str, str]:
     if state.own is None:
         return {
             name: f"is a member of cluster {id:x}, which may or may not be the inventory's cluster. Check which "
-            f"cluster has your keys: {_keys(state, name)}. Then run `sudo systemctl stop etcd` on "
+            f"cluster has your keys: {_command_to_show_keys(state, name)}. Then run `sudo systemctl stop etcd` on "
             "the nodes of the other cluster, and `status` to see how they can join"
             for id, names in state.cluster_ids.items()
             for name in names
         }
-    served = any(host.cluster_id == state.own for host in state.serving.values())
+    ours_serves = any(host.cluster_id == state.own for host in state.serving.values())
     fix = (
         "`replace-node --name {}` to move its data aside and add it to the cluster"
-        if served
+        if ours_serves
         else "`status` for the next step"
     )
     return {
@@ -66,7 +66,7 @@ def advise_other_clusters(state: ClusterState) -> dict[str, str]:
 def describe_clone(state: ClusterState, name: str) -> str:
     """Say that a host is a clone of another member's host, and how to blank it; empty if it is none.
 
-    Only if the original is healthy and has its data: otherwise the copy may be all that is left.
+    This is said only if the original is healthy and has its data: otherwise the copy may be all that is left.
     """
     host = state.hosts.get(name)
     if not (host and host.installed and (marker := host.marker)) or marker.name == name:
@@ -80,13 +80,15 @@ def describe_clone(state: ClusterState, name: str) -> str:
         return ""
     config = host.installed
     places = {config.data: "member"} | ({config.wal: "wal"} if config.wal else {})
-    aside = [f"mv -T {path}/{what} {path}/moved-aside.copy" for path, what in places.items()]
-    marks = f"{Layout.UNIT} {config.paths.pki} {config.paths.identity} {config.paths.marker}"
-    blank = " && ".join(("systemctl disable --now etcd", *aside, f"rm -r {marks}", "systemctl daemon-reload"))
+    move_aside = [f"mv -T {path}/{contents} {path}/moved-aside.copy" for path, contents in places.items()]
+    member_files = f"{Layout.UNIT} {config.paths.pki} {config.paths.identity} {config.paths.marker}"
+    blank_command = " && ".join(
+        ("systemctl disable --now etcd", *move_aside, f"rm -r {member_files}", "systemctl daemon-reload")
+    )
     task = "replace-node" if any(member.name == name for member in state.members) else "add-node"
     return (
         f"is a copy of {marker.name}: it has the identity, keys and data of that member, and must never run as it. "
-        f"Blank it with `sudo sh -c '{blank}'` on {name}, then run `{task} --name {name}`"
+        f"Blank it with `sudo sh -c '{blank_command}'` on {name}, then run `{task} --name {name}`"
     )
 
 
@@ -94,7 +96,7 @@ def describe_other_data(state: ClusterState, host: HostState) -> str:
     """Warn if a host has the data of another member or cluster: with it, there would be two of them."""
     if host.copy_of:
         return describe_copy(state, host)
-    serving_ids = {each.cluster_id for each in state.serving.values()}
+    serving_ids = {other.cluster_id for other in state.serving.values()}
     # With the data of another cluster, etcd waits for a quorum and does not respond, even if it runs.
     if host.endpoint or host.installed is None or host.data is not Data.MEMBER or host.written_by is None:
         return ""
@@ -109,16 +111,18 @@ def describe_other_data(state: ClusterState, host: HostState) -> str:
     serving_nodes = sorted(state.serving)
     if cluster_id in serving_ids:
         return ""
-    running = " ".join(f"{id:x}" for id in serving_ids if id)
-    seen = f"has data of cluster {cluster_id:x}, but cluster {running} is running"
+    running_ids = " ".join(f"{id:x}" for id in serving_ids if id)
+    problem = f"has data of cluster {cluster_id:x}, but cluster {running_ids} is running"
     if len(serving_nodes) < quorum(len(state.hosts) + len(state.unreachable)):
         return (
-            f"{seen} on {' '.join(serving_nodes)} only. "
-            f"Check whether the running cluster has your keys: {_keys(state, serving_nodes[0])}. "
+            f"{problem} on {' '.join(serving_nodes)} only. "
+            f"Check whether the running cluster has your keys: {_command_to_show_keys(state, serving_nodes[0])}. "
             f"If it has them all, run `replace-node --name {host.node}` to add {host.node} to it. If not, leave the "
             f"data on {host.node} untouched and run `sudo systemctl stop etcd` on {' '.join(serving_nodes)}"
         )
-    return f"{seen}: run `replace-node --name {host.node}` to move this data aside and add it as a new member"
+    return (
+        f"{problem}: run `replace-node --name {host.node}` to move this data aside and add it as a new member"
+    )
 
 
 def _owner(state: ClusterState, host: HostState, id: int) -> str:
@@ -132,6 +136,6 @@ def _owner(state: ClusterState, host: HostState, id: int) -> str:
     return ""
 
 
-def _keys(state: ClusterState, node: str) -> str:
+def _command_to_show_keys(state: ClusterState, node: str) -> str:
     """Return the command that shows some keys of a member."""
     return wording_on(state.hosts[node]).say(Remedy.READ_KEYS, node, keys="/ --prefix --keys-only --limit 9")

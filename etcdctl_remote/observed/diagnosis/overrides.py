@@ -1,7 +1,7 @@
 """Find settings that wait for a member's next start, and would change its identity, membership or data. Pure.
 
-A start with one may succeed, and that is the danger. Other sources are compared with our unit. The unit itself is
-compared with what the member has been running with, and with the inventory.
+Such a setting is dangerous because the start may succeed. Drop-ins and other sources are compared with our unit. The
+unit itself is compared with what the member has been running with, and with the inventory.
 """
 
 from __future__ import annotations
@@ -61,8 +61,8 @@ class _Change:
     """What one source does to one setting."""
 
     setting: str
-    given: SourcedValue
-    does: str
+    origin: SourcedValue
+    effect: str
 
 
 def find_overrides(
@@ -70,37 +70,43 @@ def find_overrides(
 ) -> tuple[Obstacle, ...]:
     """Judge a start from the files on disk, and from what systemd has loaded. Return one obstacle for each source."""
     if host.old_unit or (host.unit.running and not host.installed):
-        sources = [each for each in sources if not each.file.startswith(_MOVED_BY_ADOPTION)]
-    expected = _expected(cluster, host, in_order(sources, SourceKind.UNIT))
+        sources = [source for source in sources if not source.file.startswith(_MOVED_BY_ADOPTION)]
+    expected = _expected_flags(cluster, host, in_order(sources, SourceKind.UNIT))
     on_disk = launch(in_order(sources, SourceKind.UNIT, SourceKind.DROP_IN), sources)
     changes = [*_changes(host, on_disk, expected), *_replacements(cluster, sources)]
     if units := in_order(sources, SourceKind.LOADED):
-        loaded = launch(units, [each for each in sources if each.kind is not SourceKind.DEFAULTS])
-        known = {each.setting for each in changes}
-        changes += [each for each in _changes(host, loaded, expected) if each.setting not in known]
+        loaded = launch(units, [source for source in sources if source.kind is not SourceKind.DEFAULTS])
+        changed_on_disk = {change.setting for change in changes}
+        changes += [
+            change for change in _changes(host, loaded, expected) if change.setting not in changed_on_disk
+        ]
     by_source: dict[StartSource, Obstacle] = {}
     for change in changes:
-        by_source.setdefault(change.given.source, _override(host, change, expected))
+        by_source.setdefault(change.origin.source, _override(host, change, expected))
     return tuple(by_source.values())
 
 
-def _expected(cluster: ClusterSpec, host: HostState, unit: Sequence[StartSource]) -> dict[str, str]:
+def _expected_flags(cluster: ClusterSpec, host: HostState, unit: Sequence[StartSource]) -> dict[str, str]:
     """Return the flags of our unit, without edits by hand; before there is a unit, those of the inventory."""
     node = cluster.node(host.node)
-    wanted = {}
+    by_inventory = {}
     if node.address:
-        wanted = flags(cluster, node, Membership("", "existing", {}, initial_cluster=node.name))
+        by_inventory = flags(cluster, node, Membership("", "existing", {}, initial_cluster=node.name))
     if not unit:
-        return wanted
-    expected = {name: given.value for name, given in launch(unit, ()).flags.items() if name not in NEVER}
+        return by_inventory
+    expected = {name: flag.value for name, flag in launch(unit, ()).flags.items() if name not in NEVER}
     for name, value in _as_written(host, unit).items():
-        if expected.get(name) != wanted.get(name):
+        if expected.get(name) != by_inventory.get(name):
             expected[name] = value
     return expected
 
 
 def _as_written(host: HostState, unit: Sequence[StartSource]) -> dict[str, str]:
-    """Return what the unit said when we wrote it: by a process with its digest, or else by its guard and the marker."""
+    """Return flags as the unit had them when we wrote it.
+
+    They come from the running process if it has the unit's digest. Otherwise the unit's guard gives the data directory.
+    The marker gives the name.
+    """
     if host.unit.flags and host.unit.digest and host.unit.digest in unit[0].text:
         running = dict(untrusted.name_and_value(flag.lstrip("-")) for flag in host.unit.flags)
         written = {name: running.get(name, "") for name in FIXED}
@@ -108,7 +114,10 @@ def _as_written(host: HostState, unit: Sequence[StartSource]) -> dict[str, str]:
             del written["data-dir"]  # the same directory, though the unit may reach it by a link
     else:
         logs = [line.value for line in option(unit, "AssertPathExistsGlob") if "/member/wal/" in line.value]
-        written = {"data-dir": logs[0][1:].partition("/member/wal/")[0], "wal-dir": ""} if logs else {}
+        written = {}
+        if logs:
+            pattern = logs[0][1:]  # our unit has a `|` before the path
+            written = {"data-dir": pattern.partition("/member/wal/")[0], "wal-dir": ""}
     if host.marker and host.marker.name:
         written["name"] = host.marker.name
     return written
@@ -117,29 +126,30 @@ def _as_written(host: HostState, unit: Sequence[StartSource]) -> dict[str, str]:
 def _changes(host: HostState, start: Launch, expected: Mapping[str, str]) -> Iterator[_Change]:
     """Yield what a start would change, the worst first. A path that leads to no data is left to `HostState.wrong_dir`."""
     if start.command and not start.runs_etcd:
-        does = "starts another program than etcd, so the member's settings cannot be checked"
-        yield _Change("ExecStart", SourcedValue("", start.command), does)
+        description = "starts another program than etcd, so the member's settings cannot be checked"
+        yield _Change("ExecStart", SourcedValue("", start.command), description)
     founding = FOUNDING if host.installed and host.data is not Data.MEMBER else {}
     for name, effect in (NEVER | FIXED | founding).items():
-        given = start.flags.get(name) or start.variables.get(name)
-        usual = expected.get(name, "")
+        actual = start.flags.get(name) or start.variables.get(name)
+        expected_value = expected.get(name, "")
         if name in PLACES and host.wrong_dir:
             continue
-        if given and _meaning(given.value) != _meaning(usual):
-            spelled = f"--{name}" if name in start.flags else given.variable
-            value = untrusted.line(given.value, 200).replace("`", "'")
-            yield _Change(name, given, f"sets {spelled}={value}, which {effect}")
-        elif start.command and _meaning(usual) and not given:
+        if actual and _effective_entries(actual.value) != _effective_entries(expected_value):
+            spelled = f"--{name}" if name in start.flags else actual.variable
+            value = untrusted.line(actual.value, 200).replace("`", "'")
+            yield _Change(name, actual, f"sets {spelled}={value}, which {effect}")
+        elif start.command and _effective_entries(expected_value) and not actual:
             yield _Change(name, SourcedValue("", start.command), f"leaves out --{name}, which {effect}")
-    for name, given in start.variables.items():
+    for name, actual in start.variables.items():
         if name in (start.flags or expected):
             yield _Change(
-                name, given, f"sets {given.variable}, which makes etcd exit, as it also has --{name}"
+                name, actual, f"sets {actual.variable}, which makes etcd exit, as it also has --{name}"
             )
 
 
-def _meaning(value: str) -> set[str]:
-    return {each.rstrip("/") for each in value.split(",") if each.lower() not in _OFF}
+def _effective_entries(value: str) -> set[str]:
+    """Reduce a flag's value to the entries that have an effect, so that two spellings compare equal."""
+    return {entry.rstrip("/") for entry in value.split(",") if entry.lower() not in _OFF}
 
 
 def _replacements(cluster: ClusterSpec, sources: Sequence[StartSource]) -> Iterator[_Change]:
@@ -157,30 +167,30 @@ def _replacements(cluster: ClusterSpec, sources: Sequence[StartSource]) -> Itera
 
 def _override(host: HostState, change: _Change, expected: Mapping[str, str]) -> Obstacle:
     """Name the source, and the command that takes the setting out of it."""
-    source = change.given.source
-    variable = shlex.quote(change.given.variable)
-    seen = f"{source.file} {change.does}"
+    source = change.origin.source
+    variable = shlex.quote(change.origin.variable)
+    seen = f"{source.file} {change.effect}"
     file = shlex.quote(source.file)
     node = host.node
     edit = "sudo sed -i --follow-symlinks"
     match source.kind:
         case SourceKind.UNIT if (
-            change.setting in PLACES and expected.get(change.setting) and not change.given.variable
+            change.setting in PLACES and expected.get(change.setting) and not change.origin.variable
         ):
-            back = shlex.quote(
+            undo_script = shlex.quote(
                 f"s#--{change.setting}=[^ ]*#--{change.setting}={untrusted.line(expected[change.setting])}#"
             )
-            fix = f"unless etcd has run with that, undo the edit: run `{edit} {back} {file} && {_RELOAD}` on {node}"
+            fix = f"unless etcd has run with that, undo the edit: run `{edit} {undo_script} {file} && {_RELOAD}` on {node}"
         case SourceKind.UNIT:
             fix = "run `deploy` to fix the unit"
         case SourceKind.LOADED:
-            files = [Layout.UNIT, *(untrusted.line(each.value) for each in option([source], "DropInPaths"))]
-            seen = f"what systemd loaded earlier from {' '.join(files)} {change.does}"
+            files = [Layout.UNIT, *(untrusted.line(line.value) for line in option([source], "DropInPaths"))]
+            seen = f"what systemd loaded earlier from {' '.join(files)} {change.effect}"
             # A deploy also ends a start that is under way.
             down = host.unit.needs_reload and host.unit.active != "active"
             fix = "run `deploy` to load the files" if down else f"run `{_RELOAD}` on {node}"
         case SourceKind.MANAGER:
-            seen = f"systemd's environment for all services {change.does}"
+            seen = f"systemd's environment for all services {change.effect}"
             fix = f"run `sudo systemctl unset-environment {variable} && {_RELOAD}` on {node}"
         case SourceKind.VARIABLES | SourceKind.DEFAULTS:
             fix = f"remove it there, or rename it with `{edit} 's/{variable} *=/OFF_&/g' {file} && {_RELOAD}` on {node}"

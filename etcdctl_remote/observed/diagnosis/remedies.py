@@ -1,4 +1,7 @@
-"""What helps, as values, and how each installation words it. A wording names only tasks that run there. Pure."""
+"""The remedies that advice names, each worded for our installation and for an attached cluster. Pure.
+
+A wording names only the tasks that can run on its kind of cluster.
+"""
 
 from __future__ import annotations
 
@@ -74,7 +77,7 @@ class Remedy(Enum):
 
 @dataclass(frozen=True)
 class Wording:
-    """The words of our own installation."""
+    """Words remedies for a cluster that we have installed."""
 
     def say(self, remedy: Remedy, node: str = "", confirm: str = "", **values: object) -> str:
         """Word a remedy for a `node`, or else for all members. `confirm` is the cluster's name for `--confirm`."""
@@ -83,7 +86,7 @@ class Wording:
 
 @dataclass(frozen=True)
 class AttachedWording(Wording):
-    """The words of another tool's installation. They depend on what runs each member."""
+    """Words remedies for a cluster that another tool has installed. The words depend on what runs each member."""
 
     hosts: tuple[HostState, ...] = ()
 
@@ -150,7 +153,7 @@ def by_hand(host: HostState) -> bool:
 
 
 def can_rejoin(host: HostState) -> bool:
-    """Whether `replace-node` works for this member. Its temporary etcd cannot stand in for a container."""
+    """Whether `replace-node` works for this member. That task's temporary etcd cannot stand in for a container."""
     return isinstance(runner_on(host), Unit | StaticPod) and not by_hand(host)
 
 

@@ -28,10 +28,10 @@ def several_serve_alone(state: ClusterState) -> bool:
 
 
 def _is_split(state: ClusterState) -> bool:
-    """Whether another tool's members are split. Nothing keeps those from starting empty, or as a new cluster."""
-    nodes = len(state.hosts) + len(state.unreachable)
+    """Whether the members of an attached cluster are split. No guard keeps them from starting empty, as a new cluster."""
+    node_count = len(state.hosts) + len(state.unreachable)
     # This sign needs no answer from the other side.
-    minority_serves = any(2 * len(host.members) < nodes for host in state.hosts.values() if host.members)
+    minority_serves = any(2 * len(host.members) < node_count for host in state.hosts.values() if host.members)
     one_has_left = any(_has_left(one, other) for one, other in permutations(state.hosts.values(), 2))
     return minority_serves or one_has_left or several_serve_alone(state)
 
@@ -102,7 +102,7 @@ def _unless_founded_again(state: ClusterState, host: HostState) -> HostState:
     """
     alone = lists_only_itself(host) and [member.id for member in host.own_members] == [host.member_id]
     majority_revision = max(
-        (each.revision for name, each in state.endpoints.items() if name != host.node), default=0
+        (endpoint.revision for name, endpoint in state.endpoints.items() if name != host.node), default=0
     )
     if not (alone and host.endpoint and host.endpoint.revision <= majority_revision):
         return host
@@ -114,10 +114,15 @@ def _unless_founded_again(state: ClusterState, host: HostState) -> HostState:
 
 
 def without_split(state: ClusterState) -> ClusterState:
-    """Drop the answers of another tool's members if they are split. A majority outweighs a member that began anew."""
-    rest = replace(
+    """Drop the answers of an attached cluster's members if they are split.
+
+    If a majority serves, and the only split is a member that has started empty, only that member's answers are dropped.
+    """
+    without_loners = replace(
         state, hosts={name: _unless_founded_again(state, host) for name, host in state.hosts.items()}
     )
-    if 2 * len(rest.serving) > len(state.hosts) + len(state.unreachable) and not _is_split(rest):
-        return rest
+    if 2 * len(without_loners.serving) > len(state.hosts) + len(state.unreachable) and not _is_split(
+        without_loners
+    ):
+        return without_loners
     return without_answers(state) if _is_split(state) else state

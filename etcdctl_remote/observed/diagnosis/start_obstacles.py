@@ -22,7 +22,7 @@ from .next_start import Limit, Obstacle
 from .remedies import Remedy, command_for_lost_data, kubelet_retries, runner_on, wording_on
 
 LEAST = {"MemoryMax": (32 << 20, "memory"), "LimitNOFILE": (151, "open files"), "TasksMax": (5, "threads")}
-"""Below these, etcd does not run. An empty one takes 30 to 60 MiB, and reserves 150 file descriptors."""
+"""The lowest limits with which etcd runs. An empty etcd takes 30 to 60 MiB, and reserves 150 file descriptors."""
 
 RETRY = 5.0
 """Seconds after which a new process has got past the data that its predecessor could not read."""
@@ -76,7 +76,9 @@ def current_obstacle(host: HostState) -> Obstacle | None:
             failure.seen, "its unit or a drop-in has changed since: run `deploy` to load it", by_deploy=True
         )
     if failure.kind is Topic.MEMORY and limit:
-        return Obstacle(f"{limit.file} sets {limit.setting}, and {failure.seen}", _raise_limit(host, limit))
+        return Obstacle(
+            f"{limit.file} sets {limit.setting}, and {failure.seen}", _advise_raising_limit(host, limit)
+        )
     if failure.kind is Topic.SETTINGS:
         return Obstacle(failure.seen, say(Remedy.FIX_SETTING, fix=failure.fix))
     return Obstacle(failure.seen, failure.fix)
@@ -84,9 +86,11 @@ def current_obstacle(host: HostState) -> Obstacle | None:
 
 def just_failed(host: HostState) -> bool:
     """Whether the journal's failure is so recent that nobody has mended its cause, and no later start has got further."""
-    further = host.unit.running and (host.unit.age or 0) > RETRY
+    got_further = host.unit.running and (host.unit.age or 0) > RETRY
     recent = RECENT + BACK_OFF if kubelet_retries(host) else RECENT
-    return bool(host.failure and host.failure.ended and host.clock - host.failure.at < recent and not further)
+    return bool(
+        host.failure and host.failure.ended and host.clock - host.failure.at < recent and not got_further
+    )
 
 
 def describe_masked(host: HostState) -> str:
@@ -114,17 +118,17 @@ def _unit(host: HostState) -> Iterator[Obstacle]:
         yield Obstacle("systemd rejects a setting of etcd.service", fix, by_deploy=True)
     for path, drop_in in host.next_start.needs:
         by_inventory = "take it out of `service` in the inventory and run `deploy`"
-        other = _disable(host, drop_in) if drop_in else by_inventory
+        alternative = _advise_disabling(host, drop_in) if drop_in else by_inventory
         seen = f"{drop_in or 'its unit'} requires {path}, which does not exist"
-        yield Obstacle(seen, f"put back what it requires, or {other}", by_deploy=not drop_in)
+        yield Obstacle(seen, f"put back what it requires, or {alternative}", by_deploy=not drop_in)
 
 
 def _flags(host: HostState) -> Iterator[Obstacle]:
     """Find flags in the unit file that no version has. An upgrade writes the next version's before the restart."""
     if not (host.health.ok and host.unit.flags):
         return
-    known = {flag.partition("=")[0].lstrip("-") for flag in host.unit.flags} | settings.flags().keys()
-    if unknown := [f"--{name}" for name in host.next_start.flags if name not in known]:
+    valid_flags = {flag.partition("=")[0].lstrip("-") for flag in host.unit.flags} | settings.flags().keys()
+    if unknown := [f"--{name}" for name in host.next_start.flags if name not in valid_flags]:
         seen = f"{Layout.UNIT} has {', '.join(unknown)}, which etcd does not know"
         yield Obstacle(seen, "run `deploy` to fix the unit", by_deploy=True)
 
@@ -209,7 +213,7 @@ def _access_command(user: str, denied: str, paths: Layout) -> str:
 
 
 def chown_command(user: str, paths: Layout) -> str:
-    """Return the command that gives etcd's files to its user, but no file of others beside `member` or the log."""
+    """Return the command that gives etcd's files to its user. Other files beside `member` or the log keep their owner."""
     member = f"{paths.data}/member"
     commands = [f"sudo chown -Rh {user}: {member}", f"sudo -u {user} chmod -R u+rwX {member}"]
     if paths.wal:
@@ -226,20 +230,20 @@ def _below(path: str, directory: str) -> bool:
 
 
 def _limits(host: HostState) -> Iterator[Obstacle]:
-    for name, (least, what) in LEAST.items():
+    for name, (least, resource) in LEAST.items():
         if (limit := host.next_start.limits.get(name)) and limit.size < least:
-            seen = f"{limit.file} sets {limit.setting}, and etcd needs more {what}"
-            yield Obstacle(seen, _raise_limit(host, limit), by_deploy=limit.file == Layout.UNIT)
+            seen = f"{limit.file} sets {limit.setting}, and etcd needs more {resource}"
+            yield Obstacle(seen, _advise_raising_limit(host, limit), by_deploy=limit.file == Layout.UNIT)
 
 
-def _raise_limit(host: HostState, limit: Limit) -> str:
+def _advise_raising_limit(host: HostState, limit: Limit) -> str:
     """Advise how to lift a limit."""
     if limit.file == Layout.UNIT:
         return "raise or remove that limit under `service` in the inventory, then run `deploy`"
-    return f"raise the limit in that file, or {_disable(host, limit.file)}"
+    return f"raise the limit in that file, or {_advise_disabling(host, limit.file)}"
 
 
-def _disable(host: HostState, drop_in: str) -> str:
+def _advise_disabling(host: HostState, drop_in: str) -> str:
     """Advise how to disable a drop-in. We never edit the operator's drop-ins ourselves."""
     file = shlex.quote(drop_in)
     return f"disable it with `sudo mv {file} {file}.off` on {host.node}, then run `deploy`"
@@ -263,15 +267,18 @@ def missing_files(host: HostState) -> Obstacle:
         place = " and ".join(config.paths.directories)
         seen = f"{wrong_dir.by or 'etcd.service'} points etcd to {wrong_dir.sent}, but its data is in {place}"
         if wrong_dir.by:
-            return Obstacle(seen, f"correct the directories in that file, or {_disable(host, wrong_dir.by)}")
+            return Obstacle(
+                seen, f"correct the directories in that file, or {_advise_disabling(host, wrong_dir.by)}"
+            )
         return Obstacle(seen, "run `deploy` to fix the unit", by_deploy=True)
     more = f" and {len(host.missing) - 2} more" if len(host.missing) > 2 else ""
-    seen = f"{', '.join(host.missing[:2])}{more} {'is' if len(host.missing) == 1 else 'are'} missing"
+    verb = "is" if len(host.missing) == 1 else "are"
+    seen = f"{', '.join(host.missing[:2])}{more} {verb} missing"
     return Obstacle(seen, "run `deploy` to put back what is missing", by_deploy=True)
 
 
 def damaged_database(host: HostState) -> Obstacle | None:
-    """Find an overwritten database. Without a marker it may still be in the making."""
+    """Find an overwritten database. On a host without a marker, etcd may still be creating the file."""
     if not (host.next_start.damaged and host.installed and host.marker):
         return None
     seen = f"its database {host.installed.data}/member/snap/db is damaged: the header is overwritten"

@@ -1,6 +1,6 @@
 """The flags and variables that systemd would give etcd, from what `scripts/lib/start_sources.sh` prints. Pure.
 
-There are two answers. A restart uses what systemd has loaded; after a reload or a reboot, the files on disk count.
+A restart uses what systemd has loaded. After a reload or a reboot, the files on disk count instead.
 """
 
 from __future__ import annotations
@@ -111,8 +111,8 @@ def launch(units: Sequence[StartSource], sources: Sequence[StartSource]) -> Laun
         if equals:
             environment[name] = SourcedValue(value, word.source, name)
     variables = {
-        name.removeprefix("ETCD_").lower().replace("_", "-"): given
-        for name, given in environment.items()
+        name.removeprefix("ETCD_").lower().replace("_", "-"): variable
+        for name, variable in environment.items()
         if re.fullmatch("ETCD_[A-Z0-9_]{1,80}", name)
     }
     runs_etcd = any(basename(word.value) == "etcd" and "=" not in word.value for word in words)
@@ -135,13 +135,18 @@ def _environment(units: Sequence[StartSource], sources: Sequence[StartSource]) -
             environment[name] = SourcedValue(value, line.source, name)
     for line in option(units, "EnvironmentFile", "EnvironmentFiles"):
         named = line.value.removeprefix("-").partition(" (ignore_errors=")[0]
-        for file in (
+        files = (
             source for source in sources if source.kind is SourceKind.VARIABLES and source.named == named
-        ):
+        )
+        for file in files:
             for name, *value in _ASSIGNMENT.findall(file.text.replace("\\\n", "")):
                 environment[name] = SourcedValue("".join(value).strip(), file, name)
     unset = {word for line in option(units, "UnsetEnvironment") for word in _words(line.value)}
-    return {name: given for name, given in environment.items() if not unset & {name, f"{name}={given.value}"}}
+    return {
+        name: variable
+        for name, variable in environment.items()
+        if not unset & {name, f"{name}={variable.value}"}
+    }
 
 
 def _words(line: str) -> list[str]:
@@ -166,7 +171,7 @@ def _expanded(command: SourcedValue, environment: Mapping[str, SourcedValue]) ->
 
 
 def _flags(words: Sequence[SourcedValue]) -> Iterator[tuple[str, SourcedValue]]:
-    """Go takes one dash or two, and the value after `=` or from the next word."""
+    """Read flags as Go does: with one dash or two, and the value after `=` or in the next word."""
     for word, following in zip_longest(words, words[1:]):
         if word.value.startswith("-"):
             name, equals, value = word.value.lstrip("-").partition("=")

@@ -42,20 +42,22 @@ def advise(
 
     `served` is what this computer remembers of the cluster when no host does. Members with expired certificates look
     dead but are not: they keep working over their open connections until they are restarted.
-    `pending` are the nodes of an unfinished removal or replacement. Any other task for them could undo it.
-    `explained` are the nodes whose connections fail for a cause that the caller names. Its effects are left out.
+    `pending` are the nodes of an unfinished removal or replacement. Any other task for them could undo that change.
+    `explained` are the nodes whose connections fail for a cause that the caller names. They get no advice for being down.
     """
     if split := describe_split(state):
         return (Coded("several-clusters", split),)
     expired = [row for row in rows if row.cert_days is not None and row.cert_days < 0]
     cut_off = {*explained, *(row.node for row in expired)} & {*state.stalled}
-    answers = state.has_quorum or state.denied
-    skipped = {*state.stalled} if cut_off and not answers else cut_off
+    members_answer = state.has_quorum or state.denied
+    skipped = {*state.stalled} if cut_off and not members_answer else cut_off
     skipped -= {name for name, host in state.hosts.items() if obstacles(host)}
     faults = [diagnosis for diagnosis in diagnose(cluster, state) if diagnosis.row.node not in pending]
-    renewable = rows if has_store(cluster) else ()  # the caller advises on the certificates of an owner
+    renewable = (
+        rows if has_store(cluster) else ()
+    )  # for an attached cluster, the caller advises on certificates
     overdue = [row for row in renewable if row in expired and row.node not in explained]
-    skip_quorum = answers or (explained and cut_off) or data_loss.unasked(cluster, state)
+    skip_quorum = members_answer or (explained and cut_off) or data_loss.unasked(cluster, state)
     advice = list(coded("certificate-expired", _certificates(overdue)))
     advice += _advice_for(faults, Fault.COPY)
     advice += _advice_for(faults, Fault.DATA_GONE)
@@ -65,11 +67,11 @@ def advise(
     advice += coded("not-in-inventory", _unlisted(state, rows))
     advice += coded("auth-denied", _denied(cluster, state))
     advice += _advice_for([fault for fault in faults if fault.row.node not in skipped], Fault.DOWN)
-    if answers:
+    if members_answer:
         advice += _upkeep(cluster, state, rows, faults)
     advice += _advice_for(faults, Fault.RISK)
-    if answers and not pending:
-        advice += coded("even-voters", _even(cluster, state))
+    if members_answer and not pending:
+        advice += coded("even-voters", _even_voters(cluster, state))
     advice += coded("certificate-expiring", _certificates([row for row in renewable if row not in expired]))
     return tuple(advice)
 
@@ -95,7 +97,7 @@ def _upkeep(
     if allows(cluster, "upgrade"):
         yield from _releases(cluster, state)
     if not any(NOSPACE in row.alarms for row in rows):  # the alarm has its own advice
-        yield from coded("quota-nearly-full", _room(cluster, state))
+        yield from coded("quota-nearly-full", _nearly_full(cluster, state))
     yield from coded("behind", _lag(rows))
 
 
@@ -107,7 +109,7 @@ def _releases(cluster: ClusterSpec, state: ClusterState) -> Iterator[Coded]:
         yield Coded("upgrade-unfinished", f"{message}: run `upgrade --to {newest('3.6')}`")
 
 
-def _even(cluster: ClusterSpec, state: ClusterState) -> Iterator[str]:
+def _even_voters(cluster: ClusterSpec, state: ClusterState) -> Iterator[str]:
     """Advise an odd number of voters, unless the inventory already has the next node."""
     voters = len(state.voters)
     if voters and voters % 2 == 0 and len(cluster.nodes) <= voters and allows(cluster, "add-node"):
@@ -120,7 +122,7 @@ def _even(cluster: ClusterSpec, state: ClusterState) -> Iterator[str]:
 def _clusters(state: ClusterState) -> Iterator[str]:
     if description := several_clusters(state):
         yield f"{description}. Only one of them can be the inventory's cluster"
-        yield from (f"{name} {what}" for name, what in advise_other_clusters(state).items())
+        yield from (f"{name} {advice}" for name, advice in advise_other_clusters(state).items())
 
 
 def _quorum(cluster: ClusterSpec, state: ClusterState, served: str) -> Iterator[Coded]:
@@ -187,14 +189,12 @@ def _versions(cluster: ClusterSpec, state: ClusterState) -> Iterator[str]:
         yield f"mixed versions: {listing}. The cluster runs as the lowest version until all members match{fix}"
 
 
-def advise_one_version(known: Collection[Version], wanted: Version) -> str:
+def advise_one_version(running: Collection[Version], wanted: Version) -> str:
     """Name both commands that bring all members to one version: we cannot see which of them was interrupted."""
-    low = min(known)
-    high = max(known)
-    back = low if low.line == high.line else low.line
-    return (
-        f"`upgrade --to {max(high, wanted)}` (or `downgrade --to {back}`) brings all members to one version"
-    )
+    low = min(running)
+    high = max(running)
+    downgrade_target = low if low.line == high.line else low.line
+    return f"`upgrade --to {max(high, wanted)}` (or `downgrade --to {downgrade_target}`) brings all members to one version"
 
 
 def downgrade_notes(state: ClusterState) -> Iterator[str]:
@@ -204,20 +204,22 @@ def downgrade_notes(state: ClusterState) -> Iterator[str]:
         line = target.rpartition(".")[0]
         newest = max((endpoint.version for endpoint in endpoints), key=version_key)
         begun = any(endpoint.version.startswith(f"{line}.") for endpoint in endpoints)
-        left = ", or was left over by an interrupted upgrade to 3.7" if line == "3.5" and not begun else ""
+        other_origin = (
+            ", or was left over by an interrupted upgrade to 3.7" if line == "3.5" and not begun else ""
+        )
         yield (
-            f"a downgrade to {line} is in progress{left}: run `upgrade --to {newest}` to cancel it, or "
+            f"a downgrade to {line} is in progress{other_origin}: run `upgrade --to {newest}` to cancel it, or "
             f"`downgrade --to {line}` to continue it"
         )
 
 
-def _room(cluster: ClusterSpec, state: ClusterState) -> Iterator[str]:
+def _nearly_full(cluster: ClusterSpec, state: ClusterState) -> Iterator[str]:
     for node in cluster.nodes:
         host = state.hosts.get(node.name)
         limit = running_quota(node, host) if host else None
         if host and host.endpoint and limit and host.endpoint.db_size >= NEARLY_FULL_SHARE * limit:
             share = 100 * host.endpoint.db_size // limit
-            inside = 100 * host.endpoint.db_in_use // limit
+            share_in_use = 100 * host.endpoint.db_in_use // limit
             fix = (
                 "run `defrag`"
                 if host.endpoint.db_in_use < NEARLY_FULL_SHARE * limit
@@ -225,7 +227,7 @@ def _room(cluster: ClusterSpec, state: ClusterState) -> Iterator[str]:
                 "If `usage` shows that old history fills it, discard that with "
                 f"`compact --revision {host.endpoint.revision}`, then run `defrag`"
             )
-            yield f"the database of {node.name} fills {share} % of its quota ({inside} % in use): {fix}"
+            yield f"the database of {node.name} fills {share} % of its quota ({share_in_use} % in use): {fix}"
 
 
 def _lag(rows: Sequence[StatusRow]) -> Iterator[str]:

@@ -42,7 +42,7 @@ class StopEvidence:
     runner: Runner
     log: Log
     ours_until: float = 0.0
-    """Earlier stops may come from a task of ours, or from a reboot."""
+    """The time before which a stop may come from a task of ours, or from a reboot."""
     kubelet: Kubelet = Kubelet()
 
     def times(self, *kinds: EventKind) -> list[float]:
@@ -51,7 +51,7 @@ class StopEvidence:
 
 @dataclass(frozen=True)
 class ToldToStop:
-    """What was seen, to follow the member's name, and what helps."""
+    """The finding that something keeps stopping a member. `seen` is worded to follow the member's name."""
 
     seen: str
     fix: str
@@ -68,11 +68,14 @@ def told_to_stop(evidence: StopEvidence) -> ToldToStop | None:
 
 
 def _by_signal(evidence: StopEvidence) -> ToldToStop | None:
-    """One signal is enough if it explains why etcd is down: with `Restart=on-failure`, systemd does not start it again."""
+    """Find signals that were sent to etcd directly.
+
+    One is enough if it explains why etcd is down: with `Restart=on-failure`, systemd does not start etcd again.
+    """
     stops = list(_direct_signals(evidence.log))
     if not stops or _ended_otherwise(evidence.log, stops[-1]):
         return None
-    if evidence.host.unit.running and not _goes_on(evidence.host, stops):
+    if evidence.host.unit.running and not _stops_continue(evidence.host, stops):
         return None
     return ToldToStop(
         f"{_how_often(evidence.host, stops)}, by a signal that did not come from systemctl",
@@ -83,7 +86,7 @@ def _by_signal(evidence: StopEvidence) -> ToldToStop | None:
 
 def _by_systemd(evidence: StopEvidence) -> ToldToStop | None:
     stops = evidence.times(EventKind.STOPPING)
-    if not (_is_loop(stops) and _goes_on(evidence.host, stops)):
+    if not (_is_loop(stops) and _stops_continue(evidence.host, stops)):
         return None
     return ToldToStop(
         f"{_how_often(evidence.host, stops)}, through systemd",
@@ -94,7 +97,7 @@ def _by_systemd(evidence: StopEvidence) -> ToldToStop | None:
 
 def _by_engine(evidence: StopEvidence, container: Runner) -> ToldToStop | None:
     stops = evidence.times(*SIGNALS)
-    if not (_is_loop(stops) and _goes_on(evidence.host, stops)):
+    if not (_is_loop(stops) and _stops_continue(evidence.host, stops)):
         return None
     return ToldToStop(
         _how_often(evidence.host, stops),
@@ -104,21 +107,24 @@ def _by_engine(evidence: StopEvidence, container: Runner) -> ToldToStop | None:
 
 
 def _by_kubelet(evidence: StopEvidence, pod: StaticPod) -> ToldToStop | None:
-    """kubelet deletes all but the last logs. So a loop shows as a short run that a signal ended, after other restarts."""
+    """Find stops by kubelet.
+
+    kubelet deletes all but the last logs. So a loop shows as a short run that a signal ended, after other restarts.
+    """
     stops = evidence.times(*SIGNALS)
     restarts = evidence.kubelet.restarts
     if pod.stopped or not stops or restarts < 2:
         return None
     starts = evidence.times(EventKind.SERVER_STARTS)
-    earlier = [at for at in starts if at < stops[-1]]
+    starts_before_stop = [at for at in starts if at < stops[-1]]
     running = evidence.host.unit.running
-    if not earlier or (not running and starts[-1] > stops[-1]):
+    if not starts_before_stop or (not running and starts[-1] > stops[-1]):
         return None
-    if running and not _goes_on(evidence.host, (earlier[-1], stops[-1])):
+    if running and not _stops_continue(evidence.host, (starts_before_stop[-1], stops[-1])):
         return None
     return ToldToStop(
         f"was told to stop {counted(len(stops), 'time')} in the logs that kubelet has kept, last after running for "
-        f"{seconds(stops[-1] - earlier[-1])}, and was restarted {restarts} times",
+        f"{seconds(stops[-1] - starts_before_stop[-1])}, and was restarted {restarts} times",
         f"{_advise_drivers(evidence)}. {_advise_probe(pod)}. {_advise_journal(stops[-1])}",
     )
 
@@ -152,7 +158,7 @@ def _direct_signals(log: Log) -> Iterator[float]:
     announced = [event.at for event in log.of(EventKind.STOPPING)]
     for previous, at in pairwise((-math.inf, *(event.at for event in log.of(*SIGNALS)))):
         earliest = min(previous + SAME_STOP, at - SAME_STOP)
-        if not any(earliest < each <= at + SAME_STOP for each in announced):
+        if not any(earliest < announcement <= at + SAME_STOP for announcement in announced):
             yield at
 
 
@@ -170,8 +176,8 @@ def _is_loop(stops: Sequence[float]) -> bool:
     return len(stops) >= STOPS_IN_A_LOOP or math.isclose(second - first, third - second, rel_tol=0.1)
 
 
-def _goes_on(host: HostState, moments: Sequence[float]) -> bool:
-    """The stops count as ended once etcd was left alone for twice their recent interval."""
+def _stops_continue(host: HostState, moments: Sequence[float]) -> bool:
+    """Whether the stops continue. They count as ended once etcd was left alone for twice their recent interval."""
     intervals = [later - earlier for earlier, later in pairwise(moments[-3:])]
     calm = host.clock - moments[-1]
     if host.unit.running and host.unit.age is not None:

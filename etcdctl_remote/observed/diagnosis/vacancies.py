@@ -42,22 +42,24 @@ class Vacancy:
 
 
 def vacancies(
-    cluster: ClusterSpec, state: ClusterState, seen: Sequence[StatusRow] = ()
+    cluster: ClusterSpec, state: ClusterState, status_rows: Sequence[StatusRow] = ()
 ) -> tuple[Vacancy, ...]:
     """Find the pairs, in the inventory's order; none without a member list."""
     if not (state.members and allows(cluster, "add-node")):
         return ()
-    all_rows = seen or rows(cluster, state, {})
-    listed = {member.id for member in state.members if member.started and not member.learner}
+    all_rows = status_rows or rows(cluster, state, {})
+    started_voters = {member.id for member in state.members if member.started and not member.learner}
     lost = [
         (row.node or name_argument(cluster, state, row.id), row.node is not None)
         for row in all_rows
-        if row.id is not None and row.id in listed and (row.node is None or row.node in state.unreachable)
+        if row.id is not None
+        and row.id in started_voters
+        and (row.node is None or row.node in state.unreachable)
     ]
     new = [
         row.node for row in all_rows if row.role == "not a member" and row.node and _blank(state, row.node)
     ]
-    return tuple(Vacancy(name, named, other) for (name, named), other in zip(lost, new, strict=False))
+    return tuple(Vacancy(name, named, new_node) for (name, named), new_node in zip(lost, new, strict=False))
 
 
 def _blank(state: ClusterState, node: str) -> bool:
