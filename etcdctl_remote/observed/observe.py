@@ -36,7 +36,7 @@ class Question:
     node: NodeSpec
     paths: tuple[str, ...]
     etcdctl: bool = True
-    """Whether to query the member with `etcdctl` on the host. `answers` is cheaper."""
+    """Whether to query the member with `etcdctl` on the host. Asking through `member/answers.py` is cheaper."""
 
 
 def command(cluster: ClusterSpec, question: Question, *, packed: bool = False) -> Command:

@@ -74,7 +74,10 @@ def status(
     pending: Collection[str] = (),
     explained: Collection[str] = (),
 ) -> Status:
-    """Compute the whole report. `cert_days` is by node; None or absent means not seen. The rest: see `advise`."""
+    """Compute the whole report.
+
+    `cert_days` is by node; None or absent means not seen. `advise` explains `served`, `pending` and `explained`.
+    """
     members = rows(cluster, state, cert_days)
     return Status(
         cluster=cluster.name,
@@ -91,9 +94,11 @@ def status(
 
 
 def _unhealthy(cluster: ClusterSpec, state: ClusterState, members: Collection[StatusRow]) -> tuple[str, ...]:
-    """Name the members with a fault. A node that has not joined yet takes nothing from the cluster."""
+    """Name the members with a fault. A node that has not joined yet does not count."""
     faulty = {
-        each.row.node for each in diagnose(cluster, state) if each.fault in (Fault.DATA_GONE, Fault.DOWN)
+        diagnosis.row.node
+        for diagnosis in diagnose(cluster, state)
+        if diagnosis.fault in (Fault.DATA_GONE, Fault.DOWN)
     }
     serving = {host.member_id for host in state.hosts.values() if host.health.ok}
 
@@ -112,7 +117,9 @@ def _ejected(state: ClusterState, row: StatusRow) -> bool:
         return False
     host = state.hosts.get(row.node)
     marked = host and host.marker and host.marker.name == row.node
-    entries = (entry for each in state.serving.values() if each.installed for entry in each.installed.listed)
+    entries = (
+        entry for other in state.serving.values() if other.installed for entry in other.installed.listed
+    )
     return bool(marked) or any(entry.startswith(f"{row.node}=") for entry in entries)
 
 

@@ -23,7 +23,7 @@ from .host.unit_state import ClearedKey, UnitConfig, UnitState, WrongDataDir
 from .member.member_state import Endpoint, Member, Wire
 
 FRESH = 2.0
-"""Seconds: members' answers that are older open no gate, unless the operator has confirmed an outage."""
+"""Seconds after which the members' answers are too old for a gate, unless the operator has confirmed an outage."""
 
 
 class AllLinks(tuple[str, ...]):
@@ -33,9 +33,9 @@ class AllLinks(tuple[str, ...]):
 
     def __new__(cls, nodes: Iterable[str], shown: Collection[str] = ()) -> AllLinks:
         """Take the names of the nodes."""
-        made = super().__new__(cls, nodes)
-        made.shown = shown
-        return made
+        instance = super().__new__(cls, nodes)
+        instance.shown = shown
+        return instance
 
 
 def clock() -> float:
@@ -72,7 +72,7 @@ class HostState:
     clock: float = 0.0
     """Unix time on the host, seconds."""
     asked_at: float = 0.0
-    """Unix time on the laptop, half-way through the round trip."""
+    """Unix time on this computer, half-way through the round trip."""
     read_at: float = field(default=0.0, compare=False)
     """When the host's answer arrived, by `clock`. Its member may have been asked again since."""
     user_exists: bool = False
@@ -85,8 +85,8 @@ class HostState:
     installed: UnitConfig | None = None
     """None: no etcd of ours is installed, and `data` is about the wanted directory."""
     old_unit: str = ""
-    """During an adoption: the unit of the old installation, while it manages the member. `unit` then describes that
-    one, and `installed` the unit that will replace it."""
+    """During an adoption: the unit of the old installation, while it manages the member. `unit` then describes the old
+    unit, and `installed` the unit that will replace it."""
     scheduled: bool = False
     """Whether it has the timer and the script of `backup.schedule`."""
     dropins_hash: str = ""
@@ -237,19 +237,21 @@ class ClusterState:
     @property
     def last_members(self) -> tuple[Member, ...]:
         """The member list; without a quorum, that of the member which has applied most. Empty if none gave one."""
-        having = [host for host in self.hosts.values() if host.own_members]
-        best = max(having, key=lambda host: host.endpoint.raft_applied if host.endpoint else 0, default=None)
-        return self.members or (best.own_members if best else ())
+        with_list = [host for host in self.hosts.values() if host.own_members]
+        most_applied = max(
+            with_list, key=lambda host: host.endpoint.raft_applied if host.endpoint else 0, default=None
+        )
+        return self.members or (most_applied.own_members if most_applied else ())
 
     def size(self, nodes: int) -> int:
         """How many members the cluster has, by its member list or else by the units of its members.
 
         The inventory's count, `nodes`, is the last resort: a node is in the inventory before it joins.
         """
-        having = [host for host in self.hosts.values() if host.data is Data.MEMBER]
-        sizes = [len(host.installed.listed) for host in having if host.installed]
+        with_data = [host for host in self.hosts.values() if host.data is Data.MEMBER]
+        sizes = [len(host.installed.listed) for host in with_data if host.installed]
         # A member that could not be asked may have a newer list than those that were.
-        unasked = self.unreachable or any(host.unit.idle for host in having)
+        unasked = self.unreachable or any(host.unit.idle for host in with_data)
         voters = sum(not member.learner for member in (self.members if unasked else self.last_members))
         return voters or min(filter(None, sizes), default=nodes)
 
@@ -275,7 +277,7 @@ class ClusterState:
     @property
     def leader(self) -> str | None:
         """The leader's node, or None if none of our nodes reports that it is the leader."""
-        return next((node for node, end in self.endpoints.items() if end.leads), None)
+        return next((node for node, endpoint in self.endpoints.items() if endpoint.leads), None)
 
     @property
     def cluster_ids(self) -> dict[int, tuple[str, ...]]:
@@ -294,23 +296,26 @@ class ClusterState:
     @property
     def largest_database(self) -> int:
         """The size of the largest database in bytes; 0 if no member responds."""
-        return max((end.db_size for end in self.endpoints.values()), default=0)
+        return max((endpoint.db_size for endpoint in self.endpoints.values()), default=0)
 
     @property
     def furthest(self) -> int:
-        """The last committed log entry according to the voters. A single voter could report anything.
+        """The last committed log entry according to the voters.
 
-        A quorum has every committed entry. So if more voters than a quorum respond, at least two of them have it.
+        A single voter could report a wrong index. A quorum has every committed entry, so if more voters than a quorum
+        respond, at least two of them have it, and the second highest index is taken.
         """
         voters = {member.id for member in self.voters}
-        ends = [end for end in self.endpoints.values() if end.member_id in voters or not voters]
-        indexes = sorted(max(end.raft_index, end.raft_applied) for end in ends)
+        of_voters = [
+            endpoint for endpoint in self.endpoints.values() if endpoint.member_id in voters or not voters
+        ]
+        indexes = sorted(max(endpoint.raft_index, endpoint.raft_applied) for endpoint in of_voters)
         return indexes[-2] if voters and len(indexes) > quorum(len(voters)) else max(indexes, default=0)
 
     def apart(self, node: str) -> int:
-        """How many entries a node is from `furthest`. Claiming to be far ahead is as bad as being behind."""
-        end = self.hosts[node].endpoint
-        return abs(self.furthest - end.raft_applied) if end else self.furthest
+        """How many entries a node is behind or ahead of `furthest`. An index far ahead is as suspect as one far behind."""
+        endpoint = self.hosts[node].endpoint
+        return abs(self.furthest - endpoint.raft_applied) if endpoint else self.furthest
 
     @property
     def tolerates(self) -> int | None:

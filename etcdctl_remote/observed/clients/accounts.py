@@ -10,7 +10,7 @@ from ...etcd_api.gateway import AUTHENTICATE, Denied, MemberApi, decoded
 from ...values.secret import Login
 
 MARK = "etcdctl-remote"
-"""A role without permissions, which marks the users that we created. It is part of every backup, as they are."""
+"""A role without permissions, which marks the users that we created. Like the users, it is part of every backup."""
 ROLE_PREFIX = f"{MARK}."
 """The names of the roles that we create for clients begin with this."""
 READ = 0
@@ -48,7 +48,7 @@ class Accounts:
     users: Mapping[str, frozenset[str]] = field(default_factory=dict)
     """The roles of each user."""
     roles: Mapping[str, frozenset[Permission]] = field(default_factory=dict)
-    """Every role. The permissions are read only for ours."""
+    """Every role. Permissions are read only for the roles that we created."""
     logins: frozenset[Login] = frozenset()
     """The logins that were tried and work. While auth is off, none can be tried."""
 
@@ -88,7 +88,7 @@ def _enabled(etcd: MemberApi) -> bool:
     except ConnectionError as error:
         if "unknown method" not in str(error):
             raise
-    try:  # etcd 3.4 tells only by its answer to a login
+    try:  # etcd 3.4 shows whether auth is on only by its answer to a login
         etcd.ask(AUTHENTICATE, {"name": f"{MARK}-probe"})
     except Denied:
         return True

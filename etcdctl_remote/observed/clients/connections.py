@@ -22,13 +22,13 @@ def read_client_addresses(host: Host, port: int, pid: int) -> set[str]:
         scripts.load("observe/connections"), (str(port),), about="list connections", writes=False
     )
     connections = read_connections(host.run(command).text.splitlines())
-    own = own_ends(connections, pid)
+    non_clients = own_ends(connections, pid)
     clients = {client for (_, server_port), client in connections if server_port == str(port)}
-    return {address for address, _ in clients - own}
+    return {address for address, _ in clients - non_clients}
 
 
 def is_this_computer(address: str) -> bool:
-    """Whether an IP address is this computer's: the route to an own address starts at that address. Nothing is sent."""
+    """Whether an IP address is this computer's: only then does the route to it start at it. Nothing is sent."""
     try:
         with socket.socket(socket.AF_INET6 if ":" in address else socket.AF_INET, socket.SOCK_DGRAM) as route:
             route.connect((address, 1))

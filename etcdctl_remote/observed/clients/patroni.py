@@ -20,7 +20,7 @@ SYNC = b"sync"
 MEMBERS = b"members/"
 STATUS = b"status"
 LASTING = (CONFIG, INITIALIZE, SYNC, STATUS, b"history", b"failsafe", b"optime/leader")
-"""The keys that have no lease, and ask for no action."""
+"""The keys that have no lease, and that do not ask Patroni to act, as `failover` does."""
 NAMES = (*LASTING, LEADER, FAILOVER)
 _DEFAULTS = {"ttl": 30, "loop_wait": 10, "retry_timeout": 10}
 
@@ -124,7 +124,7 @@ def selection(prefix: bytes) -> Selection:
 
 
 def scopes(pairs: Iterable[KeyValue]) -> Scopes:
-    """Sort keys into scopes. Patroni's have a member, or a configuration and PostgreSQL's system identifier."""
+    """Sort keys into scopes. A prefix counts if it has a member, or a configuration and PostgreSQL's system identifier."""
     grouped: dict[bytes, dict[bytes, KeyValue]] = {}
     for pair in pairs:
         prefix = prefix_of(pair.key)
@@ -146,4 +146,4 @@ def prefix_of(key: bytes) -> bytes:
 def read(etcd: MemberApi, among: Iterable[bytes] | None = None) -> Scopes:
     """Read the scopes of a running cluster: all, or those among some prefixes. Raises `gateway.ERRORS`."""
     among = prefixes(keys.names(etcd)) if among is None else among
-    return scopes(each for prefix in among for each in keys.read(etcd, selection(prefix)))
+    return scopes(pair for prefix in among for pair in keys.read(etcd, selection(prefix)))

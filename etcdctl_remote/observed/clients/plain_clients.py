@@ -33,7 +33,7 @@ def read(output: str, port: int, pid: int, kept: Collection[str] = ()) -> Seen:
     answer = sections(output)
     before = read_connections(answer.get("before", []))
     after = read_connections(answer.get("after", []))
-    own = own_ends(before | after, pid)
+    non_clients = own_ends(before | after, pid)
     # A connection that began or ended during the watch may have had no time to send anything.
     kinds = {
         client: "silent"
@@ -46,13 +46,15 @@ def read(output: str, port: int, pid: int, kept: Collection[str] = ()) -> Seen:
             if server_address not in kept:
                 kinds[client] = "tls" if "tls" in (words[0], kinds.get(client)) else "plain"
     return {
-        (address, kind) for (address, client_port), kind in kinds.items() if (address, client_port) not in own
+        (address, kind)
+        for (address, client_port), kind in kinds.items()
+        if (address, client_port) not in non_clients
     }
 
 
 def plain_clients(by_node: Mapping[str, Seen]) -> dict[str, list[str]]:
     """Describe, for each node that has some, the addresses that use http or may do so."""
-    with_tls = {address for each in by_node.values() for address, kind in each if kind == "tls"}
+    with_tls = {address for observed in by_node.values() for address, kind in observed if kind == "tls"}
 
     def described(connections: Seen) -> list[str]:
         plain = {address for address, kind in connections if kind == "plain"}

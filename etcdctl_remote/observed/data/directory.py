@@ -15,7 +15,7 @@ from ..state import Data
 
 
 def read_contents(lines: Sequence[str]) -> tuple[Data, Data]:
-    """Return what the data directory and the log directory hold. Without a log directory, that one is absent."""
+    """Return what the data directory and the log directory hold. If there is no log directory, the second is `ABSENT`."""
     directories = [_word(line) for line in lines if " " not in line]
     has_log_dir = len(directories) > 1
     data = directories[0] if directories else Data.UNKNOWN

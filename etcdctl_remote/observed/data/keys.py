@@ -10,7 +10,7 @@ from ...etcd_api.gateway import MemberApi
 
 FIRST_PAGE = 16
 PAGE = 100
-"""Keys in the first answer, and the most in later ones. Each may have the size of etcd's largest request."""
+"""Keys in the first answer, and the most in later ones. A key with its value may be as large as etcd's largest request."""
 PAGE_BYTES = 4 << 20
 """The size that pages aim at. A member builds a whole page in memory before it sends anything."""
 NAMES_PAGE = 10_000
@@ -31,7 +31,7 @@ class Selection:
     def ranges(self) -> list[tuple[bytes, bytes]]:
         """For each prefix and key, the first key of its range and the first key behind that range."""
         return [
-            *((each, _behind(each)) for each in self.prefixes),
+            *((prefix, _range_end(prefix)) for prefix in self.prefixes),
             *((key, key + b"\0") for key in self.keys),
         ]
 
@@ -55,7 +55,7 @@ def read(etcd: MemberApi, selection: Selection, revision: int = 0) -> Iterator[K
 def names(etcd: MemberApi) -> Iterator[bytes]:
     """List all keys without their values. Raises `gateway.ERRORS`."""
     options = {"limit": NAMES_PAGE, "keys_only": True}
-    return (each.key for each in _fetch_pages(etcd, Selection((b"",)), options, NAMES_PAGE))
+    return (pair.key for pair in _fetch_pages(etcd, Selection((b"",)), options, NAMES_PAGE))
 
 
 def _fetch_pages(
@@ -66,8 +66,8 @@ def _fetch_pages(
         more = True
         limit = options["limit"]
         while more:
-            asked = {"key": text(start or b"\0"), "range_end": text(end), **options, "limit": limit}
-            answer = etcd.ask("/v3/kv/range", asked)
+            request = {"key": text(start or b"\0"), "range_end": text(end), **options, "limit": limit}
+            answer = etcd.ask("/v3/kv/range", request)
             more = False
             largest = 1
             for pair in answer.get("kvs", ()):
@@ -87,7 +87,7 @@ def text(data: bytes) -> str:
     return b64encode(data).decode()
 
 
-def _behind(prefix: bytes) -> bytes:
+def _range_end(prefix: bytes) -> bytes:
     """Return the end of a prefix's range. For etcd, a zero byte means that there is none."""
     stem = prefix.rstrip(b"\xff")
     return stem[:-1] + bytes([stem[-1] + 1]) if stem else b"\0"

@@ -28,7 +28,7 @@ class DataLocation:
     """The cluster id and member id in the log."""
 
     def member(self, marked: tuple[int, int] | None) -> bool:
-        """Whether it holds a member's data and log. If the host is `marked`, it must be that member."""
+        """Whether it holds a member's data and log. If the host's marker has ids (`marked`), the log must have the same."""
         data_holds, wal_holds = self.holds
         whole = data_holds is Data.MEMBER and (not self.wal or wal_holds is Data.MEMBER)
         return whole and (marked is None or self.ids is None or self.ids == marked)
@@ -47,17 +47,20 @@ def _place(lines: Sequence[str]) -> DataLocation:
 
 
 def find_real_data(
-    locations: Sequence[DataLocation], marked: tuple[int, int] | None, by: str
+    locations: Sequence[DataLocation], marked: tuple[int, int] | None, drop_in: str
 ) -> tuple[DataLocation | None, WrongDataDir | None]:
-    """Return where the data is and where the unit points instead. Nothing if they agree or there is no data."""
+    """Return where the data is, and where the unit points instead; twice None if they agree or there is no data.
+
+    `marked` has the cluster id and member id in the host's marker. `drop_in` is the file that sets the directories, if any.
+    """
     if not locations or locations[0].member(marked):
         return None, None
     in_unit, *others = locations
     place = next((other for other in others if other.member(marked) and _usable(other)), None)
     if place is None:
         return None, None
-    sent = " and ".join(untrusted.clean(path) for path in (in_unit.data, in_unit.wal) if path)
-    return place, WrongDataDir(sent or "no directory", untrusted.clean(by))
+    wrong_paths = " and ".join(untrusted.clean(path) for path in (in_unit.data, in_unit.wal) if path)
+    return place, WrongDataDir(wrong_paths or "no directory", untrusted.clean(drop_in))
 
 
 def former_directories(locations: Sequence[DataLocation], marked: tuple[int, int] | None) -> tuple[str, ...]:

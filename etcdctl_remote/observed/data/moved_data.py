@@ -14,7 +14,7 @@ DATE = re.compile(r"2[0-9]{7}T[0-9]{6}")
 
 
 def read_moved(cluster: ClusterSpec, host: Host) -> dict[str, Identity]:
-    """Return the owner of each directory that lies aside, by date. Data of other clusters and nodes is left out."""
+    """Return the member of each directory that was moved aside, by date. Other clusters and nodes are left out."""
     words = (cluster.paths.data, cluster.paths.wal or "")
     command = Command(scripts.load("data/moved"), words, "look for data that was moved aside", writes=False)
     by_date = {}

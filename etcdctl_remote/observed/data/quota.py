@@ -15,7 +15,7 @@ FLAG = "quota-backend-bytes"
 
 NEARLY_FULL_SHARE = 0.8
 """Share of the quota from which the database counts as nearly full; etcd's own alert is at
-95 %, too late to defragment in peace."""
+95 %, which leaves too little time to defragment."""
 
 DEFAULT_QUOTA = 2 * 1024**3
 """Bytes; etcd's `DefaultQuotaBytes`, for a setting of 0 or none."""
@@ -38,12 +38,12 @@ def running_quota(node: NodeSpec, host: HostState) -> int | None:
 
 
 def with_reported(host: HostState, page: str) -> HostState:
-    """Put the quota that a member's metrics report in the place of the one in its settings."""
+    """Replace the quota in a member's flags by the one that its metrics report."""
     in_force = int(metrics.total(page, "etcd_server_quota_backend_bytes"))
     if not in_force:
         return host
-    others = (flag for flag in host.unit.flags or () if flag.partition("=")[0] != f"--{FLAG}")
-    return replace(host, unit=replace(host.unit, flags=(*others, f"--{FLAG}={in_force}")))
+    other_flags = (flag for flag in host.unit.flags or () if flag.partition("=")[0] != f"--{FLAG}")
+    return replace(host, unit=replace(host.unit, flags=(*other_flags, f"--{FLAG}={in_force}")))
 
 
 def advise_raising(host: HostState) -> str:

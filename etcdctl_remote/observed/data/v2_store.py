@@ -57,8 +57,8 @@ def leaving_v2(cluster: ClusterSpec, state: ClusterState) -> list[str]:
     names = []
     for name, host in state.hosts.items():
         flags = dict(untrusted.name_and_value(flag) for flag in host.unit.flags or ())
-        low = "--enable-v2" in flags and flags.get("--snapshot-count") == str(SNAPSHOT_COUNT)
-        if low and cluster.node(name).settings.get("snapshot-count") != str(SNAPSHOT_COUNT):
+        has_temporary_flags = "--enable-v2" in flags and flags.get("--snapshot-count") == str(SNAPSHOT_COUNT)
+        if has_temporary_flags and cluster.node(name).settings.get("snapshot-count") != str(SNAPSHOT_COUNT):
             names.append(name)
     return names
 
@@ -72,9 +72,9 @@ def read_files(host: Host, paths: Layout, tries: int = 3) -> V2Files:
     answer = sections(host.run(command).text)
     encoded = "".join(answer.get("snapshot", []))
     try:
-        top = _in_snapshot(untrusted.decoded(encoded) or b"") if "snapshot" in answer else {}
-        keys = tuple(_stored(top.get("1", {})))
-        accounts = any(each.key.count("/") > 2 for each in _stored(top.get("2", {})))
+        directories = _in_snapshot(untrusted.decoded(encoded) or b"") if "snapshot" in answer else {}
+        keys = tuple(_stored(directories.get("1", {})))
+        accounts = any(entry.key.count("/") > 2 for entry in _stored(directories.get("2", {})))
     except _MALFORMED:
         if tries > 1:
             return read_files(host, paths, tries - 1)
@@ -87,7 +87,10 @@ def read_files(host: Host, paths: Layout, tries: int = 3) -> V2Files:
 
 
 def _in_snapshot(file: bytes) -> Any:
-    """The file's field 2 is raft's snapshot, whose field 1 is the store in JSON. It has keys in /1, and accounts in /2."""
+    """Return the top directories of the v2 store in a `.snap` file. /1 has the keys, and /2 the accounts.
+
+    The file's field 2 is raft's snapshot, whose field 1 is the store in JSON.
+    """
     content: Any = file
     for number in (2, 1):
         content = dict(protobuf.fields(content))[number]
@@ -124,7 +127,7 @@ class V2Api:
         )
 
     def ask(self, method: str, path: str, read: Callable[[Any], Any]) -> Any:
-        """Send one request, and `read` its answer. Failed if that is not possible."""
+        """Send one request, and `read` its answer. Raises Failed if that is not possible."""
         text = ""
         try:
             with closing(self.connect()) as etcd:

@@ -29,7 +29,7 @@ class WalSize:
     """Seconds since the oldest file was last written."""
 
     def outgrows(self, database: int) -> bool:
-        """Whether it is large, and several times the size of its database."""
+        """Whether the log is large, and several times the size of its database."""
         return self.size >= max(5 * FILE, 4 * database)
 
 

@@ -32,7 +32,7 @@ class HostActivity:
 
 
 def read_activity(lines: Iterable[str]) -> HostActivity:
-    """Read what the shell saw; what cannot be read is unknown."""
+    """Read the section `around` of the script's output. What cannot be read is unknown."""
     facts: dict[str, list[str]] = {}
     for line in lines:
         key, _, value = line.partition("=")
@@ -109,7 +109,7 @@ def _holders(facts: Mapping[str, Sequence[str]]) -> list[str]:
         path, process, name = (*line.split("|", 2), "", "")[:3]
         if re.match(r"dnf|yum|microdnf", name):
             locks.setdefault(_process(process, name), []).append(path)
-    return [f"{who} holds {' and '.join(dict.fromkeys(paths))}" for who, paths in locks.items()]
+    return [f"{holder} holds {' and '.join(dict.fromkeys(paths))}" for holder, paths in locks.items()]
 
 
 def _process(number: str, name: str) -> str:

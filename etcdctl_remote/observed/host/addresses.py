@@ -45,7 +45,7 @@ class HostNetwork:
 
 @dataclass(frozen=True)
 class Addresses:
-    """A member's settings, and the network of its host. If that is unknown, nothing is judged."""
+    """A member's settings, and the network of its host. If the network is unknown, no address counts as absent."""
 
     flags: Mapping[str, str]
     network: HostNetwork
@@ -81,7 +81,10 @@ class Addresses:
         return {address for address in absent if self._in_subnet_of(address)}
 
     def successor(self, former: str) -> str:
-        """Name the host's only address that can replace this one, or nothing. No public one replaces a private one."""
+        """Name the host's only address that can replace `former`; empty if there is none, or several.
+
+        A public address never replaces a private one.
+        """
         old = ip_address(former)
         alike = _routable(
             str(interface.ip)

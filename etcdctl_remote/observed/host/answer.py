@@ -51,16 +51,16 @@ def _with_installation(state: HostState, answer: Mapping[str, list[str]]) -> Hos
     locations = places(answer)
     drop_in = next((line.removeprefix("by=") for line in unit if line.startswith("by=")), "")
     marked = (marker.cluster_id, marker.member_id) if marker and marker.cluster else None
-    real, wrong_dir = find_real_data(locations, marked, drop_in)
-    if real:
-        data, wal = real.holds
-        state = replace(state, data=data, wal=wal, written_by=real.ids)
+    real_location, wrong_dir = find_real_data(locations, marked, drop_in)
+    if real_location:
+        data, wal = real_location.holds
+        state = replace(state, data=data, wal=wal, written_by=real_location.ids)
     missing = [untrusted.clean(path) for path in answer.get("missing", [])]
     if wrong_dir:
         missing.append(str(wrong_dir))
     return replace(
         state,
-        installed=_unit_config(unit, real),
+        installed=_unit_config(unit, real_location),
         old_unit=untrusted.matching(untrusted.SERVICE, "".join(answer.get("old unit", []))),
         dropins_hash=_dropins(answer.get("dropins", [])),
         dropins=tuple(
@@ -175,17 +175,17 @@ def _flags(line: list[str]) -> tuple[str, ...] | None:
     A process can overwrite its command line, so control characters are replaced: we never pass any.
     """
     start = next((i for i, word in enumerate(line) if word.startswith("/") and word.endswith("/etcd")), 0)
-    given = dropwhile(lambda word: word.startswith("/"), line[start + 1 :])
-    return tuple(untrusted.CONTROL.sub("?", word) for word in given) or None
+    arguments = dropwhile(lambda word: word.startswith("/"), line[start + 1 :])
+    return tuple(untrusted.CONTROL.sub("?", word) for word in arguments) or None
 
 
-def _unit_config(lines: list[str], real: DataLocation | None) -> UnitConfig | None:
+def _unit_config(lines: list[str], real_location: DataLocation | None) -> UnitConfig | None:
     """Read an installed unit. If its paths are not valid in an inventory, it is not ours."""
     fields = dict(line.split("=", 1) for line in lines if "=" in line)
     if not fields:
         return None
-    if real:
-        fields |= {"data": real.data, "wal": real.wal}
+    if real_location:
+        fields |= {"data": real_location.data, "wal": real_location.wal}
 
     def path(name: str) -> str:
         text = fields.get(name, "")
@@ -236,7 +236,7 @@ def _marker(text: str) -> Marker | None:
     try:
         decoded = identity.Identity.decode(text.encode("utf-8", "replace"))
     except ValueError:
-        # A marker we cannot read still says: a member lived here.
+        # Even a marker that cannot be read shows that this host was a member.
         return Marker(cluster="", cluster_id=0, member_id=0, name="")
     return Marker(decoded.cluster, int(decoded.cluster_id, 16), int(decoded.member_id, 16), decoded.name)
 

@@ -18,7 +18,7 @@ class Boot:
     booting: bool = False
     """Whether etcd still waits for its turn to start."""
     cannot_tell: bool = False
-    """Whether it lacks the tool that says if a reboot is needed."""
+    """Whether the host lacks the tool that says if a reboot is needed."""
 
 
 def read_boot(host: Host, directories: tuple[str, ...] = ()) -> Boot:

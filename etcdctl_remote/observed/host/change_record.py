@@ -40,7 +40,7 @@ class Author:
 
 @dataclass(frozen=True)
 class Entry:
-    """A value, and the run that set it; None if that left no record."""
+    """A value, and the run that set it. `by` is None if that run left no record."""
 
     value: Text
     by: Author | None
@@ -135,7 +135,11 @@ class HostRecord:
 
 
 def read(cluster: ClusterSpec, host: Host, seconds: float) -> HostRecord:
-    """Ask one host. Its record says nothing about certificates that a release before 0.4.0 has installed since."""
+    """Read one host's record.
+
+    Its state of the store is dropped if other certificates were installed since. A release before 0.4.0 does that
+    without leaving a record.
+    """
     paths = cluster.paths.certificates, cluster.paths.restore_note, Layout.LAST_CHANGE
     about = "read the record of the last change"
     command = Command(scripts.load("record/read"), paths, about=about, writes=False, timeout=seconds)

@@ -35,7 +35,7 @@ def _fullest(lines: Sequence[str], unit: int) -> Disk | None:
         if match := _LINE.fullmatch(line):
             size, free, mount = match.groups()
             disks.append(Disk(untrusted.clean(mount), int(size) * unit, int(free) * unit))
-    return min(disks, key=lambda each: each.free, default=None)
+    return min(disks, key=lambda candidate: candidate.free, default=None)
 
 
 def mounts(lines: Sequence[str]) -> tuple[Mount, ...]:
@@ -49,7 +49,7 @@ def mounts(lines: Sequence[str]) -> tuple[Mount, ...]:
 
 
 def hidden_data(host: HostState) -> str:
-    """Give the advice for a member whose disk is not mounted, or whose adopted log has lost its link; else nothing."""
+    """Give the advice for a member whose disk is not mounted, or whose adopted log has lost its link; otherwise empty."""
     if host.unlinked_log and host.installed:
         return (
             f"the link to its log in {host.installed.wal} is gone. Run `sudo ln -sT . {host.installed.paths.log}` on "

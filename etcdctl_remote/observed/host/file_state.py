@@ -25,7 +25,7 @@ class PathState:
 
     @property
     def orphan(self) -> bool:
-        """Whether its owner or group was deleted. A newly created user or group may then get it."""
+        """Whether its owner or group was deleted. A new user or group may then get that id, and so own the path."""
         return "UNKNOWN" in (self.owner, self.group)
 
     def takes_files_of(self, user: str) -> bool:

@@ -66,7 +66,7 @@ class Foreign:
 
 
 def foreign(lines: Sequence[str]) -> tuple[Foreign, ...]:
-    """Read what the shell saw. Each data directory appears once; the first record of it counts."""
+    """Read the section `foreign` of the script's output. If several records have one data directory, the first counts."""
     by_directory: dict[str, Foreign] = {}
     for record in _records(lines):
         data = next(iter(record.get("data") or record.get("idle") or ()), "")
@@ -89,7 +89,7 @@ def _records(lines: Sequence[str]) -> list[dict[str, list[str]]]:
 def _from_record(data: str, record: dict[str, list[str]]) -> Foreign:
     first = {key: values[0] for key, values in record.items()}
     ports = frozenset(int(port) for port in record.get("port", ()) if re.fullmatch(r"[0-9]{1,5}", port))
-    bytes_ = first.get("size", "")
+    size_text = first.get("size", "")
     return Foreign(
         data,
         runs="process" in record,
@@ -99,6 +99,6 @@ def _from_record(data: str, record: dict[str, list[str]]) -> Foreign:
         contained="contained" in record,
         elsewhere="elsewhere" in record,
         pod="pod" in record,
-        size=int(bytes_) if re.fullmatch(r"[0-9]{1,18}", bytes_) else None,
+        size=int(size_text) if re.fullmatch(r"[0-9]{1,18}", size_text) else None,
         ports=ports or (PORTS if first.get("unit") or "process" in record else frozenset()),
     )

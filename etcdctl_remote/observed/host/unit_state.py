@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from ...etcd_api.grpc import Grpc
 
 Connect = Callable[[Host, float], "Grpc"]
-"""Connects from a host to its member, which then has so many seconds for each answer."""
+"""Connects from a host to its member, and takes the seconds to wait for each answer."""
 Client = tuple[str, ...] | Connect
 """How requests reach a member: by our etcdctl on its host, given up to the sub-command, or by a connection."""
 

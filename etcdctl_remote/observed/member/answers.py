@@ -43,7 +43,7 @@ if TYPE_CHECKING:
     from ..state import HostState
 
 SECONDS = 0.5
-"""How long to wait for the answers once the rest of the host has been observed. After it `etcdctl` gets one second."""
+"""How long to wait for the answers once the rest of the host has been observed. Then `etcdctl` gets one second."""
 TIMEOUT = 2.0
 """Seconds for each answer of a busy member. A later one would be too old for a gate."""
 MEMBERS = "/v3/cluster/member/list"
@@ -102,7 +102,10 @@ class MemberConnections:
         return not isinstance(self._refused, Disabled | None) or self._login() is not None
 
     def needs_etcdctl(self, node: str) -> bool:
-        """Whether to ask by `etcdctl` too. Not with a login: each call has a password hashed, which a learner refuses."""
+        """Whether to ask by `etcdctl` too.
+
+        Never with a login: each call would make etcd hash a password, and a learner refuses a login.
+        """
         return node in self.given_up and self._login() is None
 
     def connect(self, host: Host, address: str, port: int, wait: float = WAIT) -> MemberApi:
@@ -159,7 +162,9 @@ class MemberConnections:
             with close_on_failure(host.dial(address, port, DIAL_SECONDS)) as tunnel:
                 return Gateway(tunnel, self._context(host.name, HTTP1), address, TIMEOUT)
 
-        return self._for_metrics.use((host.name, address, port), connect, lambda kept: kept.get("/metrics"))
+        return self._for_metrics.use(
+            (host.name, address, port), connect, lambda gateway: gateway.get("/metrics")
+        )
 
 
 def ask_status_and_members(gateway: MemberApi, *, quorum: bool = True) -> Answers:
@@ -171,10 +176,12 @@ def ask_status_and_members(gateway: MemberApi, *, quorum: bool = True) -> Answer
         endpoint = etcdctl.status(_with_numbers(gateway.ask(STATUS, {})))
         if endpoint.learner:
             return Answers(endpoint)
-        old = endpoint.version.startswith("3.4.")
-        if old and quorum:
+        lists_from_memory = endpoint.version.startswith("3.4.")
+        if lists_from_memory and quorum:
             gateway.ask(READ, {"key": encoded("health")})
-        listed = _with_numbers(gateway.ask(MEMBERS, {"linearizable": True} if quorum and not old else {}))
+        listed = _with_numbers(
+            gateway.ask(MEMBERS, {"linearizable": True} if quorum and not lists_from_memory else {})
+        )
         return Answers(endpoint, etcdctl.listed(listed), etcdctl.source(listed))
     except (LookupError, TypeError, AttributeError) as error:
         raise ValueError(f"not a valid etcd response: {error}") from error

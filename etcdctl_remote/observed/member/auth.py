@@ -11,7 +11,7 @@ from ...pki.profiles import common_name
 from ..state import ClusterState, HostState
 
 GIVE_PASSWORD = "add `attach: {root_password: ask}` to the inventory, so that tasks ask for the password of etcd's root user"  # noqa: S105
-"""For a cluster that we do not manage."""
+"""The advice when the auth of a cluster that we do not manage denies us."""
 
 
 def user(node: str) -> str:
@@ -21,16 +21,16 @@ def user(node: str) -> str:
 
 def denial(node: str, host: HostState) -> str:
     """Describe what etcd denied to which certificate, and why a read failed, if one did."""
-    what = "` and `".join(host.denied)
-    words = next(iter(host.denied.values()))
+    requests = "` and `".join(host.denied)
+    etcd_message = next(iter(host.denied.values()))
     whom = (
         "its host's certificate"
         if host.installed and host.installed.connect
         else f"the certificate {user(node)}"
     )
-    text = f"etcd's auth is enabled and denies `{what}` to {whom} ({words})"
-    failed = host.members_error if "member list" not in host.denied else ""
-    return f"{text}; a read through this member also failed: {failed}" if failed else text
+    text = f"etcd's auth is enabled and denies `{requests}` to {whom} ({etcd_message})"
+    read_error = host.members_error if "member list" not in host.denied else ""
+    return f"{text}; a read through this member also failed: {read_error}" if read_error else text
 
 
 def advise_users(nodes: Iterable[str], etcdctl: str) -> str:

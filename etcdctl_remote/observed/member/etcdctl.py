@@ -143,23 +143,25 @@ def hashed(text: str) -> tuple[int, int, int]:
 
 def hash_of(answer: dict[str, Any]) -> tuple[int, int, int]:
     """Read one member's answer. If it was never compacted, it reports -1 (in gRPC, unsigned), which becomes 0."""
-    never = answer.get("compact_revision") in (-1, untrusted.LARGEST)
-    compacted = 0 if never else _number(answer, "compact_revision", 0, SIGNED)
+    never_compacted = answer.get("compact_revision") in (-1, untrusted.LARGEST)
+    compacted = 0 if never_compacted else _number(answer, "compact_revision", 0, SIGNED)
     return _number(answer["header"], "revision", 0, SIGNED), compacted, _number(answer, "hash", 0, HASH)
 
 
 @contextmanager
-def _strict(asked: str) -> Iterator[None]:
+def _strict(command: str) -> Iterator[None]:
     """Raise one kind of error for any bad answer, truncated or of another shape."""
     try:
         yield
     except (ValueError, LookupError, TypeError, AttributeError, RecursionError) as error:
         why = untrusted.line(f"{type(error).__name__}: {error}")
-        raise ValueError(f"unexpected output from `{asked} -w json`: {why}") from error
+        raise ValueError(f"unexpected output from `{command} -w json`: {why}") from error
 
 
-def _number(of: dict[str, Any], key: str, default: int | None = None, most: int = untrusted.LARGEST) -> int:
-    return untrusted.number(of[key] if default is None else of.get(key, default), most)
+def _number(
+    fields: dict[str, Any], key: str, default: int | None = None, most: int = untrusted.LARGEST
+) -> int:
+    return untrusted.number(fields[key] if default is None else fields.get(key, default), most)
 
 
 _PART = re.compile(r"([0-9]{1,18}(?:\.[0-9]{1,18})?)(h|ms|m|s|µs|us|ns)")
@@ -182,14 +184,14 @@ _WRAPPING = re.compile(
 
 
 _PLAINLY = {"all SubConns are in TransientFailure": "no connection to etcd could be made"}
-"""All that 3.4 reports for a refused connection or handshake, except in `endpoint status`."""
+"""Plain words for the only message that 3.4 has for a refused connection or handshake, except in `endpoint status`."""
 
 
 def error_line(stderr: str) -> str:
     """Return the useful part of etcdctl's stderr: its last line, or the logged cause if that line is vague."""
     lines = [line.strip() for line in stderr.split("\n") if line.strip() not in ("", "null", "[]")]
-    plain = [line for line in lines if not line.startswith(("{", "[{"))]
-    last_line = _plain_cause(plain[-1]) if plain else ""
+    plain_lines = [line for line in lines if not line.startswith(("{", "[{"))]
+    last_line = _plain_cause(plain_lines[-1]) if plain_lines else ""
     if last_line not in VAGUE:
         return last_line
     logged = [cause for line in lines if (cause := _logged_cause(line))]

@@ -1,6 +1,6 @@
 """Check the links that members report in their metrics, by new connections from their hosts.
 
-`etcd_network_active_peers` can be wrong in both directions, and the gate counts on it:
+`etcd_network_active_peers` can be wrong in both directions, and the gate relies on it:
 
 - It stays 0 for a link that works, if a message from before a short cut fails after both have reconnected.
   Such a link counts once the peer accepts a TLS connection with the member's certificate.
@@ -66,7 +66,7 @@ def questionable(state: ClusterState) -> Iterator[PeerLink]:
         if host.wire is None or host.wire.links is None or other.member_id is None:
             continue
         reported = other.member_id in host.wire.links
-        had_time = all((each.unit.age or 0) > CONNECT_SECONDS for each in (host, other))
+        had_time = all((end.unit.age or 0) > CONNECT_SECONDS for end in (host, other))
         worth_trying = (len(serving) <= MAX_MEMBERS_FOR_ALL_LINKS) if reported else had_time
         if worth_trying:
             yield PeerLink(host.node, other.member_id, urls[other.member_id], reported)
@@ -82,8 +82,8 @@ class LinkProbe:
     def corrected(self, generation: Generation | None, state: ClusterState) -> ClusterState:
         """Return the observation with its links as new connections find them."""
         links = [link for link in questionable(state) if self._can_try(link, generation)]
-        due = {f"{link.node} to {link.id:x}": link for link in links if self._due(link)}
-        answers = self.fleet.spread(due, lambda link: _up(self.fleet.hosts[link.node], link, generation))
+        due = {f"{link.node} to {link.id:x}": link for link in links if self._is_due(link)}
+        answers = self.fleet.spread(due, lambda link: _is_up(self.fleet.hosts[link.node], link, generation))
         for name, answer in answers.items():
             if isinstance(answer, Exception):
                 raise answer
@@ -98,13 +98,13 @@ class LinkProbe:
             link.reported or bool(credential_to_present(generation, (link.node, Kind.PEER)))
         )
 
-    def _due(self, link: PeerLink) -> bool:
+    def _is_due(self, link: PeerLink) -> bool:
         """Whether to try it now. A link that is up although the metrics say down is tried every time."""
         last = self.trials.get(link)
         return last is None or clock() - last.at >= RETRY_SECONDS or (last.up and not link.reported)
 
 
-def _up(host: Host, link: PeerLink, generation: Generation | None) -> bool:
+def _is_up(host: Host, link: PeerLink, generation: Generation | None) -> bool:
     if link.reported:
         return not link.urls or not all(_closed(host, url) for url in link.urls)
     return generation is not None and any(_accepted(host, url, generation) for url in link.urls)
@@ -139,7 +139,7 @@ def _closed(host: Host, url: str) -> bool:
         except (Problem, PermissionError, EOFError):
             return False
         except TimeoutError:
-            if clock() - began <= LINK_SECONDS * 0.9:  # this early, the timeout was another channel's
+            if clock() - began <= LINK_SECONDS * 0.9:  # a timeout this early belongs to another channel
                 return False
         except OSError:
             return True

@@ -37,5 +37,5 @@ class LogEntry:
         return cls("error" if _CRASH.match(message) else "info", message)
 
     def reaches(self, level: str) -> bool:
-        """Whether it is at least as severe. Levels above `error`, such as `fatal`, always are."""
+        """Whether the message is at least as severe as `level`. Levels above `error`, such as `fatal`, always are."""
         return self.level not in LEVELS[: LEVELS.index(level)]

@@ -76,7 +76,7 @@ class LogEvent:
 
 @dataclass(frozen=True)
 class Log:
-    """Events, oldest first. Of frequent ones only some are here."""
+    """Events, oldest first. Of a frequent kind, only some are included."""
 
     events: tuple[LogEvent, ...] = ()
     complete_since: float = 0.0
@@ -103,8 +103,8 @@ def parse(text: str) -> Log:
     """Read the output of `diagnose/log.sh`; lines that are no event are skipped."""
     events = filter(None, map(_event, reversed(text.split("\n"))))
     cut = re.search(r"^incomplete before ?(.*)$", text, re.M)
-    before = (untrusted.seconds(cut[1]) or math.inf) if cut else 0.0
-    return Log(tuple(sorted(events, key=lambda event: event.at)), before)
+    complete_since = (untrusted.seconds(cut[1]) or math.inf) if cut else 0.0
+    return Log(tuple(sorted(events, key=lambda event: event.at)), complete_since)
 
 
 def _event(line: str) -> LogEvent | None:

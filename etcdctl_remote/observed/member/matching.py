@@ -31,13 +31,13 @@ def case_matched(cluster: ClusterSpec, state: ClusterState) -> ClusterState:
 
     The inventory cannot be lower-cased instead, because member ids and units derive from its spelling.
     """
-    ours = {url.lower(): url for node in cluster.nodes if (url := peer_url(cluster, node))}
+    inventory_urls = {url.lower(): url for node in cluster.nodes if (url := peer_url(cluster, node))}
 
     def spelled(url: str) -> str:
-        return ours.get(url.lower(), url)
+        return inventory_urls.get(url.lower(), url)
 
     def listed(members: Sequence[Member]) -> tuple[Member, ...]:
-        return tuple(replace(each, peer_urls=tuple(map(spelled, each.peer_urls))) for each in members)
+        return tuple(replace(member, peer_urls=tuple(map(spelled, member.peer_urls))) for member in members)
 
     def matched(host: HostState) -> HostState:
         host = replace(
@@ -69,16 +69,18 @@ def member_of(cluster: ClusterSpec, state: ClusterState, node: NodeSpec) -> Memb
     marker = host.marker if host and host.marker and host.marker.name == node.name else None
     if marker and marker.member_id in listed:
         return listed[marker.member_id]
-    if found := member_at_url(state.members, own_peer_url(cluster, state, node)):
-        return found
+    if at_url := member_at_url(state.members, own_peer_url(cluster, state, node)):
+        return at_url
     return None if marker else _by_name(cluster, state, node)
 
 
 def _by_name(cluster: ClusterSpec, state: ClusterState, node: NodeSpec) -> Member | None:
     """Find the only member that has the node's name and is not at another node's address."""
-    others = {peer_url(cluster, other) for other in cluster.nodes if other.name != node.name}
+    other_urls = {peer_url(cluster, other) for other in cluster.nodes if other.name != node.name}
     namesakes = [
-        member for member in state.members if member.name == node.name and not others & set(member.peer_urls)
+        member
+        for member in state.members
+        if member.name == node.name and not other_urls & set(member.peer_urls)
     ]
     return namesakes[0] if len(namesakes) == 1 else None
 

@@ -20,7 +20,7 @@ class Member:
     odd: bool = False
     """Whether one of its peer URLs is invalid. That URL is left out of `peer_urls`."""
     listed_as: str = ""
-    """The name of another node, if that has run a copy of this member's data and left its name in etcd's list."""
+    """The name of another node that has run a copy of this member's data, and so left its name in etcd's list."""
 
     @property
     def started(self) -> bool:

@@ -68,6 +68,9 @@ def _address(host: HostState, flag: str) -> str:
 
 
 def _first_url(host: HostState, flag: str) -> str:
-    """Only the first entry of `listen` is certain to have the node's address and the cluster's port."""
-    given = next((each for each in host.unit.flags or () if each.startswith(flag)), "")
-    return untrusted.url(given.removeprefix(flag).partition(",")[0])
+    """Return a flag's first URL.
+
+    Only the first entry of `listen` is certain to have the node's address and the cluster's port.
+    """
+    argument = next((word for word in host.unit.flags or () if word.startswith(flag)), "")
+    return untrusted.url(argument.removeprefix(flag).partition(",")[0])
