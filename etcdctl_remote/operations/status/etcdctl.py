@@ -22,7 +22,7 @@ GATED = {
     "member update": "readdress",
     "move-leader": "move-leader",
 }
-"""etcdctl commands that disturb a member or change voters or leader, and the task that asks the gate first."""
+"""etcdctl commands that disturb a member or change voters or leader, each with the task that asks the gate first."""
 
 SWITCHES = (
     "-h", "--help", "--debug", "--hex",
@@ -48,24 +48,24 @@ def run_etcdctl(
     host = session.fleet.hosts[choose(session, node)]
     program, *our_flags = argv(session.cluster, session.cluster.node(host.name))
     options = itertools.takewhile(lambda word: word != "--", words)
-    given = {word.split("=", 1)[0] for word in options if word.startswith("--")}
-    kept = tuple(flag for flag in our_flags if flag.split("=", 1)[0] not in given)
+    typed_flags = {word.split("=", 1)[0] for word in options if word.startswith("--")}
+    default_flags = tuple(flag for flag in our_flags if flag.split("=", 1)[0] not in typed_flags)
     # Keep the command out of errors: its words may hold a password (--user root:…), or etcdctl may ask for one.
-    secret = bool(given & {"--user", "--password"}) or next(_positional_words(words), "") == "user"
-    args = ("typed" if "--endpoints" in given else "own", program, *kept, *words)
+    secret = bool(typed_flags & {"--user", "--password"}) or next(_positional_words(words), "") == "user"
+    args = ("typed" if "--endpoints" in typed_flags else "own", program, *default_flags, *words)
     command = Command(scripts.load("etcdctl/run"), args, about="etcdctl", secret=secret)
     refused = False
 
-    def watch(data: bytes) -> None:
+    def forward_stderr(data: bytes) -> None:
         nonlocal refused
         refused = refused or b"connection refused" in data
         err(data)
 
-    code = host.stream(command, stdin, out, watch)
-    others = [name for name in session.fleet.hosts if name != host.name]
-    if code and refused and others and not given & {"--endpoints", "--cluster"}:
+    code = host.stream(command, stdin, out, forward_stderr)
+    other_nodes = [name for name in session.fleet.hosts if name != host.name]
+    if code and refused and other_nodes and not typed_flags & {"--endpoints", "--cluster"}:
         err(
-            f"etcd on {host.name} does not respond (connection refused); try --node {' or '.join(others)}\n".encode()
+            f"etcd on {host.name} does not respond (connection refused); try --node {' or '.join(other_nodes)}\n".encode()
         )
     return code
 
@@ -103,15 +103,15 @@ def _gated_command(words: Iterable[str]) -> str:
 
 def _positional_words(words: Iterable[str]) -> Iterator[str]:
     """Yield the words that are neither flags nor their values, as etcdctl does (cobra's `stripFlags`)."""
-    left = iter(words)
-    for word in left:
+    remaining = iter(words)
+    for word in remaining:
         if word == "--":
             return
         if not word.startswith("-"):
             if word:
                 yield word
         elif "=" not in word and word not in SWITCHES and (word.startswith("--") or len(word) == 2):
-            next(left, None)
+            next(remaining, None)
 
 
 def verb(arguments: str) -> str:

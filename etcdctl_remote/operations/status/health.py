@@ -31,23 +31,23 @@ _STATUS = "\n@@status\n"
 def health(session: Session) -> HealthReport:
     """Check every member of the inventory; an unreachable node is unhealthy, never left out."""
     session.require_a_host()
-    # Before the members are asked, so that a backup which ends meanwhile does not look like a fall.
+    # Read these first: after a backup that ends meanwhile, the members' revisions would seem to have fallen.
     baselines = local_baselines(session.cluster)
     by_etcdctl = has_programs(session.cluster)
     ask = _ask if by_etcdctl else _ask_directly
     replies, silent = split_answers(
         session.fleet.spread(session.fleet.hosts, partial(ask, session)), "health"
     )
-    lost = {**session.unreachable, **silent}
+    unasked = {**session.unreachable, **silent}
     if not replies:
-        problem = none_reached(lost)
+        problem = none_reached(unasked)
         raise Unreachable("the health check could not run on any host", problem.hint, problem.hosts)
     statuses = {name: status for name, (_, status) in replies.items() if status}
-    proven = by_etcdctl and all(_proves_writes(*answer) for answer in replies.values())
+    writes_proven = by_etcdctl and all(_proves_writes(*answer) for answer in replies.values())
     split = _describe_clusters(statuses)
     faults: dict[str, Coded] = {}
-    if not proven:
-        from .health_faults import find_faults  # noqa: PLC0415 (only a doubt needs the diagnosis)
+    if not writes_proven:
+        from .health_faults import find_faults  # noqa: PLC0415 (needed only if the answers prove too little)
 
         observed = find_faults(session.without(silent), replies)
         replies = observed.answers
@@ -60,7 +60,7 @@ def health(session: Session) -> HealthReport:
             conflict = split or _describe_twins(statuses, node.name)
             endpoints.append(read.with_status(statuses.get(node.name), conflict))
         else:
-            endpoints.append(_not_asked(session, node, lost.get(node.name)))
+            endpoints.append(_not_asked(session, node, unasked.get(node.name)))
     serving = {
         endpoint.node: statuses[endpoint.node]
         for endpoint in endpoints
@@ -92,12 +92,12 @@ def _describe_clusters(statuses: Mapping[str, Endpoint]) -> str:
 
 def _describe_twins(statuses: Mapping[str, Endpoint], node: str) -> str:
     """Say which nodes answer as the same member as this one; "" if no other does."""
-    same = [
+    twins = [
         name
         for name in sorted(statuses)
         if node in statuses and statuses[name].member_id == statuses[node].member_id
     ]
-    return f"{' and '.join(same)} answer as the same member; see `status`" if len(same) > 1 else ""
+    return f"{' and '.join(twins)} answer as the same member; see `status`" if len(twins) > 1 else ""
 
 
 def _ask(session: Session, host: Host) -> HealthAnswer:

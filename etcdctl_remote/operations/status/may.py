@@ -71,9 +71,11 @@ def may(session: Session, act: str, nodes: Sequence[str]) -> GateAnswer:
 
 def _refuse_unknown(session: Session, view: QuorumView, nodes: Sequence[str]) -> None:
     """Refuse names that are neither a node nor a member. Any answer about them would mislead."""
-    known = {node.name for node in session.cluster.nodes} | {member.name for member in view.members}
+    valid_names = {node.name for node in session.cluster.nodes} | {member.name for member in view.members}
     refuse_mistakes(
-        UsageError(f"--node {node} is neither a node nor a member", f"use one of: {', '.join(sorted(known))}")
+        UsageError(
+            f"--node {node} is neither a node nor a member", f"use one of: {', '.join(sorted(valid_names))}"
+        )
         for node in nodes
-        if node not in known
+        if node not in valid_names
     )

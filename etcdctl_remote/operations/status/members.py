@@ -52,12 +52,12 @@ def members(session: Session) -> Members:
     session.require_a_host()
     paths = dict.fromkeys(session.fleet.hosts, (Layout.PENDING_CHANGE,))
     state = session.observer.examine(observe_stable(session, paths, within=SHORT_SETTLE))
-    list_rows = _pending_first if state.members else _unconfirmed
+    list_rows = _rows_with_pending_advice if state.members else _unconfirmed_rows
     member_rows = tuple(list_rows(session.cluster, state))
     return Members(session.cluster.name, member_rows, bool(state.members), tuple(sorted(state.unreachable)))
 
 
-def _unconfirmed(cluster: ClusterSpec, state: ClusterState) -> Iterator[MemberRow]:
+def _unconfirmed_rows(cluster: ClusterSpec, state: ClusterState) -> Iterator[MemberRow]:
     """List what a member has without a quorum. No task can change the list then, so nothing is advised."""
     nodes = {peer_url(cluster, node): node.name for node in cluster.nodes}
     for member in state.last_members:
@@ -73,8 +73,8 @@ def _unconfirmed(cluster: ClusterSpec, state: ClusterState) -> Iterator[MemberRo
         )
 
 
-def _pending_first(cluster: ClusterSpec, state: ClusterState) -> Iterator[MemberRow]:
-    """Advise to finish an interrupted removal or replacement: the usual advice could undo it."""
+def _rows_with_pending_advice(cluster: ClusterSpec, state: ClusterState) -> Iterator[MemberRow]:
+    """List the rows, with the advice to finish an interrupted removal or replacement. The usual advice could undo it."""
     pending = pending_change.advice(cluster, state)
     return (replace(row, fix=pending.get(row.node or "", row.fix)) for row in _rows(cluster, state))
 

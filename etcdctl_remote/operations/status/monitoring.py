@@ -33,9 +33,10 @@ def write(cluster: ClusterSpec, folder: Path) -> MonitoringFiles:
     texts = files(cluster, endpoints, CERTIFICATE)
     try:
         present = [name for name in texts if (folder / name).exists()]
-        if present and not (
-            CONFIG in present and (folder / CONFIG).read_bytes().startswith(header(cluster).encode())
-        ):
+        for_this_cluster = CONFIG in present and (folder / CONFIG).read_bytes().startswith(
+            header(cluster).encode()
+        )
+        if present and not for_this_cluster:
             raise Refused(
                 f"{folder / present[0]} was not written for {cluster.name}; nothing was changed",
                 "choose a folder of its own for --out",
@@ -47,5 +48,5 @@ def write(cluster: ClusterSpec, folder: Path) -> MonitoringFiles:
         raise UsageError(
             f"--out {folder}: {error.strerror}", "give a folder that you can write to"
         ) from error
-    https = any(metrics_url(cluster, each).startswith("https:") for each in endpoints.values())
+    https = any(metrics_url(cluster, endpoint).startswith("https:") for endpoint in endpoints.values())
     return MonitoringFiles(folder, tuple(texts), https and not (folder / CERTIFICATE.key).exists())

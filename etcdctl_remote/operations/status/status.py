@@ -57,68 +57,90 @@ def status(session: Session) -> Status:
     paths = dict.fromkeys(session.fleet.hosts, trace_paths(cluster))
     generation = session.certs.readable()
     dials = tuple(session.fleet.hosts) if generation or session.access.ignored else ()
-    on_disk = start_in_background(session.observer.certificates)
-    paused = start_in_background(has_our_pause, session)
-    baselines = start_in_background(local_baselines, cluster)
-    suspects = start_in_background(client_port.find_suspect_ports, cluster, session.fleet)
+    reading_certificates = start_in_background(session.observer.certificates)
+    reading_pause = start_in_background(has_our_pause, session)
+    reading_baselines = start_in_background(local_baselines, cluster)
+    trying_ports = start_in_background(client_port.find_suspect_ports, cluster, session.fleet)
     state = session.observer.examine(observe_stable(session, paths, dials, within=SHORT_SETTLE))
-    faults = start_in_background(write_faults, session, state)
-    logs = start_in_background(read_recent_logs, session, state)
-    certificates = on_disk.result()
+    trying_writes = start_in_background(write_faults, session, state)
+    reading_logs = start_in_background(read_recent_logs, session, state)
+    certificates = reading_certificates.result()
     state = with_unusable(state, generation, certificates)
-    days = {
+    cert_days = {
         name: days_left(on_node, session.observer.running(name).tls) for name, on_node in certificates.items()
     }
     pending = pending_change.advice(cluster, state)
     network = connection_faults(
-        session, state, certificates, expired=any((left or 0) < 0 for left in days.values())
+        session, state, certificates, expired=any((left or 0) < 0 for left in cert_days.values())
     )
     result = report(
         cluster,
         state,
-        cert_days=days,
+        cert_days=cert_days,
         served=_formed_record(generation, state),
         pending=pending,
         explained=network.explained,
     )
-    if result.tolerates is not None:
-        cut = (name for link in fault_tolerance.broken_links(state) for name in (link.first, link.second))
-        unhealthy = tuple(dict.fromkeys((*result.unhealthy, *cut, *network.explained)))
-        result = replace(result, tolerates=fault_tolerance.tolerates(state), unhealthy=unhealthy)
-    _mention_slow_work(session, state, logs.result())
-    closed = coded(
-        "client-port-closed", client_port.check_client_ports(cluster, session.fleet, state, suspects.result())
+    result = _with_broken_links(result, state, network.explained)
+    _mention_slow_work(session, state, reading_logs.result())
+    closed_ports = coded(
+        "client-port-closed",
+        client_port.check_client_ports(cluster, session.fleet, state, trying_ports.result()),
     )
     causes = (*network.advice, *dict.fromkeys(pending.values()))
-    unfinished = _list_unfinished(session, state, paused=state.has_quorum and paused.result())
+    unfinished = _list_unfinished(session, state, paused=state.has_quorum and reading_pause.result())
     urgent = _urgent_changes(state, unfinished)
     restoring = any(change.code == "restore-unfinished" for change in urgent)
-    usual = () if restoring else result.advice  # it would start members with mixed data
-    if not (state.has_quorum or state.denied):  # otherwise the members' answers have shown it
-        usual += tuple(change for change in unfinished if change.code == "mixed-versions")
+    # During a restore, the usual advice would start members with mixed data.
+    advice = () if restoring else result.advice
+    if not (state.has_quorum or state.denied):  # members that answer show mixed versions themselves
+        advice += tuple(change for change in unfinished if change.code == "mixed-versions")
     result = replace(result, last_change=session.records.last)
     if has_store(cluster):
-        usual = (*causes, *(_not_ours(session, state) or usual), *closed)
-        result = replace(result, advice=_with_own_advice(session, generation, state, usual))
+        advice = (*causes, *(_not_ours(session, state) or advice), *closed_ports)
+        result = replace(result, advice=_with_own_advice(session, generation, state, advice))
     else:
-        dates = attached.advice(Survey(cluster, None, certificates, {}, datetime.now(UTC)))
-        moved = address_faults(session, state, certificates)
-        result = replace(result, advice=(*(each.advice for each in moved), *dates, *causes, *usual, *closed))
-        result = _put_first(result, (), [each.node for each in moved if each.failing_url])
+        certificate_advice = attached.advice(Survey(cluster, None, certificates, {}, datetime.now(UTC)))
+        former_addresses = address_faults(session, state, certificates)
+        result = replace(
+            result,
+            advice=(
+                *(fault.advice for fault in former_addresses),
+                *certificate_advice,
+                *causes,
+                *advice,
+                *closed_ports,
+            ),
+        )
+        result = _put_first(result, (), [fault.node for fault in former_addresses if fault.failing_url])
     result = _put_first(result, urgent)
-    result = _with_causes(result, state, find_told_to_stop(session, state, logs.result()), faults.result())
-    if fall := observed_fall(baselines.result(), state):
+    result = _with_stops_and_write_faults(
+        result, state, find_told_to_stop(session, state, reading_logs.result()), trying_writes.result()
+    )
+    if fall := observed_fall(reading_baselines.result(), state):
         return replace(result, advice=(fall.advice(cluster.name), *result.advice), revision_fell=True)
     return result
 
 
-def _with_causes(
-    result: Status, state: ClusterState, told: Mapping[str, ToldToStop], faults: Iterable[WriteFault]
+def _with_broken_links(result: Status, state: ClusterState, failing_nodes: Iterable[str]) -> Status:
+    """Count broken links in the fault tolerance, and mark their ends and the `failing_nodes` as unhealthy."""
+    if result.tolerates is None:
+        return result
+    link_ends = (name for link in fault_tolerance.broken_links(state) for name in (link.first, link.second))
+    unhealthy = tuple(dict.fromkeys((*result.unhealthy, *link_ends, *failing_nodes)))
+    return replace(result, tolerates=fault_tolerance.tolerates(state), unhealthy=unhealthy)
+
+
+def _with_stops_and_write_faults(
+    result: Status, state: ClusterState, told_to_stop: Mapping[str, ToldToStop], faults: Iterable[WriteFault]
 ) -> Status:
     """Mark as unhealthy the members that keep being stopped or take no writes, and put their advice first."""
-    signals = (Coded("told-to-stop", f"{name} {each.seen}: {each.fix}") for name, each in told.items())
+    signals = (
+        Coded("told-to-stop", f"{name} {finding.seen}: {finding.fix}")
+        for name, finding in told_to_stop.items()
+    )
     no_writes = {fault.node: fault.advice for fault in faults}
-    result = _put_first(result, (*no_writes.values(), *signals), (*no_writes, *told))
+    result = _put_first(result, (*no_writes.values(), *signals), (*no_writes, *told_to_stop))
     return replace(result, writes_fail=state.has_quorum and state.serving.keys() <= no_writes.keys())
 
 
@@ -136,7 +158,7 @@ def _list_unfinished(session: Session, state: ClusterState, *, paused: bool) -> 
 
 
 def _urgent_changes(state: ClusterState, unfinished: Iterable[Coded]) -> list[Coded]:
-    """Select the changes that come before all other advice. Lost data comes before an adoption."""
+    """Select the unfinished changes that come before all other advice. An adoption does not if a member lost its data."""
     urgent = {"restore-unfinished", "patroni-paused"}
     if not any(host.marker and host.data is not Data.MEMBER for host in state.hosts.values()):
         urgent.add("adoption-unfinished")
@@ -144,7 +166,7 @@ def _urgent_changes(state: ClusterState, unfinished: Iterable[Coded]) -> list[Co
 
 
 def _not_ours(session: Session, state: ClusterState) -> list[Coded]:
-    """Name the hosts of another installation, on which the usual advice, a deploy, would replace that etcd."""
+    """Name the hosts of another installation. This replaces the usual advice, as a deploy would replace their etcd."""
     theirs = [str(problem) for problem in session.unreachable.values() if isinstance(problem, NotOurs)]
     return [] if state.formed else [Coded("not-ours", " ".join(line.split())) for line in theirs]
 
@@ -153,12 +175,12 @@ def _with_own_advice(
     session: Session, generation: Generation | None, state: ClusterState, advice: tuple[Coded, ...]
 ) -> tuple[Coded, ...]:
     """Add what concerns our installation, our store and our unfinished tasks."""
-    waiting = coded("ca-replacement-unfinished", _rotation_reminders(generation))
+    ca_reminders = coded("ca-replacement-unfinished", _rotation_reminders(generation))
     first = tuple(_first_advice(session, state))
-    if any(each.code == "destroyed" for each in first):  # it also says what `deploy` would do
-        advice = tuple(each for each in advice if each.code != "not-installed")
+    if any(line.code == "destroyed" for line in first):  # that line also says what `deploy` would do
+        advice = tuple(line for line in advice if line.code != "not-installed")
     last = (*_schedule_advice(session, state), *_without_tls(session.cluster), *_folder_advice(session))
-    return *first, *advice, *waiting, *last
+    return *first, *advice, *ca_reminders, *last
 
 
 def _folder_advice(session: Session) -> Iterator[Coded]:
@@ -219,11 +241,13 @@ def _rotation_reminders(generation: Generation | None) -> tuple[str, ...]:
 
 def _first_advice(session: Session, state: ClusterState) -> Iterator[Coded]:
     """Yield the most urgent advice: wrong names, lost certificates, blank hosts with backups."""
-    wrong = misnamed(session.cluster, state).items()
+    wrong_names = misnamed(session.cluster, state).items()
     yield from (
-        Coded("wrong-name", f"{name} {what}") for name, what in wrong if not describe_clone(state, name)
+        Coded("wrong-name", f"{name} {problem}")
+        for name, problem in wrong_names
+        if not describe_clone(state, name)
     )
-    yield from (Coded("start-unguarded", f"{name}: {what}") for name, what in unguarded(state).items())
+    yield from (Coded("start-unguarded", f"{name}: {problem}") for name, problem in unguarded(state).items())
     if state.formed and lost_certificates.gone(session):
         fix = lost_certificates.advise_restore(session.cluster)
         message = f"the certificates of {session.cluster.name} are missing on this computer"
@@ -235,15 +259,15 @@ def _first_advice(session: Session, state: ClusterState) -> Iterator[Coded]:
             ". To keep the present CA instead, give its key to `adopt --import CERT,KEY`" if adopted else ""
         )
         yield Coded("ca-keys-lost", f"{message}: {lost_certificates.NEW_KEYS}{keep}")
-    blank = state.hosts and len(never_deployed(state)) == len(state.hosts)
-    if blank and (destroyed := destroyed_note(session, state)):
+    all_blank = state.hosts and len(never_deployed(state)) == len(state.hosts)
+    if all_blank and (destroyed := destroyed_note(session, state)):
         yield Coded("destroyed", destroyed)
-    elif blank and (backups := backups_note(session.cluster)):
+    elif all_blank and (backups := backups_note(session.cluster)):
         yield Coded("backups-exist", backups)
 
 
 def _formed_record(generation: Generation | None, state: ClusterState) -> str:
-    """Return the laptop's record that the cluster had formed, if no host knows of the cluster any more."""
+    """Return this computer's record that the cluster had formed, if no host knows of the cluster any more."""
     return (
         str(generation.formed)
         if generation and generation.formed and not (state.formed or state.unreachable)
@@ -253,10 +277,15 @@ def _formed_record(generation: Generation | None, state: ClusterState) -> str:
 
 def days_left(on_node: NodeCertificates, tls: TlsSpec) -> int | None:
     """Return the days until the first certificate on the node's disk expires. Those of a port without TLS are unused."""
-    used = {f"{kind.stem}.crt" for kind in Kind if (tls.peers if kind is Kind.PEER else tls.clients) != "off"}
+    used_files = {
+        f"{kind.stem}.crt" for kind in Kind if (tls.peers if kind is Kind.PEER else tls.clients) != "off"
+    }
     leaves = [
-        leaf for name, file in on_node.files.items() if name in used for leaf in parse_bundle(file.pem)[:1]
+        leaf
+        for name, file in on_node.files.items()
+        if name in used_files
+        for leaf in parse_bundle(file.pem)[:1]
     ]
-    ends = [leaf.not_after for leaf in leaves]
-    ends += [each.leaf.not_after for each in on_node.owners if each.leaf]
-    return (min(ends) - datetime.now(UTC)).days if ends else None
+    expiries = [leaf.not_after for leaf in leaves]
+    expiries += [certificate.leaf.not_after for certificate in on_node.owners if certificate.leaf]
+    return (min(expiries) - datetime.now(UTC)).days if expiries else None

@@ -40,11 +40,11 @@ def read_recent_logs(session: Session, state: ClusterState) -> dict[str, Log]:
 def find_told_to_stop(
     session: Session, state: ClusterState, logs: Mapping[str, Log]
 ) -> dict[str, ToldToStop]:
-    """Return, by node, the members that something keeps stopping. A host whose etcd has run for long is not asked."""
+    """Return, by node, the members that something keeps stopping. A host whose etcd has run for `WINDOW` is not asked."""
     suspects = {name: state.hosts[name] for name in logs if _stopped_lately(state.hosts[name])}
     examined = session.fleet.spread(suspects, lambda host: _examine(session, host, logs[host.node]))
     findings, _ = split_answers(examined, "look for stop signals")
-    return {name: told for name, told in findings.items() if told}
+    return {name: finding for name, finding in findings.items() if finding}
 
 
 def _stopped_lately(host: HostState) -> bool:

@@ -28,12 +28,15 @@ CREATE TABLE keys AS
 SELECT key, max(rowid), number, NOT deleted AS alive, size * (NOT deleted) AS live, sum(size) AS whole, count(*) AS writes
 FROM revisions GROUP BY key ORDER BY key
 """
-"""Beside `max`, SQLite takes plain columns from that row: the key's last revision."""
+"""In a query with `max`, SQLite takes the plain columns from the row with the maximum: the key's last revision."""
 _SELECT = "SELECT key, alive, live, whole - live, writes, number FROM keys"
 
 
 class Share(NamedTuple):
-    """What one key takes, or all keys with a prefix. Sizes are bytes of the file. A tuple: millions are made."""
+    """What one key takes, or all keys with a prefix. Sizes are bytes of the file.
+
+    It is a tuple because millions are created.
+    """
 
     name: bytes
     keys: int
@@ -90,8 +93,8 @@ def _measure(table: sqlite3.Connection, path: Path, prefix: bytes, depth: int) -
     table.execute(_BY_KEY)
     live, whole = map(int, table.execute("SELECT total(live), total(whole) FROM keys").fetchone())
 
-    def keys(rest: str) -> Iterator[Share]:
-        rows = table.execute(f"{_SELECT} WHERE substr(key, 1, ?) = ? {rest}", (len(prefix), prefix))
+    def keys(clauses: str) -> Iterator[Share]:
+        rows = table.execute(f"{_SELECT} WHERE substr(key, 1, ?) = ? {clauses}", (len(prefix), prefix))
         return (Share(*row) for row in rows)
 
     return Usage(

@@ -47,7 +47,7 @@ class Versions:
     advice: tuple[Coded, ...]
     """What to do, one line each. Empty if there is nothing to do, or if no version could be seen."""
     unlisted: tuple[Version, ...]
-    """The versions in use or in the inventory that are newer than the table. No advisory does not mean clean."""
+    """The versions in use or in the inventory that are newer than the table. They may have unknown bugs."""
     date: str
     """The date of the built-in table."""
 
@@ -66,15 +66,7 @@ def look_up_versions(session: Session) -> Versions:
     if not state.hosts:
         refuse_unreachable(state)
     offers = _offers(session, state) if cluster.release.distribution else {}
-    nodes = []
-    for node in cluster.nodes:
-        host = state.hosts.get(node.name)
-        if host is None:
-            nodes.append(NodeVersion(node.name, None, state.unreachable.get(node.name, "")))
-            continue
-        runs = version_of(link, host)
-        odd_release = "" if runs else (release_of(link, host) or "")
-        nodes.append(NodeVersion(node.name, runs, odd=odd_release, offer=offers.get(node.name)))
+    nodes = _node_versions(cluster, state, offers)
     running = {node.name: node.runs for node in nodes if node.runs}
     odd = {node.name: node.odd for node in nodes if node.odd}
     concerned = running or dict.fromkeys(state.hosts.keys() - odd.keys(), cluster.version)
@@ -103,6 +95,20 @@ def look_up_versions(session: Session) -> Versions:
     )
 
 
+def _node_versions(cluster: ClusterSpec, state: ClusterState, offers: dict[str, Offer]) -> list[NodeVersion]:
+    link = cluster.paths.etcd
+    nodes = []
+    for node in cluster.nodes:
+        host = state.hosts.get(node.name)
+        if host is None:
+            nodes.append(NodeVersion(node.name, None, state.unreachable.get(node.name, "")))
+            continue
+        runs = version_of(link, host)
+        odd_release = "" if runs else (release_of(link, host) or "")
+        nodes.append(NodeVersion(node.name, runs, odd=odd_release, offer=offers.get(node.name)))
+    return nodes
+
+
 def _offers(session: Session, state: ClusterState) -> dict[str, Offer]:
     """Ask each host which etcd its present package lists offer."""
     version = str(session.cluster.version)
@@ -116,7 +122,7 @@ def _offers(session: Session, state: ClusterState) -> dict[str, Offer]:
 
 def _from_distribution(running: dict[str, Version], offers: dict[str, Offer]) -> Iterator[Coded]:
     """Advise only what the hosts can get. A distribution fixes bugs in rebuilds, which the advisories do not know."""
-    offered = {each.version for each in offers.values()}
+    offered = {offer.version for offer in offers.values()}
     if running and len(offered) == 1 and all(offered):
         target = Version.parse(min(offered))
         if target > min(running.values()):
@@ -145,7 +151,7 @@ def _advice(running: dict[str, Version], state: ClusterState, cluster: ClusterSp
 
 
 def _for_owner(running: dict[str, Version]) -> Iterator[Coded]:
-    """The version of an attached cluster is its owner's choice, so only known bugs are a reason for advice."""
+    """Advise on an attached cluster. Its version is its owner's choice, so only known bugs are a reason for advice."""
     if running and (clean := _next_clean(min(running.values()), max(running.values()))):
         yield Coded(
             "known-bugs",
@@ -157,9 +163,9 @@ def _upgrade_advice(running: dict[str, Version], wanted: Version) -> Iterator[Co
     """Say how to get to a version without known vulnerabilities."""
     in_use = sorted(set(running.values())) or [wanted]
     if in_use != [wanted]:
-        known = " and ".join(map(str, in_use))
+        listing = " and ".join(map(str, in_use))
         fix = advise_one_version(in_use, wanted) if len(in_use) > 1 else _command_for(running, wanted)
-        yield Coded("other-version", f"the inventory asks for {wanted}, but members run {known}: {fix}")
+        yield Coded("other-version", f"the inventory asks for {wanted}, but members run {listing}: {fix}")
     if in_use[-1].line not in versions.lines():
         message = f"etcdctl-remote does not know the minor version of etcd {in_use[-1]}"
         yield Coded("unknown-version", f"{message}; a newer etcdctl-remote may")
@@ -184,7 +190,8 @@ def _next_clean(low: Version, high: Version) -> Version | None:
         return None
     newest = (versions.newest(line) for line in versions.lines())
     return min(
-        (each for each in newest if each >= high and not advisories.affecting({"": each})), default=None
+        (version for version in newest if version >= high and not advisories.affecting({"": version})),
+        default=None,
     )
 
 
@@ -200,5 +207,5 @@ def _command_for(running: dict[str, Version], target: Version) -> str:
         stops = upgrade_path.find_upgrade_path(running, target)
     except Refused as refusal:
         return f"{command} would refuse: {refusal.message}"
-    over = ", ".join(map(str, stops[:-1]))
-    return f"{command}, which goes through {over}" if over else command
+    intermediate = ", ".join(map(str, stops[:-1]))
+    return f"{command}, which goes through {intermediate}" if intermediate else command

@@ -32,7 +32,7 @@ _CUT_LOG = re.compile(r"[0-9a-f]{16}-[0-9a-f]{16}\.wal\.broken")
 def write_faults(session: Session, state: ClusterState) -> list[WriteFault]:
     """Send a test write through every member that serves reads, and explain those that time out."""
     if not state.has_quorum:
-        return _of_only_member(session, state)
+        return _faults_of_only_member(session, state)
     names = [name for name in session.fleet.hosts if name in state.serving and name in state.installed]
     trials = {name: start_in_background(_times_out, session, state, name) for name in names}
     if not wait(trials.values(), LOOK_AFTER).not_done:
@@ -43,7 +43,7 @@ def write_faults(session: Session, state: ClusterState) -> list[WriteFault]:
     return failed_writes.explain(session.cluster, WriteTimeouts(state, during, waiting, cut_logs))
 
 
-def _of_only_member(session: Session, state: ClusterState) -> list[WriteFault]:
+def _faults_of_only_member(session: Session, state: ClusterState) -> list[WriteFault]:
     """Look for a cut log where no test write can be sent. Among several members, silence may be a lost quorum."""
     if len(state.stalled) != 1 or state.size(len(session.cluster.nodes)) != 1:
         return []
