@@ -37,7 +37,10 @@ def compare_serving(session: Session, state: ClusterState) -> Comparison:
 
 
 def compare_for_backup(session: Session, state: ClusterState, node: str, snapshot: Path) -> Comparison:
-    """Compare the members that serve, given the `snapshot` of one. Spared members are read only until a majority agrees."""
+    """Compare the members that serve, given the `snapshot` of `node`.
+
+    The databases of members that were spared a hash are downloaded only until a majority agrees.
+    """
     comparison = compare_hashes(session, state)
     optional = comparison.spared - {node}
     unknown = comparison.serving.difference(comparison.compared)
@@ -73,8 +76,10 @@ def compare_hashes(session: Session, state: ClusterState) -> Comparison:
         nodes[member.id].name if member.id in nodes else gate_name(state, member) for member in state.members
     ]
     expected = members or [node.name for node in cluster.nodes]
-    others = (name for name in expected if name not in serving)
-    skipped = {name: state.unreachable.get(name) or _why_not_asked(state.hosts.get(name)) for name in others}
+    not_serving = (name for name in expected if name not in serving)
+    skipped = {
+        name: state.unreachable.get(name) or _why_not_asked(state.hosts.get(name)) for name in not_serving
+    }
     comparison = Comparison(
         cluster.name,
         state.size(len(cluster.nodes)),
@@ -89,7 +94,7 @@ def compare_hashes(session: Session, state: ClusterState) -> Comparison:
 
 
 def _voters(state: ClusterState) -> list[str]:
-    """Name the hosts that have a voter's data. A removed member has no vote, and a copy of a member no second one."""
+    """Name the hosts that have a voter's data. Removed members are left out, and a copied member is named only once."""
     if not state.voters:
         return sorted(state.installed)
     # Of two hosts with the same member, the one that serves comes last, and so wins.

@@ -54,7 +54,7 @@ class Comparison:
 
     @property
     def majority(self) -> Group:
-        """The members that agree, if they are most of all voters, compared or not."""
+        """The members that agree, if they are a majority of all voters, including those that were not compared."""
         return next((tuple(sorted(group)) for group in self.groups if len(group) >= quorum(self.voters)), ())
 
     @property
@@ -86,10 +86,10 @@ def advise(comparison: Comparison) -> str:
     """Say how all members get the same data again."""
     if not comparison.majority:
         return _advise_decision(comparison)
-    sound = [name for name in comparison.majority if name in comparison.serving]
-    if len(sound) < quorum(comparison.voters):
-        source = sound[0] if sound else comparison.majority[0]
-        is_tie = len(sound) == 1 and len(comparison.serving) == 2
+    serving_majority = [name for name in comparison.majority if name in comparison.serving]
+    if len(serving_majority) < quorum(comparison.voters):
+        source = serving_majority[0] if serving_majority else comparison.majority[0]
+        is_tie = len(serving_majority) == 1 and len(comparison.serving) == 2
         tie = "the running members are one against one. " if is_tie else ""
         stop_all = comparison.wording.say(Remedy.STOP_ALL, confirm=comparison.cluster)
         return (

@@ -36,13 +36,13 @@ class Databases:
     optional: frozenset[str] = frozenset()
     """The nodes that are left out once a majority agrees."""
     _groups: dict[History, list[str]] = field(default_factory=dict)
-    """The nodes that agree with a database."""
+    """For the first database of each group, the nodes that agree with it."""
     _histories: dict[str, History] = field(default_factory=dict)
     _damaged: dict[str, str] = field(default_factory=dict)
     _skipped: dict[str, str] = field(default_factory=dict)
 
     def complete(self, hashed: Comparison, stopped: Iterable[str]) -> Comparison:
-        """Add the members that gave no hash, and the keys that differ. What the hashes have shown stands."""
+        """Add the members that gave no hash, and the keys that differ. The groups that the hashes gave are kept."""
         for group in hashed.groups:
             history = next(self._read(self._in_order(group)), None)
             if history is None:
@@ -91,7 +91,9 @@ class Databases:
         self.session.ui.tell(f"downloading the database of {name} to compare it")
         if name in self.state.serving and (status := self.state.endpoints.get(name)):
             refuse_full(self.folder, status.db_size)
-            with suppress(snapshot.Incomplete):  # under the alarm CORRUPT, only the file can be had
+            with suppress(
+                snapshot.Incomplete
+            ):  # under the alarm CORRUPT, etcd gives no snapshot, so the file is copied
                 snapshot.fetch(host, config.client, path, lambda size: None, status.db_size)
                 return path
         snapshot.fetch_file(host, config.data, path, lambda size: None)

@@ -67,7 +67,11 @@ def group_by_hashes(session: Session, state: ClusterState, comparison: Compariso
 def _ask_each(
     session: Session, state: ClusterState, names: list[str]
 ) -> tuple[dict[str, Hash], dict[str, str], dict[str, str]]:
-    """Return the hashes that are comparable with the first, why other members failed, and why the rest was spared."""
+    """Ask the members in turn.
+
+    Return the hashes that are comparable with the first, why other members gave none, and why the remaining members
+    were not asked. Each is by node.
+    """
     hashes: dict[str, Hash] = {}
     failed: dict[str, str] = {}
     for name in names:

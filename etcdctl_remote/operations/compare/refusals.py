@@ -14,19 +14,20 @@ def refuse_different(
 ) -> Comparison:
     """Refuse unless the serving members are seen to agree, or the `leaving` member differs from the majority."""
     comparison = compare_hashes(session, state) if dry_run else compare_serving(session, state)
-    sound_leader = comparison.leader in comparison.majority or comparison.odd == (leaving,)
-    if comparison.differs and not (leaving in comparison.odd and sound_leader):
+    # A new member copies the leader's data. So the leader must agree with the majority, unless only `leaving` differs.
+    leader_is_safe = comparison.leader in comparison.majority or comparison.odd == (leaving,)
+    if comparison.differs and not (leaving in comparison.odd and leader_is_safe):
         raise refusal(comparison)
-    unknown = {
+    not_compared = {
         name: why
         for name, why in comparison.skipped.items()
         if name in comparison.serving and name != leaving
     }
-    if unknown and dry_run:
-        session.ui.tell(f"a dry run cannot compare the data of {', '.join(unknown)}; the real run does")
-    elif unknown:
+    if not_compared and dry_run:
+        session.ui.tell(f"a dry run cannot compare the data of {', '.join(not_compared)}; the real run does")
+    elif not_compared:
         fix = "fix that, then run the task again. If this computer lacks space, set XDG_CACHE_HOME to another folder"
-        raise unchanged(Refused("the members' data could not be compared", fix, unknown, rerun=True))
+        raise unchanged(Refused("the members' data could not be compared", fix, not_compared, rerun=True))
     return comparison
 
 

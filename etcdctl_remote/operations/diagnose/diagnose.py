@@ -70,17 +70,17 @@ def diagnose(session: Session, since: int) -> Findings:
     """Look at the last `since` seconds. A member that does not answer delays no other."""
     session.require_a_host()
     hosts = session.fleet.hosts
-    end = time.monotonic() + DEADLINE
+    deadline = time.monotonic() + DEADLINE
     gaps = [f"{name}: {bare(name, problem)}" for name, problem in session.unreachable.items()]
 
-    def start(what: str, read: Callable[[Host], T]) -> dict[str, tuple[str, Future[T]]]:
-        return {name: (f"{name}: {what}", start_in_background(read, host)) for name, host in hosts.items()}
+    def start(subject: str, read: Callable[[Host], T]) -> dict[str, tuple[str, Future[T]]]:
+        return {name: (f"{name}: {subject}", start_in_background(read, host)) for name, host in hosts.items()}
 
-    def result(what: str, asked: Future[T], otherwise: T) -> T:
+    def result(subject: str, future: Future[T], otherwise: T) -> T:
         try:
-            return asked.result(max(0.0, end - time.monotonic()))
+            return future.result(max(0.0, deadline - time.monotonic()))
         except ERRORS as error:
-            gaps.append(f"{what}: {in_full(what.partition(':')[0], error)}")
+            gaps.append(f"{subject}: {in_full(subject.partition(':')[0], error)}")
             return otherwise
 
     observing: Future[ClusterState | None] = start_in_background(
@@ -88,38 +88,35 @@ def diagnose(session: Session, since: int) -> Findings:
     )
     placement = session.observer.placement
     counters = start("the host's counters", lambda host: _sample_hosts(session, host))
-    pages = start("etcd's metrics", lambda host: _sample_metrics(session, host))
+    metric_samples = start("etcd's metrics", lambda host: _sample_metrics(session, host))
     logs = start("etcd's log", lambda host: log_events.read(host, since, placement(host.name).runner))
     wals = start("the size of its write-ahead log", lambda host: measure(placement(host.name).wal, host))
 
     state = result("the members' state", observing, None) or _last_seen(session)
-    told = start_in_background(lambda: find_told_to_stop(session, state, read_recent_logs(session, state)))
-    down = tuple(name for name, seen in state.hosts.items() if not seen.unit.running)
+    finding_signals = start_in_background(
+        lambda: find_told_to_stop(session, state, read_recent_logs(session, state))
+    )
+    down = tuple(name for name, observed in state.hosts.items() if not observed.unit.running)
     members = tuple(
         _member(
             state.hosts.get(name, HostState(name)),
             result(*counters[name], Samples()),
-            Samples() if name in down else result(*pages[name], Samples()),
+            Samples() if name in down else result(*metric_samples[name], Samples()),
             result(*logs[name], Log(complete_since=math.inf)),
             WalSize() if name in down else result(*wals[name], WalSize()),
         )
         for name in hosts
     )
     evidence = Evidence(session.cluster, members, time.time() - since, time.time())
-    nodes_by_gap: dict[str, list[str]] = {}
-    for member in members:
-        if member.node not in down:
-            for gap in _gaps(evidence, member):
-                nodes_by_gap.setdefault(gap, []).append(member.node)
-    gaps += (f"{' '.join(nodes)}: {gap}" for gap, nodes in nodes_by_gap.items())
+    gaps += _grouped_gaps(evidence, down)
     found_causes = with_outages(session.cluster, state, [*_failed_writes(session, state), *causes(evidence)])
-    told_to_stop = result("the signals that etcd received", told, {})
+    told_to_stop = result("the signals that etcd received", finding_signals, {})
     found_causes = with_stop_signals(found_causes, told_to_stop)
     return Findings(evidence, tuple(timeline(evidence)), tuple(found_causes), tuple(gaps), down)
 
 
 def _failed_writes(session: Session, state: ClusterState) -> Iterator[FoundCause]:
-    """Call this after the samples, which would otherwise measure our own test writes."""
+    """Test writes through the members. Call this after the samples, which would otherwise measure the test writes."""
     for fault in write_faults(session, state):
         yield FoundCause(NO_WRITES, fault.node, Sign(fault.seen, fault.fix))
 
@@ -149,7 +146,7 @@ def _metrics(page: str) -> dict[str, float]:
 
 
 def _last_seen(session: Session) -> ClusterState:
-    """Return what the other hosts have answered, while one holds the observation up."""
+    """Return the answers that have arrived so far, for when a slow host holds up the observation."""
     hosts = dict(session.contact.listening)
     late = {name: "no answer in time" for name in session.fleet.hosts if name not in hosts}
     return ClusterState(hosts, late | {name: bare(name, why) for name, why in session.unreachable.items()})
@@ -171,6 +168,16 @@ def _member(observed: HostState, host: Samples, measured: Samples, log: Log, wal
         frozen=bool(observed.unit.frozen),
         wal=wal,
     )
+
+
+def _grouped_gaps(evidence: Evidence, down: tuple[str, ...]) -> list[str]:
+    """List each gap in the evidence once, with the nodes that have it. The nodes that are `down` are left out."""
+    nodes_by_gap: dict[str, list[str]] = {}
+    for member in evidence.members:
+        if member.node not in down:
+            for gap in _gaps(evidence, member):
+                nodes_by_gap.setdefault(gap, []).append(member.node)
+    return [f"{' '.join(nodes)}: {gap}" for gap, nodes in nodes_by_gap.items()]
 
 
 def _gaps(evidence: Evidence, member: MemberEvidence) -> Iterator[str]:

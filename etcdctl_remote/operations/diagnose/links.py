@@ -64,8 +64,8 @@ def blamed(
 ) -> list[MeasuredLink]:
     """Return the bad links whose fault lies at this member's end.
 
-    That is the end with more bad links, and else the one with less traffic on good links: followers hardly talk to
-    each other, so a follower's second link proves little.
+    The fault lies at the end with more bad links. In a tie, it lies at the end with less traffic on good links:
+    followers hardly talk to each other, so a follower's second link proves little.
     """
     by_node = {each.node: list(links(each, evidence)) for each in evidence.members}
 
@@ -87,9 +87,11 @@ def absences(member: MemberEvidence, evidence: Evidence) -> Iterator[Absence]:
         for lost in events:
             if lost.kind is not EventKind.PEER_LOST or "timeout" not in lost.get("error"):
                 continue
-            back = (event.at for event in events if event.kind is EventKind.PEER_BACK and event.at >= lost.at)
+            reconnections = (
+                event.at for event in events if event.kind is EventKind.PEER_BACK and event.at >= lost.at
+            )
             began = lost.at - READ_TIMEOUT
-            ended = min(back, default=evidence.now)
+            ended = min(reconnections, default=evidence.now)
             restarted = any(
                 began < event.at < ended + 1 for event in member.log.of(EventKind.STARTING, EventKind.EXITED)
             )
@@ -100,4 +102,4 @@ def absences(member: MemberEvidence, evidence: Evidence) -> Iterator[Absence]:
 
 def logged(member: MemberEvidence, began: float, ended: float) -> bool:
     """Whether a member wrote any event in this time, and so was running."""
-    return any(began < each.at < ended for each in member.log.events)
+    return any(began < event.at < ended for event in member.log.events)

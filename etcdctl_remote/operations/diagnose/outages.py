@@ -42,11 +42,16 @@ def with_outages(cluster: ClusterSpec, state: ClusterState, slow: Sequence[Found
     ]
 
 
-def with_stop_signals(causes: Sequence[FoundCause], told: Mapping[str, ToldToStop]) -> list[FoundCause]:
+def with_stop_signals(
+    causes: Sequence[FoundCause], told_to_stop: Mapping[str, ToldToStop]
+) -> list[FoundCause]:
     """Put the members that are told to stop first. systemd counts their restarts as it counts those after a crash."""
     return [
-        *(FoundCause(TOLD_TO_STOP, node, Sign(f"etcd {each.seen}", each.fix)) for node, each in told.items()),
-        *(each for each in causes if not (each.node in told and each.rule is CRASHING)),
+        *(
+            FoundCause(TOLD_TO_STOP, node, Sign(f"etcd {finding.seen}", finding.fix))
+            for node, finding in told_to_stop.items()
+        ),
+        *(cause for cause in causes if not (cause.node in told_to_stop and cause.rule is CRASHING)),
     ]
 
 

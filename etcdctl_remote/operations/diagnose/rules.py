@@ -29,7 +29,7 @@ _RESPONSE = re.compile(r"range_response_count:([0-9]{1,12}) size:([0-9]{1,15})")
 
 @dataclass(frozen=True)
 class Sign:
-    """The numbers that show a cause, what helps, and when it was last seen; None if it lasts."""
+    """The numbers that show a cause, and what helps. `at` is when the cause was last seen; None if it still lasts."""
 
     numbers: str
     help: str
@@ -52,7 +52,7 @@ def cpu_limit(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
 
 
 def memory_limit(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
-    """The page cache fills any limit. That harms only if etcd then waits for its own pages."""
+    """Find a lack of memory. The page cache fills any limit, which harms only if etcd then waits for its own pages."""
     host = member.host
     limits = (host[f"memory.{name}"] for name in ("max", "high", "limit_in_bytes"))
     limit = min((each for each in limits if 0 < each < 1 << 50), default=0)
@@ -89,12 +89,14 @@ def paused(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
     if member.frozen or member.host["stopped"]:
         yield Sign("its process is stopped or frozen now", "`status` shows how to continue it")
     help = "a VM snapshot or migration does that, or a signal: do those to one member at a time, and never to the leader"
-    for away in absences(member, evidence):
-        if not away.running and away.ended < evidence.now:
-            description = f"{away.witness} heard nothing from it for {seconds(away.ended - away.began)}"
-            yield Sign(f"{description}, in which it logged nothing and did not restart", help, away.ended)
+    for absence in absences(member, evidence):
+        if not absence.running and absence.ended < evidence.now:
+            description = (
+                f"{absence.witness} heard nothing from it for {seconds(absence.ended - absence.began)}"
+            )
+            yield Sign(f"{description}, in which it logged nothing and did not restart", help, absence.ended)
     for late in member.log.of(EventKind.LATE_HEARTBEAT):
-        synced = any(abs(each.at - late.at) < 1 for each in member.log.of(EventKind.SLOW_SYNC))
+        synced = any(abs(sync.at - late.at) < 1 for sync in member.log.of(EventKind.SLOW_SYNC))
         if late.seconds >= 2 and not synced and not logged(member, late.at - late.seconds, late.at - 0.5):
             yield Sign(f"it sent no heartbeat and logged nothing for {seconds(late.seconds)}", help, late.at)
 
@@ -103,22 +105,24 @@ def slow_disk(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
     metrics = member.metrics
     host = member.host
     name, rate = host.fastest("wrote")
-    beside = _pressure(member, "io") + (f"; {name} writes {size(rate)} a second" if rate >= 10 << 20 else "")
+    other_load = _pressure(member, "io") + (
+        f"; {name} writes {size(rate)} a second" if rate >= 10 << 20 else ""
+    )
     help = "give etcd a local SSD of its own"
     if allows(evidence.cluster, "check"):
         help += "; `check` measures a disk"
     if metrics.ratio("sync_seconds", "syncs") >= 0.05:
-        times = {each.node: each.metrics.ratio("sync_seconds", "syncs") * 1000 for each in evidence.members}
-        others = ", ".join(
-            f"{node} {took:.1f} ms" for node, took in times.items() if took and node != member.node
+        sync_ms = {each.node: each.metrics.ratio("sync_seconds", "syncs") * 1000 for each in evidence.members}
+        on_other_nodes = ", ".join(
+            f"{node} {took:.1f} ms" for node, took in sync_ms.items() if took and node != member.node
         )
-        description = f"a sync of its log takes {times[member.node]:.0f} ms, where etcd needs under 10"
-        if others:
-            description += f" ({others})"
-        yield Sign(description + beside, help)
+        description = f"a sync of its log takes {sync_ms[member.node]:.0f} ms, where etcd needs under 10"
+        if on_other_nodes:
+            description += f" ({on_other_nodes})"
+        yield Sign(description + other_load, help)
     elif host["blocked"] and host.first.get("blocked") and metrics["syncs"] and not metrics.rise("syncs"):
         yield Sign(
-            f"etcd waited for the disk in both samples, and finished no sync between them{beside}", help
+            f"etcd waited for the disk in both samples, and finished no sync between them{other_load}", help
         )
     if slow := member.log.of(EventKind.SLOW_SYNC):
         longest = seconds(max(each.seconds for each in slow))
@@ -128,7 +132,7 @@ def slow_disk(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
 
 
 def large_lists(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
-    """etcd logs the range of a request that takes 100 ms, and its client from 300 ms."""
+    """Find clients that list many keys. etcd logs the range of a request that takes 100 ms, and its client from 300 ms."""
     by_prefix: dict[str, list[tuple[LogEvent, int, int]]] = defaultdict(list)
     clients: dict[str, set[str]] = defaultdict(set)
     for event in member.log.of(EventKind.SLOW_APPLY, EventKind.SLOW_REQUEST):
@@ -136,24 +140,26 @@ def large_lists(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
             prefix = request[1]
             clients[prefix] |= {untrusted.key(far_end(event.get("remote")).encode())} - {""}
             if response := _RESPONSE.match(event.get("response")):
-                keys, answered = map(int, response.groups())
-                if keys >= 1000 or answered >= 1 << 22:
-                    by_prefix[prefix].append((event, keys, answered))
+                keys, response_bytes = map(int, response.groups())
+                if keys >= 1000 or response_bytes >= 1 << 22:
+                    by_prefix[prefix].append((event, keys, response_bytes))
     ends, rate = member.host.fastest("client.bytes_acked")
     for prefix, lists in by_prefix.items():
-        event, keys, answered = lists[-1]
+        event, keys, response_bytes = lists[-1]
         if len(lists) >= 3:
             lasts = evidence.now - event.at < 10
-            who = ", ".join(sorted(clients[prefix])[:5]) or "a client whose address etcd did not log"
+            client_names = ", ".join(sorted(clients[prefix])[:5]) or "a client whose address etcd did not log"
             busiest = f"; {far_end(ends)} receives {size(rate)} a second" if lasts and rate >= 1 << 20 else ""
-            description = f"{who} listed {untrusted.key(prefix.encode())} at least {len(lists)} times"
-            numbers = f"{keys:,} keys and {size(answered)} in {seconds(event.seconds)}{busiest}"
+            description = (
+                f"{client_names} listed {untrusted.key(prefix.encode())} at least {len(lists)} times"
+            )
+            numbers = f"{keys:,} keys and {size(response_bytes)} in {seconds(event.seconds)}{busiest}"
             help = "let that client watch the prefix, or read it in pages with a limit"
             yield Sign(f"{description}: {numbers}", help, None if lasts else event.at)
 
 
 def many_logins(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
-    """etcd hashes the password at each login, slowly on purpose. A sound client logs in once in minutes."""
+    """Find frequent logins. etcd hashes the password at each, slowly on purpose. A sound client logs in once in minutes."""
     metrics = member.metrics
     if metrics.rate("logins") >= 2:
         yield Sign(
@@ -164,7 +170,7 @@ def many_logins(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
 
 
 def many_watches(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
-    """A watch with a stream of its own costs far more memory than one that shares a stream."""
+    """Find very many watches. One with a stream of its own costs far more memory than one that shares a stream."""
     metrics = member.metrics
     if metrics["watches"] >= 3000 or metrics["streams"] >= 1000:
         streams = counted(int(metrics["streams"]), "stream")
@@ -179,7 +185,10 @@ def many_watches(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
 
 
 def large_log(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
-    """Every cluster reaches etcd's usual six files in time. They are a finding only if they were filled just now."""
+    """Find a large write-ahead log.
+
+    Every cluster reaches etcd's usual six files in time. They are a finding only if they were filled just now.
+    """
     wal = member.wal
     database = int(member.metrics["database"])
     unusual = wal.size >= 7 * wal_size.FILE or wal.age < evidence.now - evidence.since
@@ -191,13 +200,13 @@ def large_log(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
 
 
 def short_timeouts(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
-    if far := blamed(member, evidence, lambda link: latency.too_far(evidence.cluster, link.least)):
-        link = max(far, key=lambda link: link.least)
-        beat, election = latency.timeouts(evidence.cluster)
-        better = latency.heartbeat_for(link.least)
-        settings = f"heartbeat-interval: {better}, election-timeout: {10 * better}"
+    if far_links := blamed(member, evidence, lambda link: latency.too_far(evidence.cluster, link.least)):
+        link = max(far_links, key=lambda link: link.least)
+        heartbeat, election = latency.timeouts(evidence.cluster)
+        better_heartbeat = latency.heartbeat_for(link.least)
+        settings = f"heartbeat-interval: {better_heartbeat}, election-timeout: {10 * better_heartbeat}"
         yield Sign(
-            f"no round trip to {link.other} took less than {link.least:.0f} ms, with heartbeat-interval {beat} and "
+            f"no round trip to {link.other} took less than {link.least:.0f} ms, with heartbeat-interval {heartbeat} and "
             f"election-timeout {election}",
             f"if that distance is normal, {wording_of(evidence.cluster).say(Remedy.SET, settings=settings)}",
         )
@@ -210,15 +219,13 @@ def bad_link(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
     for bad, describe in _LINK_FAULTS:
         if bad_links := blamed(member, evidence, bad):
             yield Sign("; ".join(map(describe, bad_links)), help)
-    gone = [away for away in absences(member, evidence) if away.running]
-    witnesses = {away.witness for away in gone}
+    while_running = [absence for absence in absences(member, evidence) if absence.running]
+    witnesses = {absence.witness for absence in while_running}
     if len(witnesses) != len(evidence.others(member)):
         return
-    for away in gone:
-        description = (
-            f"it ran, but {away.witness} heard nothing from it for {seconds(away.ended - away.began)}"
-        )
-        yield Sign(description, help, away.ended if away.ended < evidence.now else None)
+    for absence in while_running:
+        description = f"it ran, but {absence.witness} heard nothing from it for {seconds(absence.ended - absence.began)}"
+        yield Sign(description, help, absence.ended if absence.ended < evidence.now else None)
 
 
 _LINK_FAULTS: tuple[tuple[Callable[[MeasuredLink], bool], Callable[[MeasuredLink], str]], ...] = (

@@ -75,6 +75,7 @@ def _slow_periods(member: MemberEvidence) -> Iterator[Moment]:
         longest = max(event.seconds for event in events)
         if len(events) >= 3 or longest >= 1:
             began = min(event.at - event.seconds for event in events)
-            counts = (counted(count, _NOUNS[kind]) for kind, count in Counter(e.kind for e in events).items())
+            by_kind = Counter(event.kind for event in events)
+            counts = (counted(count, _NOUNS[kind]) for kind, count in by_kind.items())
             summary = f"slow for {seconds(events[-1].at - began)}: at least {', '.join(counts)}"
             yield Moment(max(0.0, began), member.node, f"{summary}; up to {seconds(longest)}")

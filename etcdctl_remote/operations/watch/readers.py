@@ -32,7 +32,7 @@ WAIT = 1.5
 """Seconds for an answer."""
 NOT_LISTENING = "etcd does not listen"
 AFTER_REFUSAL = 120.0
-"""Seconds between logins that are refused: more of them would get this computer banned."""
+"""Seconds to wait after a refused login. Frequent attempts would get this computer banned."""
 
 
 class NodeReader:
@@ -57,17 +57,19 @@ class NodeReader:
         node = cluster.node(self._name)
         if problem is None:
             self._read_through(self._session.fleet.hosts[self._name])
-        impatient = replace(node, ssh=replace(node.ssh, timeout=min(node.ssh.timeout, 5)))
-        alone = replace(cluster, nodes=(impatient,))
+        with_short_timeout = replace(node, ssh=replace(node.ssh, timeout=min(node.ssh.timeout, 5)))
+        only_this_node = replace(cluster, nodes=(with_short_timeout,))
         endpoint_known = node.address and (allows(cluster, "deploy") or problem is None)
         while True:
             if problem:
-                again = "" if endpoint_known else "; start the view again when it is back"
-                self._record_failure(f"{bare(self._name, problem)}{again}")
+                restart_hint = "" if endpoint_known else "; start the view again when it is back"
+                self._record_failure(f"{bare(self._name, problem)}{restart_hint}")
             pause = AFTER_REFUSAL if isinstance(problem, LoginFailed | HostKeyRefused) else PERIOD
             if isinstance(problem, NotOurs) or not endpoint_known or self._stop.wait(pause):
                 return
-            fleet, problems = Fleet.connect(alone, read_only=True, require_all=False, password=self._password)
+            fleet, problems = Fleet.connect(
+                only_this_node, read_only=True, require_all=False, password=self._password
+            )
             with closing(fleet):
                 if not (problem := problems.get(self._name)):
                     self._read_through(fleet.hosts[self._name])

@@ -116,10 +116,11 @@ class Timeline:
         furthest = max((status.raft_index for status in statuses.values()), default=0)
         alarms = tuple(sorted({kind for status in statuses.values() for _, kind in status.alarms}))
         rows = [self._member(name, reading, furthest) for name, reading in fresh.items()]
-        known = {*fresh, *(status.member_id for status in statuses.values())}
-        others = (member for member in self._listed if not known & {member.name, member.id})
+        shown = {*fresh, *(status.member_id for status in statuses.values())}
+        not_in_inventory = (member for member in self._listed if not shown & {member.name, member.id})
         rows += [
-            MemberNow(member.name or f"{member.id:x}", None, "not in the inventory") for member in others
+            MemberNow(member.name or f"{member.id:x}", None, "not in the inventory")
+            for member in not_in_inventory
         ]
         before = self.view
         self.view = ClusterNow(self._state(fresh, alarms), self._leader(statuses), alarms, tuple(rows))
@@ -128,16 +129,21 @@ class Timeline:
         return changes
 
     def _state(self, readings: Mapping[str, MemberReading], alarms: Sequence[str]) -> State:
-        """A leader that loses its quorum steps down within two election timeouts, so having one shows a quorum."""
+        """Judge the cluster.
+
+        A leader that loses its quorum steps down within two election timeouts. So a member with a leader shows a quorum.
+        """
         following = {
-            each.status.member_id for each in readings.values() if each.status and each.status.leader
+            reading.status.member_id
+            for reading in readings.values()
+            if reading.status and reading.status.leader
         }
-        voters = sum(not each.learner for each in self._listed) or len(readings)
-        unseen = sum(not (each.status or each.down) for each in readings.values())
+        voters = sum(not member.learner for member in self._listed) or len(readings)
+        unseen = sum(not (reading.status or reading.down) for reading in readings.values())
         has_quorum = None if not following and unseen >= quorum(voters) else bool(following)
-        clusters = {each.status.cluster_id for each in readings.values() if each.status}
-        whole = {each.id for each in self._listed} == following and len(following) == len(readings)
-        return cluster_state(has_quorum, alarms, all_healthy=whole and len(clusters) == 1)
+        cluster_ids = {reading.status.cluster_id for reading in readings.values() if reading.status}
+        all_follow = {member.id for member in self._listed} == following and len(following) == len(readings)
+        return cluster_state(has_quorum, alarms, all_healthy=all_follow and len(cluster_ids) == 1)
 
     def _leader(self, statuses: Mapping[str, Endpoint]) -> str:
         names = {member.id: member.name for member in self._listed}

@@ -45,7 +45,8 @@ class Watch:
             raise self.crash
         now = time.monotonic()
         readings = {
-            name: each.latest or MemberReading(now, error="no answer") for name, each in self.readers.items()
+            name: reader.latest or MemberReading(now, error="no answer")
+            for name, reader in self.readers.items()
         }
         return self.timeline.advance(readings, now, datetime.now(UTC))
 
@@ -99,8 +100,8 @@ def watch_members(session: Session, password: Callable[[str], Secret]) -> Iterat
     for work in (read_backups, *(reader.run for reader in watch.readers.values())):
         start_thread("watch", run, work)
     try:
-        end = time.monotonic() + 2 * STALE
-        while time.monotonic() < end and not all(reader.latest for reader in watch.readers.values()):
+        deadline = time.monotonic() + 2 * STALE
+        while time.monotonic() < deadline and not all(reader.latest for reader in watch.readers.values()):
             time.sleep(0.05)
         yield watch
     finally:
