@@ -1,7 +1,7 @@
-"""What a canary counts while a plan runs, and what it reports. Applications see the same.
+"""What a canary counts while a plan runs, and what it reports: the outages that applications notice too.
 
 Times are measured by one client that sends requests all the time, so they are upper bounds. A gap
-runs from one acknowledged write to the next, a stop from one answer of a member to its next.
+is the time between two acknowledged writes. A stop is the time between two answers of a member that missed a request.
 """
 
 from __future__ import annotations
@@ -29,6 +29,7 @@ class CanaryReport:
     stops: Mapping[str, float | None] = field(default_factory=dict)
     """The longest time for which each node did not answer; None where that was not seen."""
     why: str = ""
+    """Why the writes could not be checked; empty if they were."""
 
     @property
     def lost_writes(self) -> bool:
@@ -37,13 +38,13 @@ class CanaryReport:
 
     @property
     def timeouts(self) -> int:
-        """Within how many election timeouts the longest gap stayed."""
+        """The longest gap in election timeouts, rounded up."""
         return max(1, math.ceil(self.longest_gap / self.election_timeout))
 
 
 @dataclass
 class _Streak:
-    """Answers in a row, and the longest time without one."""
+    """The time of the last answer, the longest time without one, and whether a request was missed since the last."""
 
     last: float | None = None
     longest: float = 0.0
@@ -98,7 +99,7 @@ class Tally:
             self.stale += 1
 
     def answered(self, node: str, term: int, leader: int) -> None:
-        """Count a node's answer, which names the leader of a term; 0 where it knows none."""
+        """Count a node's answer, which names the leader of a term. `leader` is 0 if the node knows none."""
         with self._lock:
             self._nodes[node] = self._stopped.pop(node, self._nodes[node])
             self._nodes[node].answered(self._clock(), always=False)
@@ -123,7 +124,7 @@ class Tally:
             self._nodes[node] = _Streak()
 
     def report(self, lost: int | None, election_timeout: float, why: str) -> CanaryReport:
-        """Say what was seen so far."""
+        """Return the report of all that was counted so far."""
         with self._lock:
             now = self._clock()
             stops = {

@@ -34,10 +34,10 @@ def caught_up(nodes: Collection[str], lag: int = LAG) -> Gate:
     Health is the stronger proof: to answer a linearizable read, a member has applied all that was
     committed by then. Hosts are not observed at the same instant, so under load some always seem behind.
     """
-    serve = all_serve(nodes)
+    are_healthy = all_serve(nodes)
 
     def gate(state: ClusterState) -> str | None:
-        if reason := serve(state) or denials(state):
+        if reason := are_healthy(state) or denials(state):
             return reason
         endpoints = {node: state.hosts[node].endpoint for node in nodes}
         behind = {
@@ -80,7 +80,8 @@ def none_runs(nodes: Collection[str]) -> Gate:
 def would_start(node: str, *, gets_data: bool = False) -> Gate:
     """Nothing would keep `node` from starting again. If it is unhealthy already, only overrides count.
 
-    With `gets_data`, its user has no access to the data yet, but the restart gives it.
+    Pass `gets_data` if the restart makes etcd's user the owner of the data. It is then no obstacle that this user has
+    no access to the data yet.
     """
 
     def gate(state: ClusterState) -> str | None:
@@ -125,9 +126,13 @@ def _why_unlinked(state: ClusterState, node: str) -> str:
     host = state.hosts.get(node)
     if host is None or host.wire is None or host.wire.links is None:
         return ""
-    others = {name: other.member_id for name, other in state.serving.items() if name != node}
-    cut = [name for name, id in sorted(others.items()) if id is not None and id not in host.wire.links]
-    return f"it has no link to {', '.join(cut)} (etcd_network_active_peers)" if cut else ""
+    peer_ids = {name: other.member_id for name, other in state.serving.items() if name != node}
+    unlinked = [
+        name
+        for name, peer_id in sorted(peer_ids.items())
+        if peer_id is not None and peer_id not in host.wire.links
+    ]
+    return f"it has no link to {', '.join(unlinked)} (etcd_network_active_peers)" if unlinked else ""
 
 
 MIN_UPTIME = 7.0

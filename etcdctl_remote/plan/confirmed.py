@@ -1,7 +1,7 @@
 """What the operator has confirmed. A step outside it never runs.
 
-Long tasks plan each part again, with signed certificates, new sizes or another leader. So steps are compared by their
-kind and their node, and those that disturb a member are also counted.
+A long task plans each part again just before it runs, and certificates, sizes or the leader may differ by then. So
+steps are compared only by their kind and their node. Those that disturb a member are also counted.
 """
 
 from __future__ import annotations
@@ -45,15 +45,18 @@ class ConfirmedPlan:
     used: Counter[Action] = field(default_factory=Counter)
 
     def admit(self, part: Plan) -> Plan:
-        """Return a part that is about to run, within the accepted risks. Refused if a step of it was not confirmed."""
-        listed = Counter(map(_action, self.plan.steps))
+        """Return `part` with gates that accept only the confirmed risks, and count its disturbing steps as used.
+
+        Raises Refused if `part` has a step that was not confirmed.
+        """
+        confirmed_counts = Counter(map(_action, self.plan.steps))
         unconfirmed = {}
         for step in part.steps:
             if isinstance(step, self.announced) or self._hands_over(step):
                 continue
             action = _action(step)
-            if self.used[action] >= listed[action]:
-                unconfirmed[step.host] = f"{step} (once more)" if listed[action] else str(step)
+            if self.used[action] >= confirmed_counts[action]:
+                unconfirmed[step.host] = f"{step} (once more)" if confirmed_counts[action] else str(step)
             elif disturbance(step):
                 self.used[action] += 1
         if unconfirmed:
@@ -66,22 +69,28 @@ class ConfirmedPlan:
                 unconfirmed,
                 rerun=True,
             )
-        return replace(part, stages=tuple(map(self._with_risks, part.stages)))
+        return replace(part, stages=tuple(map(self._with_confirmed_risks, part.stages)))
 
-    def _with_risks(self, stage: Stage) -> Stage:
-        """Drop the severe risks that were not shown, and add the routine ones that were.
+    def _with_confirmed_risks(self, stage: Stage) -> Stage:
+        """Drop from a permit the severe risks that the confirmed plan did not show, and add the routine ones that it did.
 
-        A gate that was planned while a member was slow saw only a refusal. It must open once that member is back.
+        A permit that was planned while a member was slow accepts no risk, because the verdict was a refusal. It needs
+        the routine risks to open once that member is back.
         """
         if not isinstance(stage.gate, Permit):
             return stage
-        shown = set(risks(self.plan))
-        routine = set(ROUTINE)
-        kept = stage.gate.accepted & (shown | routine)
-        return replace(stage, gate=replace(stage.gate, accepted=kept | (shown & routine)))
+        shown_risks = set(risks(self.plan))
+        routine_risks = set(ROUTINE)
+        still_accepted = stage.gate.accepted & (shown_risks | routine_risks)
+        return replace(
+            stage, gate=replace(stage.gate, accepted=still_accepted | (shown_risks & routine_risks))
+        )
 
     def _hands_over(self, step: Step) -> bool:
-        """Whether a step takes the leadership from a member that the plan disturbs. Any member may lead by its turn."""
+        """Whether a step takes the leadership from a member that the plan disturbs.
+
+        Such a step needs no confirmation, because any member may have become the leader when its turn comes.
+        """
         disturbed = filter(None, map(disturbance, self.plan.steps))
         return isinstance(step, MoveLeader) and any(intent.target == step.host for intent in disturbed)
 

@@ -18,7 +18,7 @@ from ..errors import UsageError
 Entry = dict[str, Any]
 Tell = Callable[[str], None]
 
-_KINDS: dict[type | tuple[type, ...], str] = {
+_NAMES_BY_TYPE: dict[type | tuple[type, ...], str] = {
     str: "run at event task cluster who boot host step title text error message release cluster_id name sha256 manifest why "
     "kind code",
     int: "pid exit changes number total revision before after acknowledged lost fell_from",
@@ -27,9 +27,9 @@ _KINDS: dict[type | tuple[type, ...], str] = {
     dict: "arguments",
     list: "stages hosts runs",
 }
-"""The type of each field, in any event. Unknown fields come from a newer version of this program."""
-_FIELDS = {name: kind for kind, names in _KINDS.items() for name in names.split()}
-_NEEDED = {
+"""The fields of all events, by their type. Other fields are not checked: a newer version may have written them."""
+_FIELD_TYPES = {name: kind for kind, names in _NAMES_BY_TYPE.items() for name in names.split()}
+_REQUIRED_FIELDS = {
     "revision": ("at", "cluster_id", "revision"),
     "baseline": ("at", "cluster_id", "revision", "name", "accepted", "fell_from"),
     "reached": ("at", "release"),
@@ -39,7 +39,7 @@ _NEEDED = {
 """The fields that later runs rely on, besides `run` and `event`."""
 _BEGINS = '{"run": '
 _ENDS = "}"
-"""How our lines begin and end. A line with this beginning but another end was truncated."""
+"""How each line of a journal begins and ends. A line with this beginning but another end was truncated."""
 SHOWN = 60
 """Characters of a damaged line that are shown, so that the user can find it."""
 BLOCK = 1 << 16
@@ -55,7 +55,7 @@ class Baseline:
     name: str = ""
     """The backup; empty for `attach`."""
     accepted: bool = False
-    """Whether it replaces the earlier baselines, as a sound backup does. Any other can only raise them."""
+    """Whether it replaces the earlier baselines, as a sound backup does. If not, it can only raise them."""
     fell_from: int = 0
     """As in the backup's manifest."""
 
@@ -66,7 +66,7 @@ def beside(inventory: Path) -> Path:
 
 
 def read_lines(path: Path) -> Iterator[str]:
-    """Read a journal line by line; none if nothing was ever done. UsageError if it cannot be read."""
+    """Yield a journal's lines; none if there is no such file. UsageError if it cannot be read."""
     try:
         if path.exists():
             with path.open(encoding="utf-8", errors="replace") as file:
@@ -96,7 +96,7 @@ def recorded_backups(lines: Iterable[str]) -> tuple[tuple[str, ...], frozenset[s
 
 
 def quiet(line: str) -> None:
-    """Discard the line."""
+    """Discard a report of damaged lines."""
 
 
 def entries(lines: Iterable[str], tell: Tell = quiet) -> Iterator[Entry]:
@@ -153,12 +153,12 @@ def read_backwards(path: Path) -> Iterator[str]:
 
 def _is_valid_entry(fields: Mapping[str, Any]) -> bool:
     for name, value in fields.items():
-        if value is not None and name in _FIELDS and not isinstance(value, _FIELDS[name]):
+        if value is not None and name in _FIELD_TYPES and not isinstance(value, _FIELD_TYPES[name]):
             return False
     event = fields.get("event")
     if fields.get("run") is None or event is None or not _is_valid_time(fields.get("at")):
         return False
-    if any(fields.get(name) is None for name in _NEEDED.get(event, ())):
+    if any(fields.get(name) is None for name in _REQUIRED_FIELDS.get(event, ())):
         return False
     arguments = (fields.get("arguments") or {}).values()
     return all(map(_is_valid_argument, arguments)) and all(map(_is_valid_stage, fields.get("stages") or ()))

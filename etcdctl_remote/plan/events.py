@@ -59,7 +59,7 @@ class StepFailed:
 
 @dataclass(frozen=True)
 class Transferred:
-    """Bytes of the running step's transfer so far, and in all."""
+    """The running step has transferred `done` of `total` bytes."""
 
     host: str
     done: int
@@ -70,7 +70,7 @@ class Transferred:
 
 @dataclass(frozen=True)
 class Waiting:
-    """A gate does not hold yet; `reason` is what it saw last."""
+    """A gate does not hold yet; `reason` is its latest answer."""
 
     reason: str
 

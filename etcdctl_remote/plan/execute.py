@@ -28,7 +28,7 @@ from .steps.leadership import MoveLeader
 from .unsafe_starts import starting, unsafe_start
 
 HOSTS_FRESH = 5.0
-"""Seconds after the last host has answered in which a permit asks only the members again."""
+"""Seconds for which a permit reuses what was read from the hosts, and asks only the members again."""
 
 JUST_NOW = FRESH / 2
 """Seconds for which the observation that ended one stage may open the gate of the next."""
@@ -43,10 +43,10 @@ START_WITHIN = 5.0
 """Seconds after the observation within which a disturbing step must start on its host: a connection may stall."""
 
 ATTEMPTS = 3
-"""Times a gate is asked at least: a busy host gets a second chance, however long its answer takes."""
+"""The least number of times that a closed gate is asked: a busy host gets a second chance, however long its answer takes."""
 
 RETRY_PAUSE = 3.0
-"""Seconds until a step that came too soon is tried again. etcd counts a link only after five."""
+"""Seconds before a step that raised TooSoon is tried again. etcd counts a link only when it is five seconds old."""
 
 PATIENCE = 4.0
 """Seconds a process may be gone while we wait for it; systemd restarts a crashed one after 5."""
@@ -80,32 +80,42 @@ class Executor:
     sleep: Callable[[float], None] = time.sleep
     before_stage: Callable[[Stage], None] = lambda stage: None
     refresh: Callable[[ClusterState], ClusterState | None] = lambda state: None
-    """Asks only the members again; None if that is not enough."""
+    """Updates an observation by asking only the members again. Returns None if the hosts must be read again too."""
 
-    def execute(self, plan: Plan, seen: ClusterState | None = None) -> ClusterState | None:
-        """Run every stage, and stop at the first that fails. `seen` is the observation behind the plan.
+    def execute(self, plan: Plan, planned_from: ClusterState | None = None) -> ClusterState | None:
+        """Run every stage, and stop at the first that fails. `planned_from` is the observation behind the plan.
 
         Return the observation after the last step; None if there was none.
         """
         refuse_unpermitted(plan)
         refuse_recorded(self.fleet, plan)
-        last_valid = seen
-        after_stage = None
+        undisturbed_state = planned_from
+        state_after_stage = None
         for number, stage in enumerate(plan.stages, 1):
             permit_follows = number < len(plan.stages) and isinstance(plan.stages[number].gate, Permit)
             self.still_ours()
             self.before_stage(stage)
             self.tell(StageStarted(number, len(plan.stages), stage.title, stage.hosts, stage.kind))
-            recent = last_valid if isinstance(stage.gate, Permit) else after_stage
-            at_gate = recent if recent and self._opens(recent, stage) else self._check(stage, after_stage)
-            if starting(stage.steps) and (refusal := unsafe_start(stage.steps, at_gate or self.observe(()))):
-                raise refusal
-            self._run_stage(stage, at_gate)
+            reusable_state = undisturbed_state if isinstance(stage.gate, Permit) else state_after_stage
+            state_at_gate: ClusterState | None
+            if reusable_state and self._opens(reusable_state, stage):
+                state_at_gate = reusable_state
+            else:
+                state_at_gate = self._check(stage, state_after_stage)
+            self._refuse_unsafe_start(stage, state_at_gate)
+            self._run_stage(stage, state_at_gate)
             disturbed = any(self.disturbs(step) for step in stage.steps)
-            after_stage = self._wait(stage.until, stage, all_links=permit_follows) if stage.until else None
-            still_valid = None if disturbed else at_gate
-            last_valid = after_stage or still_valid
-        return after_stage
+            state_after_stage = (
+                self._wait(stage.until, stage, all_links=permit_follows) if stage.until else None
+            )
+            still_valid = None if disturbed else state_at_gate
+            undisturbed_state = state_after_stage or still_valid
+        return state_after_stage
+
+    def _refuse_unsafe_start(self, stage: Stage, state: ClusterState | None) -> None:
+        """Refuse a stage that would start a member with an override. Without a `state`, observe first."""
+        if starting(stage.steps) and (refusal := unsafe_start(stage.steps, state or self.observe(()))):
+            raise refusal
 
     def _check(self, stage: Stage, last: ClusterState | None = None) -> ClusterState | None:
         """Ask the gate until it is open. Return the observation that opened it; None if there is no gate.
@@ -146,14 +156,18 @@ class Executor:
     def _opens(self, state: ClusterState, stage: Stage) -> bool:
         """Whether an observation from just before a stage opens its gate.
 
-        For a permit, no member was disturbed since; for any other gate, no step has run since.
+        For a permit, the caller must have disturbed no member since that observation. For any other gate, it must have
+        run no step since.
         """
         if stage.gate is None or (isinstance(stage.gate, Permit) and not _has_links(state)):
             return False
         return self.clock() - state.taken_at < JUST_NOW and stage.gate(state) is None
 
     def _observe_for(self, gate: Gate, last: ClusterState | None) -> ClusterState:
-        """Read the hosts, unless that was just done. If it takes long, ask the members again afterwards."""
+        """Return an observation for a gate. A permit reuses the hosts' part of `last`, if that is recent.
+
+        If reading the hosts takes long, the members are asked again afterwards.
+        """
         if last and isinstance(gate, Permit) and _has_links(last):
             read_at = max((host.read_at for host in last.hosts.values()), default=0.0)
             if self.clock() - read_at < HOSTS_FRESH and (refreshed := self.refresh(last)):
@@ -165,7 +179,10 @@ class Executor:
         return self.clock() - state.taken_at > FRESH
 
     def _ask_gate(self, gate: Gate, last: ClusterState | None) -> tuple[ClusterState, str | None]:
-        """Observe, and say why the gate is closed. Slow answers open no gate; the next may be quicker."""
+        """Observe, and return the observation with the reason why the gate is closed, or with None if it is open.
+
+        An observation that took too long opens no gate. That reason is `Transient`, because the next may be quicker.
+        """
         state = self._observe_for(gate, last)
         reason = gate(state)
         if reason is None and self._is_old(state) and not _confirmed_outage(gate, state):
@@ -212,10 +229,10 @@ class Executor:
                 state = self._check(stage, state)
             if state and isinstance(step, MoveLeader) and step.needless(state):
                 return None, state
-            urgent = state and self.disturbs(step) and not _confirmed_outage(stage.gate, state)
-            fenced = with_start_deadline(host, state) if urgent else host
+            needs_deadline = state and self.disturbs(step) and not _confirmed_outage(stage.gate, state)
+            step_host = with_start_deadline(host, state) if needs_deadline else host
             try:
-                return step.run(fenced, partial(self._report_transfer, step.host)), state
+                return step.run(step_host, partial(self._report_transfer, step.host)), state
             except (Overdue, TooSoon) as error:
                 if next(attempts) >= ATTEMPTS:
                     raise
@@ -246,24 +263,24 @@ class Executor:
             if reason is None:
                 return state
             awaited = {*stage.hosts, *stage.dials}
-            lost = {node: why for node, why in state.unreachable.items() if node in awaited}
+            unreachable = {node: why for node, why in state.unreachable.items() if node in awaited}
             down = {node for node in stage.hosts if (host := state.hosts.get(node)) and _is_down(host, state)}
-            gone_since = {node: gone_since.get(node, state.taken_at) for node in (*down, *lost)}
+            gone_since = {node: gone_since.get(node, state.taken_at) for node in (*down, *unreachable)}
             stays_gone = any(state.taken_at - since > PATIENCE for since in gone_since.values())
-            if stays_gone and lost:
+            if stays_gone and unreachable:
                 raise Unreachable(
                     f"{stage.title}: {reason}",
                     "fix the connection, then run the task again: it continues from here",
-                    lost,
+                    unreachable,
                     rerun=True,
                 )
             crashes = {node: state.hosts[node].unit.crashes for node in stage.hosts if node in state.hosts}
             initial_crashes = crashes | initial_crashes
-            looping = sorted(
+            crashing = sorted(
                 node for node, count in crashes.items() if count - initial_crashes[node] >= CRASHES
             )
-            if looping:
-                raise self.explain(state, f"{stage.title}: etcd keeps crashing on {', '.join(looping)}")
+            if crashing:
+                raise self.explain(state, f"{stage.title}: etcd keeps crashing on {', '.join(crashing)}")
             if stays_gone or last_try:
                 raise self.explain(state, f"{stage.title}: {reason}")
             self._pause(reason, began, state)

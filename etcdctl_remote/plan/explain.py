@@ -12,7 +12,10 @@ FIX = "fix the error in etcd's log (`logs` shows all of it; settings are in the 
 
 
 def explain(cluster: ClusterSpec, state: ClusterState, reason: str) -> Problem:
-    """Explain an examined observation. The advice for members that only wait is used if no member has a cause."""
+    """Return an error that says why each member is unhealthy. `state` must come from `Observer.examine`.
+
+    The hint has the fixes of the causes that were found. If there is none, it has those of the failures in etcd's logs.
+    """
     reasons = dict(state.unreachable)
     fixes = []
     fallback_fixes = []

@@ -50,13 +50,12 @@ def tolerates(state: ClusterState) -> int | None:
         return max(spare, 0)  # the quorum may depend on a member that responds only to its peers
     voters = quorum_view(state).voters
     live = [voter for voter in voters if voter.live]
-    need = quorum(len(voters))
-    for lost in range(1, spare + 1):
-        survivors = combinations(live, len(live) - lost)
-        if comb(len(live), lost) > TRIALS or any(
-            len(largest_linked_group(left)) < need for left in survivors
-        ):
-            return lost - 1
+    needed = quorum(len(voters))
+    for failures in range(1, spare + 1):
+        surviving_groups = combinations(live, len(live) - failures)
+        too_many_to_try = comb(len(live), failures) > TRIALS
+        if too_many_to_try or any(len(largest_linked_group(group)) < needed for group in surviving_groups):
+            return failures - 1
     return spare
 
 

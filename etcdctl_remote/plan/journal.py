@@ -52,7 +52,7 @@ class Journal:
         self._lock = threading.Lock()
         self._warn = warn
         self._warned = False
-        self._shown: Plan | None = None
+        self._recorded_plan: Plan | None = None
         self.exit = 0
         """The exit code of a run that raises nothing."""
 
@@ -60,8 +60,14 @@ class Journal:
         """Record the user and the task. UsageError if the journal cannot be written; the task then does not start."""
         who = operator()
         try:
-            about = {"task": task, "cluster": cluster, "who": who, "pid": os.getpid(), "arguments": arguments}
-            self._append("start", **about, clock=round(clock(), 3), boot=boot())
+            fields = {
+                "task": task,
+                "cluster": cluster,
+                "who": who,
+                "pid": os.getpid(),
+                "arguments": arguments,
+            }
+            self._append("start", **fields, clock=round(clock(), 3), boot=boot())
         except BlockingIOError as error:
             raise Failed(
                 f"{self._path}: cannot write the journal: {error.strerror}",
@@ -76,10 +82,10 @@ class Journal:
             ) from error
 
     def plan(self, plan: Plan) -> None:
-        """Record the plan when it is shown, or before its first step; without file contents, and once."""
-        if self._shown is not None and list(plan.steps) == list(self._shown.steps):
+        """Record a plan without its file contents, unless the last recorded plan has the same steps."""
+        if self._recorded_plan is not None and list(plan.steps) == list(self._recorded_plan.steps):
             return
-        self._shown = plan
+        self._recorded_plan = plan
         stages = [
             {
                 "title": stage.title,
@@ -91,7 +97,10 @@ class Journal:
         self._write("plan", title=plan.title, changes=plan.changes, stages=stages)
 
     def saw(self, runs: Iterable[str]) -> None:
-        """Record that this inventory has what these runs of other folders applied: see `team/inventory_check.py`."""
+        """Record that this inventory includes the changes of these runs from other folders.
+
+        `team/inventory_check.py` explains why.
+        """
         self._write("saw", runs=list(runs))
 
     def __call__(self, event: Event) -> None:
@@ -136,8 +145,8 @@ class Journal:
 
     def _append(self, event: str, **fields: Any) -> None:
         at = self._clock().isoformat(timespec="milliseconds")
-        shown = {name: redacted_all(value) for name, value in fields.items()}
-        line = json.dumps({"run": self.run, "at": at, "event": event, **shown}) + "\n"
+        redacted = {name: redacted_all(value) for name, value in fields.items()}
+        line = json.dumps({"run": self.run, "at": at, "event": event, **redacted}) + "\n"
         with self._lock:
             descriptor = os.open(self._path, os.O_RDWR | os.O_APPEND | os.O_CREAT, 0o600)
             try:
@@ -166,7 +175,7 @@ def _lock_file(descriptor: int, patience: float) -> None:
 
 
 def _missing_newline(descriptor: int) -> bytes:
-    """End a line that a full disk or a crash has truncated, so that it does not damage the next."""
+    """Return a newline if a full disk or a crash has truncated the last line, so that it does not damage the next."""
     size = os.fstat(descriptor).st_size
     return b"" if size == 0 or os.pread(descriptor, 1, size - 1) == b"\n" else b"\n"
 

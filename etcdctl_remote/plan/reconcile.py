@@ -20,12 +20,15 @@ def files(desired: HostSpec, host: HostState, loads: Iterable[str] = ()) -> list
 
     The unit goes last: it must never name a file that is not there yet.
     """
-    unit = differing([spec for spec in desired.files if spec.path == Layout.UNIT], host)
-    plain = [spec for spec in desired.files if spec.path != Layout.UNIT]
-    steps: list[Step] = [*writing(desired.node, host, plain, desired.dirs, desired.links)]
-    if unit:
-        diff = _diffs(unit, (), (), host)
-        return [*steps, InstallUnit(desired.node, unit[0], diff, lint=not desired.stock, loads=tuple(loads))]
+    changed_units = differing([spec for spec in desired.files if spec.path == Layout.UNIT], host)
+    other_files = [spec for spec in desired.files if spec.path != Layout.UNIT]
+    steps: list[Step] = [*writing(desired.node, host, other_files, desired.dirs, desired.links)]
+    if changed_units:
+        diff = _diffs(changed_units, (), (), host)
+        return [
+            *steps,
+            InstallUnit(desired.node, changed_units[0], diff, lint=not desired.stock, loads=tuple(loads)),
+        ]
     if host.unit.needs_reload or host.unit.enabled != "enabled":
         steps.append(LoadUnit(desired.node))
     return steps
@@ -45,11 +48,13 @@ def writing(
         if _dir_differs(spec, directory(host, spec.path)) and not _keeps_mode(spec, host)
     )
     links = tuple(spec for spec in links if _link_differs(spec, host.paths.get(spec.path)))
-    plain = differing(files, host)
-    if dirs or plain or links:
-        paths = [spec.path for group in (plain, links, dirs) for spec in group]
-        diff = _diffs(plain, links, dirs, host)
-        yield WriteFiles(node, f"write {titles(paths)}", files=plain, dirs=dirs, links=links, diff=diff)
+    changed_files = differing(files, host)
+    if dirs or changed_files or links:
+        paths = [spec.path for group in (changed_files, links, dirs) for spec in group]
+        diff = _diffs(changed_files, links, dirs, host)
+        yield WriteFiles(
+            node, f"write {titles(paths)}", files=changed_files, dirs=dirs, links=links, diff=diff
+        )
 
 
 def differing(files: Iterable[FileSpec], host: HostState) -> tuple[FileSpec, ...]:
@@ -78,7 +83,10 @@ def _dir_differs(desired: DirSpec, present: PathState | None) -> bool:
 
 
 def _keeps_mode(desired: DirSpec, host: HostState) -> bool:
-    """Whether others may go on reading their files in a data directory. etcd closes its own subdirectories."""
+    """Whether a data directory keeps its mode, so that other programs can still read their files in it.
+
+    The data stays private, because etcd gives its own subdirectories a strict mode.
+    """
     present = directory(host, desired.path)
     if present is None or present.owner != desired.owner:
         return False
@@ -128,5 +136,5 @@ def _file_diff(desired: FileSpec, present: PathState | None) -> str:
     before = (present.text or "").splitlines() if present else []
     after = desired.data.decode("utf-8", "replace").splitlines()
     name = desired.path if present else f"{desired.path} (new, {rights})"
-    shown = "\n".join(difflib.unified_diff(before, after, desired.path, name, lineterm="", n=2))
-    return shown or f"{desired.path}: {rights} (only line endings differ)"
+    diff = "\n".join(difflib.unified_diff(before, after, desired.path, name, lineterm="", n=2))
+    return diff or f"{desired.path}: {rights} (only line endings differ)"

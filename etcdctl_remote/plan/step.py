@@ -16,25 +16,25 @@ Gate = Callable[[ClusterState], str | None]
 
 
 class Progress(Protocol):
-    """Called with the bytes done and the bytes in all while a step transfers. A remark is shown at once."""
+    """Called during a step's transfer, with the bytes so far and their total. A remark is shown at once."""
 
     def __call__(self, done: int, total: int, remark: str = "") -> None: ...
 
 
 def ignore_progress(done: int, total: int, remark: str = "") -> None:
-    """The progress of a step that runs outside a plan."""
+    """Discard the progress of a step that runs outside a plan."""
 
 
 def adding_up(progress: Callable[[int, int], None], total: int) -> Callable[[int], None]:
     """Return a callback for the size of each piece of a transfer, which reports their sum so far."""
     done = 0
 
-    def sent(count: int) -> None:
+    def add_piece(count: int) -> None:
         nonlocal done
         done += count
         progress(done, total)
 
-    return sent
+    return add_piece
 
 
 class Transient(str):
@@ -45,10 +45,10 @@ class Transient(str):
 
     def __new__(cls, text: str, seconds: float) -> Transient:
         """Take the text, and the seconds that the reason may last at most."""
-        made = super().__new__(cls, text)
-        made.seconds = seconds
-        made.code = code_of(text)
-        return made
+        reason = super().__new__(cls, text)
+        reason.seconds = seconds
+        reason.code = code_of(text)
+        return reason
 
 
 class Step(Protocol):
@@ -135,7 +135,10 @@ class LossNote(str):
 
 
 def as_shown(note: str) -> str:
-    """Word an outage as the plan's doing. JSON keeps the released sentence, because scripts compare it."""
+    """Return a note as the screen shows it: the risk of an outage names the plan as its cause.
+
+    JSON keeps the original sentence, because scripts compare it.
+    """
     planned = "the cluster will be unavailable, because this plan takes too many members out of service"
     return planned if code_of(note) == "outage" else note
 

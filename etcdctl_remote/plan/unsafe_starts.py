@@ -1,6 +1,7 @@
 """Refuse to start a member whose next start would change its identity, membership or data. Pure.
 
-`carry_out` asks before a plan is confirmed, and the executor again right before each stage that starts a member.
+`carry_out` checks this before a plan is confirmed. The executor checks it again right before each stage that starts
+a member.
 """
 
 from __future__ import annotations
@@ -27,9 +28,8 @@ def unsafe_start(steps: Sequence[Step], state: ClusterState) -> Refused | None:
     reasons = {}
     for name in sorted(starting(steps) & state.hosts.keys()):
         overrides = state.hosts[name].overrides
-        if remaining := [
-            override for override in overrides if not (override.by_deploy and name in rewritten)
-        ]:
+        remaining = [override for override in overrides if not (override.by_deploy and name in rewritten)]
+        if remaining:
             reasons[name] = "; ".join(map(str, remaining))
     message = Coded("needs-repair", f"{', '.join(reasons)} must not be started")
     return Refused(message, "follow the advice for each host above", reasons) if reasons else None

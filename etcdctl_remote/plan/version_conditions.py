@@ -22,13 +22,15 @@ def stored_as(line: str, nodes: Collection[str]) -> Gate:
     return _all_on(_storage, "the storage version", line, nodes)
 
 
-def _all_on(ask: Callable[[ClusterState, str], str], what: str, line: str, nodes: Collection[str]) -> Gate:
+def _all_on(
+    version_of: Callable[[ClusterState, str], str], label: str, line: str, nodes: Collection[str]
+) -> Gate:
     """Every one of `nodes` reports a version that belongs to this minor version."""
 
     def gate(state: ClusterState) -> str | None:
-        versions = {name: ask(state, name) for name in sorted(nodes)}
+        versions = {name: version_of(state, name) for name in sorted(nodes)}
         waiting = [
-            f"{name}: {what} is {version or 'unknown'}, expected {line}"
+            f"{name}: {label} is {version or 'unknown'}, expected {line}"
             for name, version in versions.items()
             if line_of(version) != line
         ]
@@ -39,10 +41,10 @@ def _all_on(ask: Callable[[ClusterState, str], str], what: str, line: str, nodes
 
 def no_downgrade(state: ClusterState) -> str | None:
     """No member reports a downgrade in progress."""
-    versions = {name: endpoint.downgrade for name, endpoint in state.endpoints.items()}
+    targets = {name: endpoint.downgrade for name, endpoint in state.endpoints.items()}
     reasons = [
         f"{name}: a downgrade to {target} is in progress"
-        for name, target in sorted(versions.items())
+        for name, target in sorted(targets.items())
         if target
     ]
     return "; ".join(reasons) or None

@@ -35,7 +35,7 @@ WAIT = 30.0
 _ALARMS = {1: "NOSPACE", 2: "CORRUPT"}
 _DEACTIVATE = 2
 _NEVER_TRUE = {"result": 2, "target": 2, "mod_revision": 0}
-"""Compares whether a key's last revision is less than 0."""
+"""The condition of a transaction that never holds: a key's last revision is less than 0."""
 _BLOB = 3
 """The field of a snapshot's messages that has its bytes."""
 _KEY = {"key": encoded("etcdctl-remote")}

@@ -1,4 +1,4 @@
-"""Choose the way to a member."""
+"""Choose how requests reach a member: by etcdctl or through etcd's API."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from .interface import Requests
 
 
 def member_on(host: Host, client: Client, about: str) -> Requests:
-    """Return the way to a host's member. `about` names the requests' purpose, in errors and in the host's lock."""
+    """Return the `Requests` for a host's member. `about` names their purpose, in errors and in the host's lock."""
     if isinstance(client, tuple):
         return ByEtcdctl(host, client, about)
     from .by_api import ByApi  # noqa: PLC0415 (slow to load, and only for attached clusters)

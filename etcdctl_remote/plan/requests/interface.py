@@ -1,4 +1,4 @@
-"""The requests that both ways to a member can make."""
+"""The requests to a member that `by_etcdctl` and `by_api` both implement."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from ...observed.member.member_state import Member
 MAX_WAIT = 3600
 """Seconds to wait for work that etcd finishes in any case: a shorter timeout would not stop it."""
 HASH_WAIT = 600
-"""Seconds for a hash."""
+"""Seconds to wait until a member has hashed its keys."""
 COMPACTED = "required revision has been compacted"
 
 UNHEALTHY = "etcdserver: unhealthy cluster"

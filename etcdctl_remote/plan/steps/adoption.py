@@ -30,7 +30,7 @@ class BeginRecord:
 
 @dataclass(frozen=True)
 class SecureReleases:
-    """Give root the directory of the programs that it will run."""
+    """Make root the owner of the releases' directory, because root will run the programs in it."""
 
     host: str
     diff: str = ""

@@ -14,7 +14,7 @@ from ..step import Progress
 
 Request = tuple[str, Mapping[str, object]]
 """A path below /v3/auth/, and its body."""
-_DONE = re.compile("already exists|not granted")
+_ALREADY_DONE = re.compile("already exists|not granted")
 """etcd's answers to a request that was executed before."""
 
 
@@ -44,5 +44,5 @@ def _send(etcd: MemberApi, path: str, body: Mapping[str, object]) -> None:
     try:
         etcd.ask(path, body)
     except ConnectionError as answer:
-        if not _DONE.search(str(answer)):
+        if not _ALREADY_DONE.search(str(answer)):
             raise

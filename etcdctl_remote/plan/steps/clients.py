@@ -36,7 +36,7 @@ class WriteClientFiles(WriteFiles):
 
 @dataclass(frozen=True)
 class WriteFolder:
-    """Write a set of files on this computer, and switch the links to it. The set before it stays."""
+    """Write a set of files on this computer, and switch the links to it. Only the new set and the previous one are kept."""
 
     host: str
     title: str
@@ -49,20 +49,24 @@ class WriteFolder:
         return self.title
 
     def run(self, host: Host, progress: Progress) -> None:
-        place = self.folder / self.files.name
+        new_set = self.folder / self.files.name
         links = [self.folder / name for name in self.links]
         with disk.explain_write_errors(
             "the client's files", self.folder, "choose a folder that you can write to"
         ):
-            disk.make_directory(place)
+            disk.make_directory(new_set)
             gitignore.ignore(self.folder, gitignore.CLIENT_FILES)
             for file in self.files.files:
                 disk.put(Path(file.path), file.data)
-            kept = {links[0].resolve(), place.resolve()}
+            sets_to_keep = {links[0].resolve(), new_set.resolve()}
             for link in links:
                 disk.link(link, self.files.name)
             for old in self.folder.iterdir():
-                if re.fullmatch("[0-9a-f]{16}", old.name) and old.is_dir() and old.resolve() not in kept:
+                if (
+                    re.fullmatch("[0-9a-f]{16}", old.name)
+                    and old.is_dir()
+                    and old.resolve() not in sets_to_keep
+                ):
                     disk.remove(old)
 
 

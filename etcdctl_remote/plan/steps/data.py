@@ -1,4 +1,4 @@
-"""Steps that move a member's data aside and back, or delete it. The files of others stay where they are."""
+"""Steps that move a member's data aside and back, or delete it. Other programs' files stay where they are."""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Steps that give a new member its data without its owner's settings, which may found another cluster."""
+"""Steps that give a new member of an attached cluster its data, before its own unit or pod first starts it.
+
+Without data, the settings of that unit or pod might found another cluster.
+"""
 
 from __future__ import annotations
 
@@ -41,7 +44,7 @@ class ReceiveData:
 
 @dataclass(frozen=True)
 class UseReceivedData(SwapData):
-    """Swap the result of `ReceiveData` in."""
+    """Move the member's old data aside, and put the data from `ReceiveData` in its place."""
 
     def __str__(self) -> str:
         data = self.places.data

@@ -17,7 +17,7 @@ KEYS = 64
 BYTES = 1 << 19
 """The limits for a transaction of several keys. By default etcd accepts twice the keys, and three times the bytes."""
 MOD_REVISION = 2
-"""What a transaction compares. It is 0 for a key that does not exist."""
+"""etcd's number for comparing the revision of a key's last write. That revision is 0 if the key does not exist."""
 _TOO_MUCH = ("too many operations", "request is too large", "larger than max")
 """etcd's answers to a request beyond its limits."""
 
@@ -45,7 +45,10 @@ class WriteKeys:
             raise Failed(f"{self.host}: {self}: {in_full(self.host, error)}", hint, rerun=True) from error
 
     def _write(self, etcd: MemberApi, keys: Sequence[KeyValue], sent: Callable[[int], None]) -> None:
-        """Write keys in one transaction, or else in halves. A single key that is left shows in the verification."""
+        """Write keys in one transaction. If they are too many, or one has changed, write each half in the same way.
+
+        A single key that cannot be written is skipped here. The task's verification reports it.
+        """
         fits = len(keys) == 1 or (len(keys) <= KEYS and _size(keys) <= BYTES)
         if (fits and write_unchanged(etcd, keys)) or len(keys) == 1:
             sent(_size(keys))

@@ -34,7 +34,10 @@ class MoveLeader:
         return f"transfer leadership to {self.to}, if {self.host} is the leader"
 
     def needless(self, state: ClusterState) -> bool:
-        """Whether the member was just seen as a follower, and stops next. If it leads after all, etcd hands over itself."""
+        """Whether the step can be skipped: the member was just seen as a follower, and stops next.
+
+        If it has become the leader since, etcd transfers leadership by itself when it stops.
+        """
         host = state.hosts.get(self.host)
         endpoint = host.endpoint if host else None
         return self.stops and endpoint is not None and endpoint.leader not in (0, endpoint.member_id)

@@ -70,7 +70,7 @@ class JoinAsLearner:
     identity: str
     """The file that records this host's cluster and member id."""
     etcdctl: tuple[str, ...]
-    """etcdctl of this host against the voters, up to the sub-command."""
+    """The etcdctl call by which this host reaches the voters, up to the sub-command."""
     listed: bool = False
     """Whether it is already in the member list, perhaps as a voter."""
     diff: str = ""
@@ -206,13 +206,13 @@ def read_member_list(host: Host, client: Client) -> tuple[Member, ...]:
 
 
 def _with_hint(error: CommandFailed, hints: dict[str, str]) -> CommandFailed:
-    """Say what etcd said, without its log, and what to do about it."""
+    """Return the error with only etcd's message, and with the hint for the first phrase of `hints` that it contains."""
     hint = next(
         (hint for phrase, hint in hints.items() if phrase in error.stderr), "see `members` and `status`"
     )
-    kind = TooSoon if hints is _WHY_NOT_REMOVED and UNHEALTHY in error.stderr else CommandFailed
+    error_class = TooSoon if hints is _WHY_NOT_REMOVED and UNHEALTHY in error.stderr else CommandFailed
     message = answers.error_line(error.stderr) or error.stderr
-    return kind(error.host, error.about, error.exit_status, message, hint)
+    return error_class(error.host, error.about, error.exit_status, message, hint)
 
 
 def _member_at(members: Sequence[Member], peer_url: str) -> Member | None:

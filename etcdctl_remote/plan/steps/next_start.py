@@ -1,4 +1,4 @@
-"""Try what the next start of another tool's unit would get, beside its member.
+"""Test the settings with which another tool's unit would start next, while its member keeps running.
 
 systemd starts a copy of the unit, so it works out the user, the flags and the variables itself. That copy has its own
 network, cannot open the member's data, and keeps its own data in memory.
@@ -29,7 +29,7 @@ NOT_TRIED = 84
 NOT_LOADED = 85
 """Exit code of the script if the files pass, but systemd would use an earlier state of them."""
 
-_APART = """\
+_ISOLATION = """\
 PrivateNetwork=yes
 ReadWritePaths=
 StateDirectory=
@@ -37,12 +37,12 @@ PIDFile=
 WatchdogSec=0
 FailureAction=none
 """
-"""Keeps systemd away from the member's files, which may also be lost."""
+"""Settings that keep the copy from using the member's network and files. Those files may not exist any more."""
 
 
 @dataclass(frozen=True)
 class TryNextStart:
-    """Start etcd briefly with the settings that wait in its unit."""
+    """Start a temporary etcd with the settings that the unit would use at its next start."""
 
     host: str
     unit: str
@@ -83,19 +83,19 @@ class TryNextStart:
         )
 
     def _files(self) -> tuple[FileSpec, ...]:
-        hidden = " ".join(systemd(f"-{path}") for path in (f"{self.data}/member", self.wal))
-        last = f"{_APART}{TRIAL_SERVICE}{NO_OTHER_COMMANDS}InaccessiblePaths={hidden}\n"
-        if PurePosixPath(self.cwd).is_relative_to(self.data):  # a restore creates a lost one
-            last += f"WorkingDirectory=-{self.cwd.replace('%', '%%')}\n"
+        hidden_paths = " ".join(systemd(f"-{path}") for path in (f"{self.data}/member", self.wal))
+        last_dropin = f"{_ISOLATION}{TRIAL_SERVICE}{NO_OTHER_COMMANDS}InaccessiblePaths={hidden_paths}\n"
+        if PurePosixPath(self.cwd).is_relative_to(self.data):  # it may be lost, until a restore creates it
+            last_dropin += f"WorkingDirectory=-{self.cwd.replace('%', '%%')}\n"
         return (
             FileSpec(f"{Layout.TRIAL}/play", scripts.load("attach/trial_etcd").encode()),
-            FileSpec(f"{Layout.TRIAL}/last", last.encode()),
+            FileSpec(f"{Layout.TRIAL}/last", last_dropin.encode()),
             FileSpec(f"{Layout.TRIAL}/config", self.config.encode(), mode=0o600),
         )
 
 
 def _cause(output: str) -> str:
-    """Quote etcd. It names a conflicting variable in a field of its own."""
+    """Return etcd's error. If a variable conflicts with a flag, add its name, which etcd logs in a separate field."""
     with suppress(ValueError, LookupError, TypeError, RecursionError):
         return f"{json.loads(output)['environment-variable']}: {main_error_line(output)}"
     return main_error_line(output)

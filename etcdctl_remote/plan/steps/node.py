@@ -70,7 +70,7 @@ class InstallUnit:
     lint: bool = True
     """False for a unit that has only our defaults."""
     loads: tuple[str, ...] = ()
-    """What else is known to be new at etcd's next start. The diff shows it only as a digest."""
+    """Other changes that etcd loads at its next start, such as a new version. The diff shows them only as a digest."""
 
     def __str__(self) -> str:
         return f"write {self.unit.path}"
@@ -162,7 +162,7 @@ class RestartByRunner(RestartEtcd):
 class RestartAsUser(RestartEtcd):
     """Restart a member whose data is root's, and give the data to its user while it is stopped.
 
-    Not earlier: in our sandbox, root has no access to another user's files.
+    The owner cannot change earlier: in our unit's sandbox, an etcd that runs as root cannot open another user's files.
     """
 
     user: str = ""
@@ -202,7 +202,7 @@ class StopEtcd:
 
 @dataclass(frozen=True)
 class Remove:
-    """Remove what deploy installed: files, links and directories it named itself."""
+    """Remove files, links and directories that a deploy has installed."""
 
     host: str
     title: str
@@ -241,7 +241,7 @@ def titles(paths: Sequence[str]) -> str:
     return shown if len(paths) <= 3 else f"{shown} and {len(paths) - 3} more"
 
 
-def _responds(host: Host, url: str, own: Credential | None, seconds: float) -> bool:
+def _responds(host: Host, url: str, credential: Credential | None, seconds: float) -> bool:
     from ...observed.certificates.wire import responds  # noqa: PLC0415 (showing a plan loads no cryptography)
 
-    return responds(host, url, own, seconds)
+    return responds(host, url, credential, seconds)

@@ -19,7 +19,7 @@ REMOVE_V2_ACCOUNTS = (
     "and remove them with ETCDCTL_API=2 and etcdctl"
 )
 ROOM = 5
-"""A fifth of the database's size must stay free on the disk that briefly holds its snapshot."""
+"""The disk that briefly holds a snapshot needs room for the database, and for its size divided by this number."""
 
 
 @dataclass(frozen=True)

@@ -6,7 +6,8 @@ On a host the data directory holds:
     etcdctl-remote.restored/   restored from a snapshot, complete, not used yet
     moved-aside.STAMP/         the data from before, with `etcdctl-remote.identity`, which records its member
 
-A log on its own disk has the same three names there, with `wal` for `member`. Only the second is ever deleted.
+A log on its own disk has the same three names there, with `wal` for `member`. Only `etcdctl-remote.restored/`
+is ever deleted.
 """
 
 from __future__ import annotations
@@ -33,7 +34,7 @@ RAISE = "--raise-revision="
 The revision is raised by at least `LEAST`, and to at least `ABOVE`."""
 
 PREPARED = "etcdctl-remote.restored"
-"""Where the new data waits. Each run deletes what is there, so no operator must choose this name by chance."""
+"""Where the new data waits. Each run deletes what is there, so the name is one that no operator uses by chance."""
 
 IDENTITY = "etcdctl-remote.identity"
 """The file beside data that was moved aside, which records the member that the data belonged to."""
@@ -54,7 +55,7 @@ class PrepareData:
     data: str
     wal: str
     words: tuple[str, ...]
-    """etcd's tool and its flags, without the directories; and `RAISE`."""
+    """etcd's restore tool and its flags, without those for directories. They may include our own flag `RAISE`."""
     diff: str = ""
 
     def __str__(self) -> str:
@@ -92,7 +93,7 @@ class Places:
     kept: str
     """The stamp of the data from before the restore. Runs that continue a restore keep it."""
     made: str
-    """The stamp of restored data that is given up again."""
+    """The stamp under which data that an earlier run has restored is moved aside."""
 
     @property
     def first(self) -> bool:

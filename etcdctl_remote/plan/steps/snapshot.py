@@ -31,9 +31,9 @@ from ...remote.host import Command, Host
 from ...values.quantities import size
 from ..requests.choice import member_on
 
-_LONGEST = 1000
+_MAX_ENTRY_BYTES = 1000
 _MEMBER = re.compile(rb'{"id":\d+,"peerURLs":\[([^]]{1,500})\][^{}]{0,200}?"name":"([^"\\]{1,200})"')
-"""A member's entry in etcd's database. `_LONGEST` is its greatest length."""
+"""A member's entry in etcd's database. `_MAX_ENTRY_BYTES` is its greatest length."""
 GROWTH = 1 << 30
 """Bytes by which a database may grow between its observation and its snapshot, in addition to doubling."""
 REREADS = 2
@@ -75,7 +75,7 @@ class TrailerCheck:
 
 @dataclass(frozen=True)
 class Sums:
-    """A file on this computer: bytes, and SHA-256 in hex."""
+    """The size in bytes of a file on this computer, and its SHA-256 in hex."""
 
     size: int
     sha256: str
@@ -88,7 +88,7 @@ class SnapshotSource:
     host: str
     about: str
     run: Callable[[Callable[[bytes], None]], str]
-    """Passes on the pieces, and returns the sender's errors."""
+    """Calls its argument with each piece of the snapshot, and returns the sender's error output."""
     size: int | None
     """The size of the database, if that is known."""
 
@@ -103,7 +103,7 @@ def members(path: Path) -> dict[str, str]:
                 peer_urls[name.decode("utf-8", "replace")] = urls.replace(b'"', b"").decode(
                     "utf-8", "replace"
                 )
-            tail = piece[-_LONGEST:]
+            tail = piece[-_MAX_ENTRY_BYTES:]
     return dict(sorted(peer_urls.items()))
 
 
@@ -148,13 +148,13 @@ def receive_snapshot(
     return _save(SnapshotSource(host.name, command.about, run, size), into, sent)
 
 
-def _save(download: SnapshotSource, into: Path, sent: Callable[[int], None]) -> Sums:
+def _save(source: SnapshotSource, into: Path, sent: Callable[[int], None]) -> Sums:
     """Save a snapshot, limited to the size that the database can have grown to, and to the free space on this disk."""
     try:
         free = shutil.disk_usage(into.parent).free
         room = free - free // 20
-        limit = room if download.size is None else min(room, 2 * download.size + GROWTH)
-        return _write(download, into, sent, limit)
+        limit = room if source.size is None else min(room, 2 * source.size + GROWTH)
+        return _write(source, into, sent, limit)
     except OSError as error:
         raise Failed(
             f"{into.parent}: the snapshot cannot be written: {error.strerror or error}",
@@ -162,7 +162,7 @@ def _save(download: SnapshotSource, into: Path, sent: Callable[[int], None]) -> 
         ) from error
 
 
-def _write(download: SnapshotSource, into: Path, sent: Callable[[int], None], limit: int) -> Sums:
+def _write(source: SnapshotSource, into: Path, sent: Callable[[int], None], limit: int) -> Sums:
     check = TrailerCheck()
     errors = ""
     with os.fdopen(os.open(into, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb") as file:
@@ -171,22 +171,26 @@ def _write(download: SnapshotSource, into: Path, sent: Callable[[int], None], li
             check.take(data)
             if check.size > limit:
                 raise Failed(
-                    f"{download.host}: {download.about}: the download exceeded its limit of {size(limit)}",
+                    f"{source.host}: {source.about}: the download exceeded its limit of {size(limit)}",
                     f"if `status` shows that the database is that large, free some space in {into.parent}, or set "
-                    f"XDG_CACHE_HOME to another folder; otherwise see `logs --node {download.host}`, and use another member",
+                    f"XDG_CACHE_HOME to another folder; otherwise see `logs --node {source.host}`, and use another member",
                 )
             file.write(data)
             sent(len(data))
 
         with suppress(zlib.error):  # the snapshot's own checksum decides
-            errors = download.run(take)
+            errors = source.run(take)
     if not check.sound:
-        why = main_error_line(errors) if check.size < _LEAST else "the download is incomplete or damaged"
-        raise Incomplete(download.host, download.about, why, check.size)
+        why = (
+            main_error_line(errors)
+            if check.size < _MIN_SNAPSHOT_BYTES
+            else "the download is incomplete or damaged"
+        )
+        raise Incomplete(source.host, source.about, why, check.size)
     return Sums(check.size, check.whole)
 
 
-_LEAST = 512
+_MIN_SNAPSHOT_BYTES = 512
 """With fewer bytes than this, the snapshot has not even started."""
 
 

@@ -70,7 +70,7 @@ ExecStart=
 """
 NO_OTHER_COMMANDS = "ExecCondition=\nExecStartPre=\nExecStopPost=\n"
 """Clears the operator's commands before and after etcd: they must not run beside a running member."""
-_OURS = {"listen-metrics-urls", "listen-client-http-urls", "log-output", "log-outputs"}
+_MEMBER_ONLY_FLAGS = {"listen-metrics-urls", "listen-client-http-urls", "log-output", "log-outputs"}
 """Flags that name an address or file of the running member. The trial uses other values, or none."""
 
 
@@ -144,16 +144,16 @@ class TrialStart:
 
     def _variables_to_unset(self) -> list[str]:
         """Name the variables that etcd would refuse beside flags that only the trial has."""
-        only_in_trial = (_flag_names(self.alone) | _OURS) - _flag_names(self.words)
+        only_in_trial = (_flag_names(self.alone) | _MEMBER_ONLY_FLAGS) - _flag_names(self.words)
         return sorted(f"ETCD_{name.upper().replace('-', '_')}" for name in only_in_trial)
 
     def _dirs(self) -> tuple[DirSpec, ...]:
-        own = (DirSpec(PKI, 0o750, group=self.user),) if self.certificates else ()
-        return (DirSpec(Layout.TRIAL, 0o711), *own)
+        pki_dirs = (DirSpec(PKI, 0o750, group=self.user),) if self.certificates else ()
+        return (DirSpec(Layout.TRIAL, 0o711), *pki_dirs)
 
     def _refusal(self, error: CommandFailed) -> Refused:
         why = REASONS.get(error.exit_status, "would not start")
-        done = "nothing was started" if self.first else "nothing was stopped"
+        outcome = "nothing was started" if self.first else "nothing was stopped"
         hint = "" if error.exit_status in REASONS else _fix(self.host, error.stderr.splitlines())
         if error.exit_status == OTHERS:
             hint = (
@@ -161,7 +161,7 @@ class TrialStart:
                 "and the new one, then with the new one"
             )
         return Refused(
-            f"{self.host}: etcd {self.version} {why}: {main_error_line(error.stderr)}; {done}",
+            f"{self.host}: etcd {self.version} {why}: {main_error_line(error.stderr)}; {outcome}",
             hint
             or "fix that under `settings` or `service` in the inventory, or on the host, then run the task again",
         )

@@ -19,7 +19,7 @@ from ..requests.interface import EXIT_ALARM_ACTIVE
 from ..step import Progress
 
 LOG = 64 << 20
-"""Bytes that etcd allocates for its next log file. So many must stay free beside a copy of the database."""
+"""Bytes that etcd allocates for its next log file. This much must stay free beside a copy of the database."""
 
 
 @dataclass(frozen=True)
@@ -50,9 +50,9 @@ class Defragment:
     data: str
     size: int
     used: int
-    """Bytes in use: so many are copied."""
+    """Bytes of the database that are in use. Only these are copied."""
     stall: float
-    """Seconds that it may take."""
+    """Seconds for which the member may be unavailable."""
     sync: bool = False
     """Whether this etcd renames the new file into place without syncing the directory."""
     diff: str = ""

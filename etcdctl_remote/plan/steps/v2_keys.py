@@ -57,12 +57,12 @@ class RemoveV2Keys:
 
 def written(before: Iterable[V2Key], after: Iterable[V2Key]) -> list[V2Key]:
     """List the keys that are new or have changed."""
-    known = {(entry.key, entry.modified) for entry in before}
-    return [entry for entry in after if (entry.key, entry.modified) not in known]
+    unchanged = {(entry.key, entry.modified) for entry in before}
+    return [entry for entry in after if (entry.key, entry.modified) not in unchanged]
 
 
 def refuse_written(before: Iterable[V2Key], after: Iterable[V2Key]) -> None:
-    """Refuse to remove keys of which a client has written one meanwhile."""
+    """Refuse the removal if a client has written a key between the two listings."""
     if new := written(before, after):
         raise Refused(
             f"a client has just written {untrusted.line(new[-1].key)} through the v2 API; no key was removed",
