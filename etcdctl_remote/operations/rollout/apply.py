@@ -43,7 +43,7 @@ def observe(
 
     Pass `before` to also observe the paths of an earlier desired state. With `links` the members' links are
     observed too, so that the plan can show the risks that a gate would find in them. On the node that is `leaving`,
-    all that must be uninstalled is observed.
+    the paths that must be uninstalled are observed too.
     """
     wanted_paths = paths(desired)
     if before:
@@ -78,7 +78,10 @@ def check(session: Session, desired: DesiredState, state: ClusterState, plan: Pl
 
 
 def check_leaves(session: Session, desired: DesiredState, state: ClusterState, plan: Plan) -> None:
-    """Refuse certificates that running members would reject. Stand-ins cannot be tested: call again once signed."""
+    """Refuse certificates that running members would reject.
+
+    Unsigned stand-ins cannot be tested, so call this again after `sign_certificates`.
+    """
     if not desired.generation.pending:
         refuse_rejected_leaves(session, desired, state, switching(plan), restarting(plan))
 
@@ -106,24 +109,24 @@ def verify(session: Session, desired: DesiredState) -> ClusterState:
 
 
 def execute_and_verify(session: Session, desired: DesiredState, state: ClusterState, plan: Plan) -> None:
-    """Run the plan, and see that the hosts have reached `desired`."""
+    """Run the plan, and verify that the hosts have reached `desired`."""
     execute(session, desired, state, plan)
     verify(session, desired)
 
 
 def _refuse_unready(session: Session, desired: DesiredState, state: ClusterState, plan: Plan) -> None:
     """Refuse hosts, units and networks on which the plan would not succeed."""
-    written = {step.host for step in plan.steps if isinstance(step, InstallUnit)}
+    with_new_unit = {step.host for step in plan.steps if isinstance(step, InstallUnit)}
     members_move = bool(moving(desired, state))
     scope = checks.Scope(
-        not state.formed or members_move, members_move, units=unit.customised(desired.cluster, written)
+        not state.formed or members_move, members_move, units=unit.customised(desired.cluster, with_new_unit)
     )
     checks.refuse_failing(desired.cluster, desired.generation, session.fleet, scope)
     refuse_recorded(session.fleet, plan)
     if state.formed:
         refuse_partitioned(session, desired.generation, state)
-        started = {s.host for s in plan.steps if isinstance(s, StartEtcd | RestartEtcd)}
-        refuse_unstartable(session, desired, state, written & started)
+        started = {step.host for step in plan.steps if isinstance(step, StartEtcd | RestartEtcd)}
+        refuse_unstartable(session, desired, state, with_new_unit & started)
 
 
 def all_archives(
@@ -143,10 +146,10 @@ def all_archives(
         try:
             by_arch = acquire_archives(session, version, state, dry_run)
         except UsageError as error:
-            about = ""
+            prefix = ""
             if why and why.get(version):
-                about = f"intermediate version {version} is required because {why[version]}: "
-            errors.append(UsageError(f"{about}{error.message}", error.hint, error.hosts))
+                prefix = f"intermediate version {version} is required because {why[version]}: "
+            errors.append(UsageError(f"{prefix}{error.message}", error.hint, error.hosts))
         else:
             sources |= {(arch, version): archive for arch, archive in by_arch.items()}
     refuse_mistakes(errors)

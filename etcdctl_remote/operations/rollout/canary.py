@@ -90,13 +90,13 @@ class MemberClient:
             raise
 
     def failed(self, error: Exception) -> None:
-        """Remember what was wrong. A member that is stopping waits for our other connections, so close them."""
+        """Record an error. If the member is stopping, close all connections, because it waits for them."""
         if isinstance(error, Closing | ConnectionRefusedError):
             self.close()
         self.error = f"{self.name}: {in_full(self.name, error)}"
 
     def close(self) -> None:
-        """Close what is open."""
+        """Close all connections to the member."""
         for role in list(self._open):
             if gateway := self._open.pop(role, None):
                 gateway.close()
@@ -106,20 +106,20 @@ class Canary:
     """The threads that write, read and watch the members during one run."""
 
     def __init__(self, session: Session, *, reconnects: bool = False) -> None:
-        """`reconnects`: whether a lost SSH connection comes back, as after a reboot."""
+        """Pass `reconnects` if a lost SSH connection will come back, as after a reboot."""
         self._reconnects = reconnects
         nodes = [node for node in session.cluster.nodes if node.name in session.fleet.hosts]
         self._session = session
         self._members = [MemberClient(node.name, partial(connect, session, node.name)) for node in nodes]
         self._tally = Tally([member.name for member in self._members], time.monotonic)
-        self._turn: dict[Role, int] = {"write": 0, "read": 0}
+        self._member_index: dict[Role, int] = {"write": 0, "read": 0}
         self._prefix = f"{PREFIX}{session.journal.run if session.journal else time.time_ns()}/"
-        self._over = threading.Event()
-        self._done = threading.Event()
+        self._plan_ended = threading.Event()
+        self._stopped = threading.Event()
         self._lease = str(secrets.randbits(62) | 1)
         self._lease_renewed_at = 0.0
-        self._lost: int | None = None
-        self._why = ""
+        self._lost_writes: int | None = None
+        self._why_unchecked = ""
         self._expired = False
         self._writer: threading.Thread | None = None
         self.report: CanaryReport | None = None
@@ -133,7 +133,7 @@ class Canary:
     @property
     def trouble(self) -> str:
         """What keeps the canary from writing."""
-        return self._why or next((member.error for member in self._members if member.error), "")
+        return self._why_unchecked or next((member.error for member in self._members if member.error), "")
 
     def start(self) -> None:
         """Start the threads, and wait briefly for the first results."""
@@ -147,55 +147,57 @@ class Canary:
 
     def _has_results(self) -> bool:
         """Whether writes work or are permanently refused, and every member has responded or failed."""
-        looked = all(member.error or self._tally.knows(member.name) for member in self._members)
-        return bool(self._why) or (looked and self._tally.acknowledged > 0)
+        all_members_tried = all(member.error or self._tally.knows(member.name) for member in self._members)
+        return bool(self._why_unchecked) or (all_members_tried and self._tally.acknowledged > 0)
 
     def stop(self) -> None:
         """Stop, read back and clean up. An interrupted run has no connections left, so it only stops."""
-        self._over.set()
+        self._plan_ended.set()
         if self._writer and not self._session.fleet.stopping.is_set():
             self._writer.join(END + 1)
-        self._done.set()
-        why = "" if self._lost is not None else self._why or "there was no time to read them back"
+        self._stopped.set()
+        why = ""
+        if self._lost_writes is None:
+            why = self._why_unchecked or "there was no time to read them back"
         if not self._tally.acknowledged:
             why = self.trouble or "no write was acknowledged"
-        report = self._tally.report(self._lost, self._session.cluster.election_timeout, why)
+        report = self._tally.report(self._lost_writes, self._session.cluster.election_timeout, why)
         self.report = replace(report, stale=0) if self._expired else report
 
     # -- threads -------------------------------------------------------------------------------
 
     def _write(self) -> None:
         """Write one key after the other, then read all of them back."""
-        number = 0
+        written = 0
         began = time.monotonic()
-        while not self._over.is_set():
+        while not self._plan_ended.is_set():
             if any(member.open("write") for member in self._members):
                 self._tally.asked()
             try:
                 if not self._lease_renewed_at:
                     self._ask_once("/v3/lease/grant", {"ID": self._lease, "TTL": TTL}, GRANTED)
                     self._lease_renewed_at = clock()
-                self._ask_any_member("write", "/v3/kv/put", self._entry(number + 1))
+                self._ask_any_member("write", "/v3/kv/put", self._entry(written + 1))
             except ERRORS as error:
-                if isinstance(error, PermissionError) and not number:
-                    self._why = describe_error(error)
+                if isinstance(error, PermissionError) and not written:
+                    self._why_unchecked = describe_error(error)
                     break
                 if GONE in str(error):
-                    self._why = EXPIRED
+                    self._why_unchecked = EXPIRED
                     self._expired = True
                     return
                 self._tally.refused()
-                self._over.wait(PAUSE / 5)
+                self._plan_ended.wait(PAUSE / 5)
             else:
-                number += 1
+                written += 1
                 self._tally.acked()
-                self._over.wait(max(PAUSE, (time.monotonic() - began) / SLOW_DOWN_AT_WRITES))
+                self._plan_ended.wait(max(PAUSE, (time.monotonic() - began) / SLOW_DOWN_AT_WRITES))
         if self._lease_renewed_at:
-            self._finish(number)
+            self._finish(written)
 
     def _read(self) -> None:
-        """Read the last write that was acknowledged, and keep the lease."""
-        while not self._over.wait(READ):
+        """Keep reading the last acknowledged write, and renew the lease."""
+        while not self._plan_ended.wait(READ):
             number = self._tally.acknowledged
             if not number:
                 continue
@@ -203,7 +205,7 @@ class Canary:
                 entry = self._entry(number)
                 reply = self._ask_any_member("read", "/v3/kv/range", {"key": entry["key"]})
                 values = [pair.get("value") for pair in reply.get("kvs", ())]
-                if values != [entry["value"]] and not self._over.is_set():
+                if values != [entry["value"]] and not self._plan_ended.is_set():
                     self._tally.missed_read()
                 if clock() - self._lease_renewed_at > TTL / 5:
                     self._renew_lease()
@@ -211,9 +213,9 @@ class Canary:
                 continue
 
     def _watch(self, member: MemberClient) -> None:
-        """Ask one member how it is, and keep the connections to it."""
+        """Keep asking one member for its status, and reopen the connections to it."""
         pause = LOOK * max(2, len(self._members))
-        while not self._done.is_set():
+        while not self._stopped.is_set():
             try:
                 member.reconnect("look")
                 reply = member.ask("look", STATUS, {})
@@ -228,22 +230,22 @@ class Canary:
             except ERRORS as error:
                 member.failed(error)
                 self._tally.silent(member.name)
-            self._done.wait(pause)
+            self._stopped.wait(pause)
         member.close()
 
     # -- requests ------------------------------------------------------------------------------
 
     def _ask_any_member(self, role: Role, path: str, body: Mapping[str, object]) -> dict[str, Any]:
         """Try the members in turn, starting with the last that responded. If all fail, raise the last error."""
-        trouble: Exception = ConnectionError("there is no member")
+        last_error: Exception = ConnectionError("there is no member")
         for _ in self._members:
-            member = self._members[self._turn[role] % len(self._members)]
+            member = self._members[self._member_index[role] % len(self._members)]
             try:
                 return member.ask(role, path, body)
             except ERRORS as error:
-                trouble = error
-                self._turn[role] += 1
-        raise trouble
+                last_error = error
+                self._member_index[role] += 1
+        raise last_error
 
     def _ask_once(self, path: str, body: Mapping[str, object], carried_out: str) -> None:
         """Send a request that etcd executes only once. The error `carried_out` counts as success."""
@@ -262,28 +264,28 @@ class Canary:
         name = f"{number:08}"
         return {"key": encoded(self._prefix + name), "value": encoded(name), "lease": self._lease}
 
-    def _finish(self, number: int) -> None:
+    def _finish(self, written: int) -> None:
         """Read back the acknowledged writes, then revoke their lease."""
         end = time.monotonic() + END
-        while time.monotonic() < end and not self._done.is_set():
+        while time.monotonic() < end and not self._stopped.is_set():
             try:
-                if self._lost is None:
-                    self._lost = number - len(self._read_back(number))
+                if self._lost_writes is None:
+                    self._lost_writes = written - len(self._read_back(written))
                 self._ask_once("/v3/lease/revoke", {"ID": self._lease}, GONE)
             except ERRORS as error:
-                self._why = describe_error(error)
+                self._why_unchecked = describe_error(error)
                 if isinstance(error, PermissionError):
                     break
-                self._done.wait(PAUSE)
+                self._stopped.wait(PAUSE)
             else:
                 break
-        if self._lost and clock() - self._lease_renewed_at > TTL / 2:
-            self._lost = None
-            self._why = EXPIRED
+        if self._lost_writes and clock() - self._lease_renewed_at > TTL / 2:
+            self._lost_writes = None
+            self._why_unchecked = EXPIRED
             self._expired = True
 
-    def _read_back(self, number: int) -> set[int]:
-        """Read all keys of this run by linearizable reads; return which have the value that was written."""
+    def _read_back(self, written: int) -> set[int]:
+        """Read all keys of this run by linearizable reads; return the numbers of those with the right value."""
         numbers: set[int] = set()
         request: dict[str, object] = {
             "key": encoded(self._prefix),
@@ -292,8 +294,8 @@ class Canary:
         while True:
             reply = self._ask_any_member("write", "/v3/kv/range", {**request, "limit": PAGE})
             pairs = [(decoded(kv["key"]), decoded(kv.get("value", ""))) for kv in reply.get("kvs", ())]
-            good = {value for key, value in pairs if key == self._prefix + value}
-            numbers |= {int(value) for value in good if 0 < int(value) <= number}
+            intact = {value for key, value in pairs if key == self._prefix + value}
+            numbers |= {int(value) for value in intact if 0 < int(value) <= written}
             if not reply.get("more"):
                 return numbers
             request["key"] = encoded(pairs[-1][0] + "\0")
@@ -302,16 +304,17 @@ class Canary:
 def connect(session: Session, name: str) -> MemberApi:
     """Connect to a member from its own host, with the current certificates on this computer.
 
-    Use the loopback address, because the plan may change the member's other address. An adopted member may not listen
-    there, or lack it in its certificate.
+    Use the loopback address, because the plan may change the member's other address. The other address is used only if
+    `listen.client` is set or the certificate lacks the loopback address, as may be the case after an adoption.
     """
     node = session.cluster.node(name)
     generation = session.certs.held()
     leaf = generation.leaves.get((name, Kind.SERVER)) if generation else None
-    local = not session.cluster.listen.client and (leaf is None or loopback(node) in leaf.names)
-    return (session.contact.connections or MemberConnections(session.observer.tls_context)).connect(
+    by_loopback = not session.cluster.listen.client and (leaf is None or loopback(node) in leaf.names)
+    connections = session.contact.connections or MemberConnections(session.observer.tls_context)
+    return connections.connect(
         session.fleet.hosts[name],
-        loopback(node) if local else session.observer.running(name).node(name).bind,
+        loopback(node) if by_loopback else session.observer.running(name).node(name).bind,
         session.observer.running(name).ports.client,
     )
 

@@ -57,7 +57,10 @@ class DesiredState:
         return source.builds.get(host.node, "") if isinstance(source, Packages) else ""
 
     def _keeps_founding_unit(self, host: HostState) -> bool:
-        """Whether the host keeps the unit of its first start. With the marker, that unit means `existing`."""
+        """Whether the host keeps the unit of its first start.
+
+        Once the marker exists, that unit starts etcd as a member of an existing cluster, so it need not be rewritten.
+        """
         unit = host.paths.get(Layout.UNIT)
         marker = host.paths.get(self.cluster.paths.marker)
         marked = marker is not None and marker.target == "identity"
@@ -82,7 +85,9 @@ class DesiredState:
     def bootstrap_ids(self, node: NodeSpec) -> tuple[int, int]:
         """Return the cluster id and the member id that etcd derives from peer URLs and token."""
         token = self.generation.token
-        members = {n.name: member_id([self.cluster.peer_url(n)], token) for n in self.cluster.nodes}
+        members = {
+            founder.name: member_id([self.cluster.peer_url(founder)], token) for founder in self.cluster.nodes
+        }
         return cluster_id(list(members.values())), members[node.name]
 
 
@@ -104,7 +109,9 @@ def without_bootstrap_flags(flags: Iterable[str]) -> set[str]:
 
 def as_paths(spec: HostSpec) -> dict[str, PathState]:
     """Return the paths as they would be observed on a host in the desired state."""
-    paths = {d.path: PathState("directory", d.mode, d.owner, d.group) for d in spec.dirs}
+    paths = {
+        folder.path: PathState("directory", folder.mode, folder.owner, folder.group) for folder in spec.dirs
+    }
     for link in spec.links:
         paths[link.path] = PathState("link", 0o777, "root", "root", target=link.target)
     for file in spec.files:

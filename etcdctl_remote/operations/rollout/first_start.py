@@ -33,7 +33,8 @@ START_DEADLINE = 60.0
 def bootstrap(desired: DesiredState, state: ClusterState) -> Plan:
     """Install everywhere, then start all at once. systemd marks each host as a member when etcd is ready.
 
-    Members that still wait for their first quorum get a start, too: it does nothing, but they are awaited.
+    A member that already runs and waits for its first quorum gets a start step too. The step changes nothing, but
+    makes the stage wait for that member.
     """
     stopping = started_without_log(state)
     observed = state
@@ -78,9 +79,9 @@ def _may_begin(desired: DesiredState, state: ClusterState, start: Iterable[Step]
     def gate(later: ClusterState) -> str | None:
         if changed := stayed(later):
             return changed
-        if late := [
-            step.host for step in start if later.formed and not _is_harmless_start(desired, step, later)
-        ]:
+        if not later.formed:
+            return None
+        if late := [step.host for step in start if not _is_harmless_start(desired, step, later)]:
             return f"the members have elected a leader since the plan was made, and are not waiting for {' '.join(late)}"
         return None
 
@@ -140,7 +141,7 @@ def failing(state: ClusterState, waiting: Collection[str]) -> tuple[str, ...]:
 def set_aside_stages(
     cluster: ClusterSpec, state: ClusterState, stopping: Collection[str], may_stop: Gate
 ) -> tuple[Stage, ...]:
-    """Stop `stopping`, and move unfinished first starts aside there and on idle hosts."""
+    """Stop etcd on `stopping`. Then move unfinished first starts aside, there and where etcd is stopped already."""
     names = [
         name
         for name, host in state.hosts.items()

@@ -44,7 +44,7 @@ def release_steps(desired: DesiredState, host: HostState) -> list[Step]:
 
 
 def start_or_restart(spec: HostSpec, host: HostState) -> list[Step]:
-    """Start what does not run; restart what runs with something else than we wrote."""
+    """Return a start if etcd does not run, a restart if it runs with an outdated configuration, and else nothing."""
     if not host.unit.running:
         return [StartEtcd(spec.node, wait=True)]
     return [RestartEtcd(spec.node)] if stale(spec, host.unit) else []

@@ -30,7 +30,7 @@ def claimed_ids(host: HostState | None) -> set[int]:
 
 
 def lost_data(member: Member, host: HostState) -> bool:
-    """Whether a member had data, and its host now has none. The leader still counts on the lost entries."""
+    """Whether a member had data, and its host now has none. The leader still assumes that it has those entries."""
     return host.data is not Data.MEMBER and (member.started or member.id in claimed_ids(host))
 
 
@@ -79,12 +79,15 @@ def refuse_no_quorum(cluster: ClusterSpec, state: ClusterState) -> None:
 def why_unconfirmed(
     state: ClusterState, check: Callable[[Sequence[Member]], str | None], but: str = ""
 ) -> str | None:
-    """Return why a majority of the voters does not confirm a check, or None. Each makes its own linearizable read."""
+    """Say why a majority of the voters does not confirm a check of the member list; None if it does.
+
+    Only members that have answered a linearizable read themselves count. The node `but` is left out.
+    """
     lists = {name: host.members for name, host in state.serving.items() if host.members and name != but}
     for name, members in sorted(lists.items()):
         if reason := check(members):
             return f"according to {name}, {reason}"
-    voters = max((sum(not m.learner for m in members) for members in lists.values()), default=0)
+    voters = max((sum(not member.learner for member in members) for members in lists.values()), default=0)
     if not lists or len(lists) < quorum(voters):
         return f"only {len(lists)} of {voters} voters report the member list"
     return None
@@ -113,7 +116,7 @@ def voter_at(url: str, name: str) -> Gate:
 
 
 def listed_at(url: str, name: str, state: ClusterState) -> Gate:
-    """A majority, of the others where there are any, lists a member at a peer URL."""
+    """A majority lists a member at a peer URL. The member's own answer counts only if it is the only voter."""
 
     def check(members: Sequence[Member]) -> str | None:
         return None if member_at_url(members, url) else f"{name} is not yet in the member list at {url}"
@@ -125,7 +128,7 @@ def not_leading(name: str, member: int | None) -> Gate:
     """The members report a leader, and it is not `name`; the leader's own host may be out of reach."""
 
     def gate(state: ClusterState) -> str | None:
-        leaders = {end.leader for end in state.endpoints.values()} - {0}
+        leaders = {endpoint.leader for endpoint in state.endpoints.values()} - {0}
         if not leaders:
             return "no member reports a leader"
         return f"{name} is still the leader" if member in leaders else None
@@ -134,7 +137,7 @@ def not_leading(name: str, member: int | None) -> Gate:
 
 
 def choose_voter(state: ClusterState, but: Collection[str] = ()) -> tuple[str, tuple[str, ...]]:
-    """Choose the voter that gets a request, the leader if possible: its node, and etcdctl there."""
+    """Choose the voter that gets a request, the leader if possible. Return its node and its etcdctl call."""
     candidates = [name for name, host in sorted(state.serving.items()) if host.installed and name not in but]
     candidates.sort(key=lambda name: (bool(state.hosts[name].missing), name != state.leader))
     config = state.hosts[candidates[0]].installed if candidates else None

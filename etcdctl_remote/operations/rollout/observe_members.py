@@ -13,17 +13,18 @@ from .stability import observe_stable
 from .uninstall import installed_paths
 
 
-def observe_members(session: Session, held: Generation | None = None) -> ClusterState:
+def observe_members(session: Session, generation: Generation | None = None) -> ClusterState:
     """Observe members, links and installed files, once no election or start is under way.
 
-    Raises Refused if the hosts do not belong to the `held` certificates (by default the store's), or have no quorum.
+    Raises Refused if the hosts have no quorum, or do not belong to the certificates in `generation` (by default the
+    store's).
     """
     cluster = session.cluster
     dials = tuple(session.fleet.hosts)
     if has_store(cluster):
-        held = held or require_certificates(session)
+        generation = generation or require_certificates(session)
     state = session.observer.examine(observe_stable(session, installed_paths(cluster), dials))
-    if held:
-        refuse_other_store(cluster, held, state)
+    if generation:
+        refuse_other_store(cluster, generation, state)
     refuse_no_quorum(cluster, state)
     return state

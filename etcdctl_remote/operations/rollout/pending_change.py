@@ -63,15 +63,15 @@ def recording(change: PendingChange, state: ClusterState) -> Stage:
     The host that leaves may be broken, so its note is deleted only when that host is cleared.
     """
     path = Layout.PENDING_CHANGE
-    own = DirSpec(Layout.OWN, 0o700)
+    folder = DirSpec(Layout.OWN, 0o700)
     note = FileSpec(path, f"{change.task} {change.name} {change.member_id:x}\n".encode(), 0o600)
-    step = WriteFiles(change.host, f"write {path}, until the task is done", (note,), (own,))
-    older = (
+    step = WriteFiles(change.host, f"write {path}, until the task is done", (note,), (folder,))
+    delete_older = (
         deleting(host)
         for host in _hosts_with_note(state, change.names)
         if host not in (change.host, change.name)
     )
-    return Stage(f"Record on {change.host} that {change.command} has started", (step, *older))
+    return Stage(f"Record on {change.host} that {change.command} has started", (step, *delete_older))
 
 
 def deleting(host: str) -> Remove:
@@ -93,17 +93,17 @@ def read(state: ClusterState) -> Iterator[PendingChange]:
 
 
 def advice(cluster: ClusterSpec, state: ClusterState) -> dict[str, Coded]:
-    """Name, by node, the command to run again: other advice about that node could undo it.
+    """Name, by node, the unfinished command to run again. Other advice about that node could undo the change.
 
-    Never for a voter: a stale or forged note must not make a working member look unfinished.
+    A started voter gets no such advice: a stale or forged note must not make a working member look unfinished.
     """
     voters = {voter.name for voter in state.voters if voter.started}
-    others = {node.name for node in cluster.nodes} - voters if voters else set()
+    non_voters = {node.name for node in cluster.nodes} - voters if voters else set()
     again = "has not finished: run it again before you do anything else to"
     return {
         name: Coded("member-change-unfinished", f"`{change.command}` {again} {name}")
         for change in read(state)
-        for name in sorted(change.names & others)
+        for name in sorted(change.names & non_voters)
     }
 
 

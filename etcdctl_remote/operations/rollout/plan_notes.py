@@ -36,17 +36,21 @@ def notes(desired: DesiredState, restart: Sequence[HostSpec], state: ClusterStat
     if desired.generation.rotation:
         phase = rotation.title(desired.generation.rotation.state)
         lines.append(f"a CA replacement is in progress ({phase}): run `rotate-certs --ca` to continue it")
-    elif others := [
-        name for name, host in state.hosts.items() if switch_certificates.other_bundle(desired, name, host)
-    ]:
+    elif differing := _hosts_with_other_cas(desired, state):
         lines.append(
-            f"the CAs on {', '.join(others)} differ from those in certs/{desired.cluster.name}. If that folder is an old "
+            f"the CAs on {', '.join(differing)} differ from those in certs/{desired.cluster.name}. If that folder is an old "
             "copy, replace it with the newer one. If `rotate-certs --back` was interrupted, this plan finishes it"
         )
     for spec in restart:
         if dropins := ", ".join(state.hosts[spec.node].dropins):
             lines.append(f"{spec.node} has drop-ins, and restarts whenever they change: {dropins}")
     return tuple(lines)
+
+
+def _hosts_with_other_cas(desired: DesiredState, state: ClusterState) -> list[str]:
+    return [
+        name for name, host in state.hosts.items() if switch_certificates.other_bundle(desired, name, host)
+    ]
 
 
 def open_metrics(desired: DesiredState, state: ClusterState) -> Iterator[str]:
@@ -70,7 +74,8 @@ def open_metrics(desired: DesiredState, state: ClusterState) -> Iterator[str]:
 def with_stalled(desired: DesiredState, plan: Plan, state: ClusterState) -> Plan:
     """Add a note for each unhealthy member that the plan does not restart, because it needs other help.
 
-    A member that only lacks files gets no note: the plan puts them back. One with another obstacle does.
+    A member that only lacks files gets no note, because the plan puts them back. A member with an obstacle that a
+    deploy cannot remove always gets one.
     """
     touched = {
         step.host
@@ -81,13 +86,13 @@ def with_stalled(desired: DesiredState, plan: Plan, state: ClusterState) -> Plan
     unhealthy = {
         name: why for name, why in unhealthy_notes(desired.cluster, state).items() if name not in touched
     }
-    blocked = (
-        f"{name} {describe_cause(desired.cluster, state, name)}"
-        for name in state.hosts
-        if name not in unhealthy
-        and (cause := find_cause(desired.cluster, state, name))
-        and not cause.by_deploy
-    )
+    blocked = []
+    for name in state.hosts:
+        if name in unhealthy:
+            continue
+        cause = find_cause(desired.cluster, state, name)
+        if cause and not cause.by_deploy:
+            blocked.append(f"{name} {describe_cause(desired.cluster, state, name)}")
     return replace(
         plan, notes=(*plan.notes, *unhealthy.values(), *blocked), incomplete=bool(unhealthy) and not plan
     )
@@ -98,19 +103,23 @@ def with_unsigned(plan: Plan, desired: DesiredState, *later: Generation) -> Plan
 
     Also warn of CA keys that are not protected as they should be.
     """
-    spec = desired.cluster.pki.external
+    external_ca = desired.cluster.pki.external
     pending = {
         slot: request
         for generation in (desired.generation, *later)
         for slot, request in generation.pending.items()
     }
-    outside = [str(request.label) for request in pending.values() if request.authority.outside]
+    signed_externally = [str(request.label) for request in pending.values() if request.authority.outside]
     lines = [*protection_warnings(Store.beside(desired.cluster))]
-    if outside and spec:
-        how = f"by {spec.command[0]}" if spec.command else f"from requests in {spec.folder}"
-        lines.append(f"to be signed externally, {how}: {', '.join(outside)}")
-        if spec.folder and later:
+    if signed_externally and external_ca:
+        how = (
+            f"by {external_ca.command[0]}"
+            if external_ca.command
+            else f"from requests in {external_ca.folder}"
+        )
+        lines.append(f"to be signed externally, {how}: {', '.join(signed_externally)}")
+        if external_ca.folder and later:
             lines.append("the task then stops with exit code 4; when they are signed, run the task again")
-    if len(outside) < len(pending):
+    if len(signed_externally) < len(pending):
         lines.append(SEALED)
     return plan.with_notes(lines)

@@ -45,7 +45,7 @@ def plan(desired: DesiredState, state: ClusterState) -> Plan:
 
 
 def repair_without_quorum(desired: DesiredState, state: ClusterState) -> Plan:
-    """Repair members that cannot serve because of what deploy itself writes.
+    """Plan the repair of members that cannot serve because files that a deploy writes are missing or wrong.
 
     Without a quorum there is no service to protect. Data directories stay untouched. If no file
     needs fixing, refuse and name the task that helps.
@@ -60,27 +60,27 @@ def repair_without_quorum(desired: DesiredState, state: ClusterState) -> Plan:
     }
     install = [step for name, spec in specs.items() for step in installing(desired, spec, state.hosts[name])]
     start = [step for name, spec in specs.items() for step in start_or_restart(spec, state.hosts[name])]
-    outdated = any(isinstance(step, RestartEtcd) for step in start)
+    needs_restart = any(isinstance(step, RestartEtcd) for step in start)
     data_missing = any(host.data is not Data.MEMBER for host in state.hosts.values())
-    has_repairs = install or outdated or stopping
-    if data_missing or not has_repairs or (outdated and observed.uncertain):
+    has_repairs = install or needs_restart or stopping
+    if data_missing or not has_repairs or (needs_restart and observed.uncertain):
         raise lost_quorum(desired, observed)
     if stopping and observed.uncertain:
         raise stop_by_hand(desired, observed, stopping)
     stop = tuple(map(StopEtcd, stopping))
+    may_stop = data_stayed(desired, observed, stopping, conditions.no_quorum)
+    may_start = data_stayed(desired, state, specs, conditions.no_quorum if needs_restart else None)
     stages = (
         Stage(
             "Stop the members that keep restarting with a wrong unit",
             stop,
-            gate=permit_for_steps(stop, also=data_stayed(desired, observed, stopping, conditions.no_quorum)),
+            gate=permit_for_steps(stop, also=may_stop),
         ),
         Stage("Write files", tuple(install)),
         Stage(
             "Start the members",
             tuple(start),
-            gate=permit_for_steps(
-                start, also=data_stayed(desired, state, specs, conditions.no_quorum if outdated else None)
-            ),
+            gate=permit_for_steps(start, also=may_start),
             until=conditions.all_serve(list(specs)),
             deadline=RESTART_DEADLINE,
         ),

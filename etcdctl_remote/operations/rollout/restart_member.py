@@ -47,15 +47,18 @@ def runner_of(host: HostState) -> Stoppable:
 
 
 def start_steps(
-    cluster: ClusterSpec, state: ClusterState, nodes: Collection[str], held: Generation | None = None
+    cluster: ClusterSpec, state: ClusterState, nodes: Collection[str], generation: Generation | None = None
 ) -> tuple[StartEtcd, ...]:
-    """Start members that have data, each once the earlier ones respond. They are asked with the `held` certificates."""
+    """Return the steps that start members with data, each once the earlier ones respond.
+
+    A host asks the earlier members with its peer certificate from `generation`.
+    """
     peers = [cluster.peer_url(cluster.node(name)) for name in nodes]
     return tuple(
         StartEtcd(
             name,
             after=tuple(peers[:index]),
-            own=wire.credential_to_present(held, (name, Kind.PEER)),
+            own=wire.credential_to_present(generation, (name, Kind.PEER)),
             runner=runner_of(state.hosts[name]),
         )
         for index, name in enumerate(nodes)
@@ -82,20 +85,18 @@ def restart_stages(
     refuse_obstacles(state, [name] if state.hosts[name].health.ok else [], rewritten=bool(prepare))
     restart = Intent(Act.RESTART, name)
     gate = planned_permit(restart, state=state, repaired=repaired, also=stayed)
-    move = move_leader_steps(name, state)
-    moves = [Intent(Act.MOVE_LEADER, name)] if move else []
+    transfer = move_leader_steps(name, state)
+    transfer_intents = [Intent(Act.MOVE_LEADER, name)] if transfer else []
+    would_start = conditions.would_start(name, gets_data=isinstance(step, RestartAsUser))
+    restart_gate = replace(
+        gate, intents=(restart, *transfer_intents), also=conditions.all_gates(stayed, would_start)
+    )
     return [
         Stage(f"Prepare {name}", prepare, gate=gate),
         Stage(
             f"Restart {name}",
-            (*move, step or RestartEtcd(name)),
-            gate=replace(
-                gate,
-                intents=(restart, *moves),
-                also=conditions.all_gates(
-                    stayed, conditions.would_start(name, gets_data=isinstance(step, RestartAsUser))
-                ),
-            ),
+            (*transfer, step or RestartEtcd(name)),
+            gate=restart_gate,
             until=conditions.all_gates(back, conditions.linked(name)),
             deadline=RESTART_DEADLINE,
             dials=(name,),
@@ -106,7 +107,10 @@ def restart_stages(
 def refuse_obstacles(
     state: ClusterState, names: Iterable[str], *, rewritten: bool = False, anyway: str = ""
 ) -> None:
-    """Refuse to stop members that would not start again. `rewritten`: their files are written first."""
+    """Refuse to stop members that would not start again.
+
+    Pass `rewritten` if their files are written first, which removes some obstacles. `anyway` is added to the hint.
+    """
     reasons = {}
     for name in sorted(names):
         remaining = [
@@ -128,10 +132,10 @@ def stop_all_stages(
 
     If their data is `replaced` next, all stop at once.
     """
-    others = [cluster.peer_url(cluster.node(name)) for name in up if name != state.leader]
-    after = {state.leader: tuple(others)} if not replaced else {}
+    follower_urls = [cluster.peer_url(cluster.node(name)) for name in up if name != state.leader]
+    waits_for = {state.leader: tuple(follower_urls)} if not replaced else {}
     steps = tuple(
-        StopEtcd(name, after=after.get(name, ()), replaced=replaced, runner=runner_of(state.hosts[name]))
+        StopEtcd(name, after=waits_for.get(name, ()), replaced=replaced, runner=runner_of(state.hosts[name]))
         for name in up
     )
     if steps:
@@ -143,14 +147,13 @@ def stop_all_stages(
 def move_leader_steps(name: str, state: ClusterState, *, stops: bool = True) -> tuple[MoveLeader, ...]:
     """Return the step that transfers leadership away from a member, if it is the leader at that time.
 
-    `stops`: whether that member stops next, or something else has to succeed first.
+    Pass `stops=False` if the member does not stop right afterwards, so that the transfer itself has to succeed.
     The new leader is preferably a voter that the gate counts on, and otherwise any healthy voter.
     """
-    counted = {member.name for member in quorum_view(state).voters if member.counts_for_quorum}
-    healthy = [
-        voter for voter in state.voters if (node := state.node_of(voter)) != name and node in state.serving
-    ]
-    candidates = sorted(healthy, key=lambda voter: state.node_of(voter) not in counted)
+    reliable = {member.name for member in quorum_view(state).voters if member.counts_for_quorum}
+    other_serving = state.serving.keys() - {name}
+    healthy = [voter for voter in state.voters if state.node_of(voter) in other_serving]
+    candidates = sorted(healthy, key=lambda voter: state.node_of(voter) not in reliable)
     config = state.hosts[name].installed
     if not (candidates and config and state.hosts[name].endpoint):
         return ()
@@ -159,7 +162,7 @@ def move_leader_steps(name: str, state: ClusterState, *, stops: bool = True) -> 
 
 
 def once_handed_over(name: str, state: ClusterState) -> ClusterState:
-    """Return the observation with the leader that `hand_over_stages` leaves, for planning later requests.
+    """Return the state as if `hand_over_stages` had run, so that later requests are planned for the new leader.
 
     With auth on, a follower cannot promote a learner before 3.5.28 and 3.6.6 (etcd-io/etcd#20757).
     """

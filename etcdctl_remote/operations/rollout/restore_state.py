@@ -39,7 +39,7 @@ Observe = Callable[[Mapping[str, Sequence[str]]], ClusterState]
 
 @dataclass(frozen=True)
 class RestoreNote:
-    """The newest note, as all hosts together have it."""
+    """The newest note, merged from all hosts that have it."""
 
     stamp: str
     hosts: tuple[str, ...]
@@ -67,8 +67,8 @@ class RestoreNote:
 
     def __str__(self) -> str:
         """Name the run by its start time."""
-        what = f"the {TASKS[self.task]} that started on {self.began:%Y-%m-%d} at {self.began:%H:%M} UTC"
-        return f"the undo of {what}" if self.is_undo else what
+        run = f"the {TASKS[self.task]} that started on {self.began:%Y-%m-%d} at {self.began:%H:%M} UTC"
+        return f"the undo of {run}" if self.is_undo else run
 
     @property
     def began(self) -> datetime:
@@ -125,6 +125,7 @@ def unfinished(cluster: ClusterSpec, state: ClusterState) -> RestoreNote | None:
 
 
 def _newest(texts: Mapping[str, str]) -> RestoreNote | None:
+    """Merge the notes that have the newest stamp. `texts` has the content of each host's file."""
     notes = {name: words for name, text in texts.items() if (words := _words(text))}
     stamp = max((stamp for stamp, *_ in notes.values()), default="")
     newest = {name: words for name, (own_stamp, *words) in notes.items() if own_stamp == stamp}
@@ -217,7 +218,7 @@ def _cluster_id(node: str, path: str, identity: PathState | None) -> int:
 
 
 def note_at_login(session: Session) -> RestoreNote | None:
-    """Return the note that our own hosts had when the session began. A host that did not answer is left to the task."""
+    """Return the note that our own hosts had when the session began. Hosts that did not answer are ignored."""
     return _newest({name: host.restore_note for name, host in session.records.hosts.items()})
 
 
@@ -232,7 +233,7 @@ def refuse_unfinished(cluster: ClusterSpec, note: RestoreNote | None) -> None:
     if note is None or note.done:
         return
     message = f"{note} has not finished; nothing was changed"
-    if not allows(cluster, "deploy"):  # released with a code of its own
+    if not allows(cluster, "deploy"):  # for attached clusters, scripts already rely on this code
         raise Refused(Coded("restore-unfinished", message), advice(cluster, note))
     path = cluster.paths.restore_note
     raise Refused(

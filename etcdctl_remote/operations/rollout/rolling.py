@@ -85,16 +85,16 @@ def _one_by_one(
     desired: DesiredState,
     state: ClusterState,
     specs: Mapping[str, HostSpec],
-    turns: list[str],
-    fixed: list[str],
+    restart_order: list[str],
+    fixed_earlier: list[str],
 ) -> Iterator[Stage]:
     """Write each member's files and restart it. A new peer URL goes into the member list between the two.
 
-    `fixed` are the members that earlier stages start, or give the files that they lack.
+    `fixed_earlier` are the members that earlier stages start, or give the files that they lack.
     """
     movers = moving(desired, state)
-    repaired = [*fixed, *turns, *movers]
-    for number, name in enumerate(turns, 1):
+    repaired = [*fixed_earlier, *restart_order, *movers]
+    for number, name in enumerate(restart_order, 1):
         spec, as_user = _defer_ownership(desired, specs[name], state.hosts[name])
         writes = installing(desired, spec, state.hosts[name])
         stayed = data_stayed(desired, state, [name])
@@ -104,22 +104,25 @@ def _one_by_one(
         )
         yield prepare
         if name in movers:
-            step = _move_step(desired, state, movers[name], turns[:number])
-            yield from _update_peer_url(step, state, movers, turns[:number], repaired)
+            step = _move_step(desired, state, movers[name], restart_order[:number])
+            yield from _update_peer_url(step, state, movers, restart_order[:number], repaired)
         yield restarting
 
 
 def _defer_ownership(
     desired: DesiredState, spec: HostSpec, host: HostState
 ) -> tuple[HostSpec, RestartAsUser | None]:
-    """If a running member's data is root's and is to be a user's, leave its directories to the restart."""
+    """If root owns a running member's data and another user is to get it, let the restart change the owner.
+
+    Return the spec without the data directories, and that restart step. Otherwise return `spec` and None.
+    """
     user = desired.cluster.user
-    places = desired.cluster.paths.directories
+    data_dirs = desired.cluster.paths.directories
     data = directory(host, desired.cluster.paths.data)
     if user == "root" or data is None or data.owner != "root":
         return spec, None
-    others = tuple(folder for folder in spec.dirs if folder.path not in places)
-    return replace(spec, dirs=others), RestartAsUser(host.node, user=user, directories=places)
+    other_dirs = tuple(folder for folder in spec.dirs if folder.path not in data_dirs)
+    return replace(spec, dirs=other_dirs), RestartAsUser(host.node, user=user, directories=data_dirs)
 
 
 def _peer_urls_first(desired: DesiredState, state: ClusterState, names: Collection[str]) -> Iterator[Stage]:
@@ -142,24 +145,24 @@ def _update_peer_url(
     for name, member in movers.items():
         if name not in already_moved and step.peer_url in member.peer_urls:
             dummy_url = f"https://member-{member.id:x}.invalid:2380"
-            aside = replace(step, target=name, member_id=member.id, peer_url=dummy_url)
-            yield from peer_url_stages(aside, state, repaired)
+            free_the_url = replace(step, target=name, member_id=member.id, peer_url=dummy_url)
+            yield from peer_url_stages(free_the_url, state, repaired)
     yield from peer_url_stages(step, state, repaired)
 
 
 def _move_step(
-    desired: DesiredState, state: ClusterState, member: Member, turns: Sequence[str]
+    desired: DesiredState, state: ClusterState, member: Member, restarted: Sequence[str]
 ) -> MoveMember:
-    """Build the step that gives the last of `turns` its inventory address in the member list.
+    """Build the step that gives the last member of `restarted` its inventory address in the member list.
 
-    The request goes to a member that has not restarted yet, or else to the first one, at its new address.
+    The request goes to a member that has not restarted yet, or else to the first that has, at its new address.
     """
-    name = turns[-1]
+    name = restarted[-1]
     nodes = desired.cluster.nodes
-    if any(other not in turns for other in state.serving) or len(nodes) == 1:
-        via, etcdctl = membership.choose_voter(state, but=turns if len(nodes) > 1 else ())
+    if any(other not in restarted for other in state.serving) or len(nodes) == 1:
+        via, etcdctl = membership.choose_voter(state, but=restarted if len(nodes) > 1 else ())
     else:
-        via = turns[0]
-        etcdctl = argv(desired.cluster, desired.cluster.node(turns[0]))
+        via = restarted[0]
+        etcdctl = argv(desired.cluster, desired.cluster.node(restarted[0]))
     url = desired.cluster.peer_url(desired.cluster.node(name))
     return MoveMember(via, name, member.id, url, etcdctl)

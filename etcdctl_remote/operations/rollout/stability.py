@@ -51,14 +51,14 @@ def observe_stable(
     within: float | None = None,
 ) -> ClusterState:
     """Like `Session.observe`, but look again while the state may still change by itself."""
-    nodes = len(session.cluster.nodes)
+    node_count = len(session.cluster.nodes)
     return look_again(
-        lambda: session.observe(paths, dials), lambda state: _may_still_change(state, nodes), within
+        lambda: session.observe(paths, dials), lambda state: _may_still_change(state, node_count), within
     )
 
 
 def wait_for_gate(look: Callable[[], ClusterState], gate: Gate, deadline: float, what: str) -> ClusterState:
-    """Observe until a gate holds. After `deadline` seconds, raise TimedOut with the gate's last reason."""
+    """Observe until a gate holds. After `deadline` seconds, raise TimedOut with `what` and the gate's reason."""
     state = look_again(look, gate, deadline)
     if reason := gate(state):
         raise TimedOut(
@@ -69,7 +69,7 @@ def wait_for_gate(look: Callable[[], ClusterState], gate: Gate, deadline: float,
     return state
 
 
-def _may_still_change(state: ClusterState, nodes: int) -> bool:
+def _may_still_change(state: ClusterState, node_count: int) -> bool:
     """Whether a leader, a log, an answer or a new process may appear at any moment.
 
     A member that lacks files is not waited for. Right after the others fail, the last member may still report its old
@@ -78,11 +78,11 @@ def _may_still_change(state: ClusterState, nodes: int) -> bool:
     if any(_is_in_first_start(host) or host.unit.ending for host in state.hosts.values()):
         return True
     running = sum(host.unit.running and not host.missing for host in state.hosts.values())
-    waited = [name for name in state.stalled if not state.hosts[name].missing]
+    awaited = [name for name in state.stalled if not state.hosts[name].missing]
     if state.has_quorum:
-        return bool(waited) or any(map(_tries_again, state.hosts.values()))
-    doubtful = {name for name in state.uncertain if name in waited and state.hosts[name].marker}
-    return running >= quorum(nodes) or bool(doubtful)
+        return bool(awaited) or any(map(_tries_again, state.hosts.values()))
+    doubtful = {name for name in state.uncertain if name in awaited and state.hosts[name].marker}
+    return running >= quorum(node_count) or bool(doubtful)
 
 
 def _is_in_first_start(host: HostState) -> bool:

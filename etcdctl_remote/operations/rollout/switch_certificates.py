@@ -36,7 +36,7 @@ def split_off_pki(desired: DesiredState, spec: HostSpec) -> tuple[HostSpec, Host
     def under(item: FileSpec | DirSpec | LinkSpec) -> bool:
         return item.path == root or item.path.startswith(f"{root}/")
 
-    def kept(inside: bool) -> HostSpec:
+    def part(inside: bool) -> HostSpec:
         return replace(
             spec,
             dirs=tuple(item for item in spec.dirs if under(item) is inside),
@@ -44,7 +44,7 @@ def split_off_pki(desired: DesiredState, spec: HostSpec) -> tuple[HostSpec, Host
             links=tuple(item for item in spec.links if under(item) is inside),
         )
 
-    return kept(inside=True), kept(inside=False)
+    return part(inside=True), part(inside=False)
 
 
 def write_steps(desired: DesiredState, spec: HostSpec, host: HostState) -> tuple[WriteFiles, ...]:
@@ -118,7 +118,7 @@ def _fingerprints(desired: DesiredState, node: str) -> tuple[str, str]:
 
 
 def linked_to(desired: DesiredState, spec: HostSpec, host: HostState) -> bool:
-    """Whether the host's link names the wanted certificates, whatever became of the files."""
+    """Whether the host's link points to the wanted certificates, even if their files are missing or damaged."""
     current = desired.cluster.paths.certificates
     wanted = {link.path: link.target for link in spec.links}[current]
     return current in host.paths and host.paths[current].target == wanted
@@ -137,10 +137,8 @@ def damaged(desired: DesiredState, spec: HostSpec, host: HostState) -> Iterator[
                 yield f"{name} is not the one that was issued"
             elif (present.mode, present.owner, present.group) != (file.mode, file.owner, file.group):
                 rights = f"{present.mode:04o} {present.owner}:{present.group}"
-                if name == "etcdctl.key" and rights in (
-                    "0600 root:root",
-                    f"0640 root:{desired.cluster.user}",
-                ):
+                rights_by_auth = ("0600 root:root", f"0640 root:{desired.cluster.user}")
+                if name == "etcdctl.key" and rights in rights_by_auth:
                     yield f"{name} is for root alone only while `auth` is on"
                 else:
                     yield f"{name} has the wrong mode or owner ({rights})"
@@ -201,7 +199,7 @@ def refuse_lost_revocations(desired: DesiredState, state: ClusterState) -> None:
             f"restore the newer certs folder (`certs.restore --from FILE`). If it is lost, {_import_advice(desired, state)}",
             lacking,
         )
-    _refuse_older(desired, state)
+    _refuse_older_lists(desired, state)
     refuse_other_secrets(desired, state)
 
 
@@ -219,28 +217,27 @@ def refuse_other_secrets(desired: DesiredState, state: ClusterState) -> None:
 
 def other_secrets(cluster: ClusterSpec, generation: Generation, state: ClusterState) -> dict[str, str]:
     """Name the members that have a shared secret which the store lacks. A single damaged copy does not count."""
-    known = {
+    sums_in_store = {
         FileSpec("", content).sha256 for _, content in (*generation.shared.items(), *generation.former_shared)
     }
     for name, title in shared_secrets.TITLES.items():
         copies = {
             node: host.paths.get(f"{cluster.paths.certificates}/{name}") for node, host in state.hosts.items()
         }
-        sums = {node: file.sha256 for node, file in copies.items() if file and file.sha256}
-        if sums and known.isdisjoint(sums.values()):
-            return dict.fromkeys(sums, f"has another {title}")
+        sums_on_hosts = {node: file.sha256 for node, file in copies.items() if file and file.sha256}
+        if sums_on_hosts and sums_in_store.isdisjoint(sums_on_hosts.values()):
+            return dict.fromkeys(sums_on_hosts, f"has another {title}")
     return {}
 
 
-def _refuse_older(desired: DesiredState, state: ClusterState) -> None:
+def _refuse_older_lists(desired: DesiredState, state: ClusterState) -> None:
     """Refuse a store whose list lacks certificates that the nodes reject: they would be accepted again."""
     reasons = {}
     for name, host in state.hosts.items():
         lines = []
         for port, file in crl.FILES.items():
-            if serials := desired.generation.revocations.forgotten(
-                port, revoked_on_host(desired, host, file)
-            ):
+            revoked = revoked_on_host(desired, host, file)
+            if serials := desired.generation.revocations.forgotten(port, revoked):
                 lines.append(f"{file} revokes {', '.join(sorted(serials))}")
         if lines:
             reasons[name] = "; ".join(lines)
@@ -255,12 +252,7 @@ def _refuse_older(desired: DesiredState, state: ClusterState) -> None:
 
 def _import_advice(desired: DesiredState, state: ClusterState) -> str:
     """Advise how to import the nodes' revocation lists into the store, all in one run."""
-    revoked = {
-        file: frozenset(
-            serial for host in state.hosts.values() for serial in revoked_on_host(desired, host, file)
-        )
-        for file in crl.FILES.values()
-    }
+    revoked = {file: _revoked_on_any_host(desired, state, file) for file in crl.FILES.values()}
     lost = [
         serial
         for port, file in crl.FILES.items()
@@ -272,6 +264,12 @@ def _import_advice(desired: DesiredState, state: ClusterState) -> str:
     return (
         f"copy {' and '.join(files)} from a node ({desired.cluster.paths.certificates}), then run "
         f"`certs.revoke --serial {min(lost)} --crl {','.join(files)}` to import all revocations"
+    )
+
+
+def _revoked_on_any_host(desired: DesiredState, state: ClusterState, file: str) -> frozenset[str]:
+    return frozenset(
+        serial for host in state.hosts.values() for serial in revoked_on_host(desired, host, file)
     )
 
 
@@ -302,7 +300,7 @@ def _title(desired: DesiredState, spec: HostSpec, host: HostState) -> str:
     faults = list(damaged(desired, spec, host))
     certificates, _ = split_off_pki(desired, spec)
     if faults and not any(file.path in host.paths for file in certificates.files):
-        # All missing, or never observed: a plan of several states knows only the files of the first one.
+        # The files may just not have been observed: a plan with several sets of certificates looks only at the first.
         return f"install the certificates pki/{wanted} if they are missing"
     return (
         f"fix the certificates: {', '.join(faults)}" if faults else f"switch to the certificates pki/{wanted}"

@@ -45,7 +45,7 @@ def uninstall_steps(
 ) -> list[Step]:
     """Return the steps that clear one host. The data goes first and the unit last, so a killed run can continue.
 
-    `for_undo` keeps the record of the last change, by which an undo refuses an outdated folder.
+    With `for_undo`, the record of the last change stays on the host. An undo needs it to refuse an outdated folder.
     """
     steps: list[Step] = [*unschedule_steps(cluster, host)]
     for path, data in data_paths(cluster, host):
@@ -87,10 +87,10 @@ def move_aside(cluster: ClusterSpec, host: HostState, path: str, stamp: str) -> 
 
 
 def _delete(cluster: ClusterSpec, host: HostState, path: str) -> DeleteData:
-    what = f"etcd's files in {path}" if has_other_files(host, path) else path
+    description = f"etcd's files in {path}" if has_other_files(host, path) else path
     if is_link(host, path):
-        what = f"the data in {host.paths[path].target}"
-    return DeleteData(host.node, f"delete {what}", path, _holds(cluster, host, path))
+        description = f"the data in {host.paths[path].target}"
+    return DeleteData(host.node, f"delete {description}", path, _holds(cluster, host, path))
 
 
 def _holds(cluster: ClusterSpec, host: HostState, path: str) -> Holds:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from ...desired.host.build_host_spec import LISTS
+from ...desired.host.spec import HostSpec
 from ...desired.layout import Layout
 from ...errors import Failed, Refused
 from ...observed.diagnosis.member_cause import describe_unhealthy
@@ -19,19 +20,20 @@ from .switch_certificates import bundle_paths, list_path
 
 
 def paths(desired: DesiredState) -> dict[str, tuple[str, ...]]:
-    """Name the paths whose state decides anything, by node; also the notes that interrupted tasks leave."""
+    """Name, by node, the paths that a plan depends on, including the notes that interrupted tasks leave."""
     specs = [desired.spec(node, HostState(node.name), formed=True) for node in desired.cluster.nodes]
-    return {
-        spec.node: (
-            *(item.path for group in (spec.dirs, spec.files, spec.links) for item in group),
-            *(f"{path}/." for path in desired.cluster.paths.directories),
-            *(list_path(desired, name) for name in LISTS.values()),
-            *bundle_paths(desired),
-            desired.cluster.paths.restore_note,
-            Layout.PENDING_CHANGE,
-        )
-        for spec in specs
-    }
+    on_every_node = (
+        *(f"{path}/." for path in desired.cluster.paths.directories),
+        *(list_path(desired, name) for name in LISTS.values()),
+        *bundle_paths(desired),
+        desired.cluster.paths.restore_note,
+        Layout.PENDING_CHANGE,
+    )
+    return {spec.node: (*_paths_in(spec), *on_every_node) for spec in specs}
+
+
+def _paths_in(spec: HostSpec) -> list[str]:
+    return [item.path for group in (spec.dirs, spec.files, spec.links) for item in group]
 
 
 def verify_converged(desired: DesiredState, session: Session) -> ClusterState:
@@ -68,7 +70,7 @@ def _has_steps(outcome: tuple[ClusterState, Plan]) -> bool:
 
 
 def _observe_and_plan(desired: DesiredState, session: Session) -> tuple[ClusterState, Plan]:
-    """Observe, and plan what is left; a refusal says that the deploy ran."""
+    """Observe, and plan what is left. If the planner refuses, reword that to say that the deploy has already run."""
     state = observe_stable(session, paths(desired))
     try:
         return state, plan(desired, state)

@@ -15,12 +15,12 @@ def data_stayed(
 ) -> Gate:
     """No data of `nodes` has appeared or disappeared since the plan was made, and `also` holds.
 
-    The operator may take minutes to confirm, so the data is checked again right before the step. `desired` recognises
-    the data of a first start, so members that have their data need none.
+    The operator may take minutes to confirm, so the data is checked again right before the step. `desired` is needed only
+    to recognise the data that a first start creates. It may be None if all of `nodes` have their data.
     """
 
     def gate(later: ClusterState) -> str | None:
-        changed = [what for name in nodes if (what := _describe_change(desired, name, state, later))]
+        changed = [change for name in nodes if (change := _describe_change(desired, name, state, later))]
         if changed:
             return "; ".join(changed)
         return also(later) if also else None
@@ -38,17 +38,20 @@ def _describe_change(
     after = later.hosts[name]
     if after.health.serves_reads and not before.health.serves_reads and (place := other_data_dir(after)):
         return f"{name}: its unit pointed etcd to {place}, and etcd is now running with the data there"
-    ours = desired is not None and after.token == desired.generation.token
-    own_start = ours and (after.unit.running or not before.unit.stopped)
-    log_inside = bool(after.installed and after.installed.wal.startswith(f"{after.installed.data}/"))
+    has_our_token = desired is not None and after.token == desired.generation.token
+    started_by_our_unit = has_our_token and (after.unit.running or not before.unit.stopped)
+    wal_in_data_dir = bool(after.installed and after.installed.wal.startswith(f"{after.installed.data}/"))
     for old, new in ((before.data, after.data), (before.wal, after.wal)):
         if new is Data.NO_LOG and not after.unit.running:
             return (
                 f"{name}: its first start was interrupted again; the next run moves the leftover files aside"
             )
-        expected = new.blank or new is Data.NO_LOG or (new is Data.MEMBER and own_start)
-        foreign_files_appeared = new is Data.OTHER and old in (Data.ABSENT, Data.EMPTY) and not log_inside
-        harmless = (old.blank or old is Data.NO_LOG) and expected and not foreign_files_appeared
+        was_unused = old.blank or old is Data.NO_LOG
+        expected = new.blank or new is Data.NO_LOG or (new is Data.MEMBER and started_by_our_unit)
+        foreign_files_appeared = (
+            new is Data.OTHER and old in (Data.ABSENT, Data.EMPTY) and not wal_in_data_dir
+        )
+        harmless = was_unused and expected and not foreign_files_appeared
         if not (old is new or harmless):
             return f'{name}: the state of its data directory changed from "{old}" to "{new}"'
     return None

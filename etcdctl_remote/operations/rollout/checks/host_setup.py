@@ -86,27 +86,35 @@ def digest_cleared(desired: DesiredState, state: ClusterState) -> dict[str, str]
 
 
 def guard_cleared(desired: DesiredState, state: ClusterState) -> dict[str, str]:
-    """A member whose marker is not written or not checked could start without its data."""
+    """Return `unguarded`, with the signature that all checks in `SETUP` have."""
     return unguarded(state)
 
 
 def unguarded(state: ClusterState) -> dict[str, str]:
     """Find the drop-ins that would let a member start without its data."""
-    return {
-        name: f"a drop-in disables the check that keeps a member from starting without its data: {_advise_removal(lines)}"
-        for name, host in state.hosts.items()
-        if (lines := [line for line in host.emptied if _guards(line.key, host)])
-    }
+    reasons = {}
+    for name, host in state.hosts.items():
+        cleared = [line for line in host.emptied if _guards(line.key, host)]
+        if cleared:
+            reasons[name] = (
+                "a drop-in disables the check that keeps a member from starting without its data: "
+                f"{_advise_removal(cleared)}"
+            )
+    return reasons
 
 
 def first_start_cleared(desired: DesiredState, state: ClusterState) -> dict[str, str]:
     """Find drop-ins that clear `FIRST_START_KEYS`: a founding member would look for a cluster to join."""
-    return {
-        name: f"a drop-in clears the setting that etcd needs for its first start: {_advise_removal(lines)}"
-        for name, host in state.hosts.items()
-        if host.data is not Data.MEMBER and not host.marker
-        if (lines := [line for line in host.emptied if line.key in FIRST_START_KEYS])
-    }
+    reasons = {}
+    for name, host in state.hosts.items():
+        if host.data is Data.MEMBER or host.marker:
+            continue
+        cleared = [line for line in host.emptied if line.key in FIRST_START_KEYS]
+        if cleared:
+            reasons[name] = (
+                f"a drop-in clears the setting that etcd needs for its first start: {_advise_removal(cleared)}"
+            )
+    return reasons
 
 
 def _guards(key: str, host: HostState) -> bool:
@@ -120,12 +128,13 @@ def _advise_removal(lines: list[ClearedKey]) -> str:
 
 @reports("needs-repair")
 def overridden(desired: DesiredState, state: ClusterState) -> dict[str, str]:
-    """Settings outside our unit outlast a deploy, and would change the member at its next start."""
-    return {
-        name: "; ".join(lasting)
-        for name, host in state.hosts.items()
-        if (lasting := [str(override) for override in host.overrides if not override.by_deploy])
-    }
+    """Find settings outside our unit. They outlast a deploy, and would change the member at its next start."""
+    reasons = {}
+    for name, host in state.hosts.items():
+        lasting = [str(override) for override in host.overrides if not override.by_deploy]
+        if lasting:
+            reasons[name] = "; ".join(lasting)
+    return reasons
 
 
 def masked(desired: DesiredState, state: ClusterState) -> dict[str, str]:
@@ -151,7 +160,10 @@ def log_directory_unwritable(desired: DesiredState, state: ClusterState) -> dict
 
 
 def log_directory_faults(user: str, settings: Mapping[str, str], host: HostState) -> Iterator[str]:
-    """etcd does not start if it cannot create its log file, and we do not change other programs' directories."""
+    """Name the log directories in which etcd's user cannot create a file.
+
+    etcd does not start without its log file, and we do not change other programs' directories.
+    """
     for path in logs.directories(settings):
         if (folder := host.paths.get(path)) and not folder.takes_files_of(user):
             yield (
@@ -162,7 +174,7 @@ def log_directory_faults(user: str, settings: Mapping[str, str], host: HostState
 
 
 def shared_directory_unfit(desired: DesiredState, state: ClusterState) -> dict[str, str]:
-    """We do not change a directory that already holds other files, so it must suit our files as it is."""
+    """Find directories that hold other programs' files and do not suit ours. We never change their owner or mode."""
     config = desired.cluster.paths.config
     user = desired.cluster.user
     token = desired.generation.token

@@ -74,7 +74,10 @@ def refuse_adoption(hosts: Mapping[str, HostState]) -> None:
 
 
 def refuse_early_repair(cluster: ClusterSpec, hosts: Mapping[str, HostState]) -> None:
-    """Refuse a repair while only some hosts have our files. `adopt` cannot continue while members are down."""
+    """Refuse a repair during an adoption that has taken over no member yet.
+
+    The advice is not to run `adopt`, which cannot continue while members are down.
+    """
     adoption = describe_adoption(hosts)
     if adoption and not any(host.installed and not host.old_unit for host in hosts.values()):
         advice = (
@@ -124,8 +127,8 @@ def foreign_to_restore(desired: DesiredState, state: ClusterState) -> dict[str, 
     reasons = {}
     for name, host in state.hosts.items():
         restoring = cluster.paths.restore_note in host.paths and Data.UNKNOWN not in (host.data, host.wal)
-        data = "" if host.token == token or restoring else _foreign_data(desired, state, name)
-        reasons[name] = ownership.other_cluster_reason(cluster, host, token) or data
+        data_reason = "" if host.token == token or restoring else _foreign_data(desired, state, name)
+        reasons[name] = ownership.other_cluster_reason(cluster, host, token) or data_reason
     return reasons
 
 
@@ -137,16 +140,16 @@ def _foreign_data(desired: DesiredState, state: ClusterState, name: str) -> str:
     if not listed or host.data is not Data.MEMBER or host.installed or host.marker or host.foreign:
         return ownership.foreign_data_reason(desired.cluster, host, desired.generation.token)
     paths = desired.cluster.paths
-    old = {paths.data: "member"}
+    old_files = {paths.data: "member"}
     if paths.wal:
-        old[paths.wal] = "*wal"
-    aside = " && ".join(
-        f"mkdir -m 700 {path}/moved-aside.old && mv {path}/{what} {path}/moved-aside.old/"
-        for path, what in old.items()
+        old_files[paths.wal] = "*wal"
+    move_command = " && ".join(
+        f"mkdir -m 700 {path}/moved-aside.old && mv {path}/{pattern} {path}/moved-aside.old/"
+        for path, pattern in old_files.items()
     )
     return (
-        f"the cluster has a member on this host, but the data in {' and '.join(old)} belongs to another or an older "
-        f"member. Move it aside with `sudo sh -c '{aside}'`, then run `replace-node --name {name}`"
+        f"the cluster has a member on this host, but the data in {' and '.join(old_files)} belongs to another or an older "
+        f"member. Move it aside with `sudo sh -c '{move_command}'`, then run `replace-node --name {name}`"
     )
 
 
@@ -162,7 +165,7 @@ def two_clusters(desired: DesiredState, state: ClusterState) -> dict[str, str]:
 
 @reports("wrong-data")
 def former_member(names: Collection[str], desired: DesiredState, state: ClusterState) -> dict[str, str]:
-    """A member that was removed or has lost its data cannot rejoin under its old id."""
+    """Find hosts whose member was removed or has lost its data. It cannot rejoin under its old id."""
     reasons = {}
     for name in names:
         host = state.hosts[name]
@@ -208,9 +211,9 @@ def wiped(desired: DesiredState, state: ClusterState) -> dict[str, str]:
         elif lost and (fix := hidden_data(host)):
             reasons[name] = f"was a member, but {fix}"
         elif lost and member_id is not None:
-            what = " and ".join(f"{path} {data_loss.HOLDS[data]}" for path, data in lost)
+            contents = " and ".join(f"{path} {data_loss.HOLDS[data]}" for path, data in lost)
             fix = data_loss.advise_replacement(desired.cluster, state, name)
             if state.uncertain:
                 fix = f"replace it with {command_for_lost_data(host)}"
-            reasons[name] = f"was member {member_id:x}, but {what}. {data_loss.NEVER_START} {fix}"
+            reasons[name] = f"was member {member_id:x}, but {contents}. {data_loss.NEVER_START} {fix}"
     return reasons

@@ -35,7 +35,7 @@ def unexplained(desired: DesiredState, state: ClusterState) -> dict[str, str]:
 
 
 def undeployable(desired: DesiredState, state: ClusterState) -> dict[str, str]:
-    """Return the differences that the plan does not resolve; a wrong address comes before all others."""
+    """Return the differences that a deploy does not resolve. If some are wrong addresses, return only those."""
     movers = moving(desired, state)
     unresolved = {name: reason for name, reason in differences(desired, state).items() if name not in movers}
     misplaced = misplaced_voters(desired.cluster, state)
@@ -66,13 +66,10 @@ def misplaced_voters(cluster: ClusterSpec, state: ClusterState) -> dict[str, Mem
 def refuse_misplaced(cluster: ClusterSpec, state: ClusterState) -> None:
     """Refuse while voters are not at their inventory addresses: a new member would not find them."""
     if misplaced := misplaced_voters(cluster, state):
+        advice = [advise_peer_url(cluster, cluster.node(name), member) for name, member in misplaced.items()]
         raise Refused(
             f"the inventory has a new address for {', '.join(misplaced)}; nothing was changed",
-            "; ".join(
-                dict.fromkeys(
-                    advise_peer_url(cluster, cluster.node(name), misplaced[name]) for name in misplaced
-                )
-            ),
+            "; ".join(dict.fromkeys(advice)),
             {name: f"is still at {' '.join(member.peer_urls)}" for name, member in misplaced.items()},
         )
 
@@ -94,26 +91,27 @@ def differences(desired: DesiredState, state: ClusterState) -> dict[str, str]:
         return {}
     cluster = desired.cluster
     displaced = _displaced(desired, state)
-    others = [member for member in state.members if member not in displaced.values()]
+    undisplaced = [member for member in state.members if member not in displaced.values()]
     reasons: dict[str, str] = {}
     for node in cluster.nodes:
         name = node.name
         peer = cluster.peer_url(node)
-        if (member := member_at_url(others, peer)) and (
-            reason := _why_undeployable(desired, state, node, member)
-        ):
+        listed = member_at_url(undisplaced, peer)
+        if listed and (reason := _why_undeployable(desired, state, node, listed)):
             reasons[name] = reason
-        elif own := displaced.get(name):
+        elif displaced_member := displaced.get(name):
             reasons[name] = (
-                f"its peer URL is {peer} in the inventory, but {' '.join(own.peer_urls)} in the member list: "
-                f"{advise_peer_url(cluster, node, own)}"
+                f"its peer URL is {peer} in the inventory, but {' '.join(displaced_member.peer_urls)} in the member list: "
+                f"{advise_peer_url(cluster, node, displaced_member)}"
             )
         elif member_at_url(state.members, peer) is None:
-            reasons[name] = f"{peer} is not in the member list: run `{_task(state, name)} --name {name}`"
-    wanted = {cluster.peer_url(node) for node in cluster.nodes}
-    for member in others:
+            reasons[name] = (
+                f"{peer} is not in the member list: run `{_task_to_add(state, name)} --name {name}`"
+            )
+    inventory_urls = {cluster.peer_url(node) for node in cluster.nodes}
+    for member in undisplaced:
         name = member.name or f"{member.id:x}"
-        if peer := next((url for url in member.peer_urls if url not in wanted), ""):
+        if peer := next((url for url in member.peer_urls if url not in inventory_urls), ""):
             reasons[name] = (
                 f"member {member.id:x} at {peer} is not in the inventory: add it there, or run "
                 f"`remove-node --name {name}`"
@@ -135,8 +133,10 @@ def _why_undeployable(desired: DesiredState, state: ClusterState, node: NodeSpec
 
 def _removed_member_id(state: ClusterState, host: HostState) -> int | None:
     """Return the id of the removed member whose data the host has; another cluster's data is not judged here."""
-    if host.written_by and host.written_by[0] not in state.cluster_ids:
-        return None
+    if host.written_by:
+        log_cluster_id, _ = host.written_by
+        if log_cluster_id not in state.cluster_ids:
+            return None
     return host.holds if all(member.id != host.holds for member in state.members) else None
 
 
@@ -159,7 +159,7 @@ def _why_no_first_start(desired: DesiredState, state: ClusterState, name: str, m
     return ""
 
 
-def _task(state: ClusterState, name: str) -> str:
+def _task_to_add(state: ClusterState, name: str) -> str:
     """Name the task for a node that is not listed: `replace-node` if it has been a member."""
     listed = any(member.name == name for member in state.members)
     return "replace-node" if listed else task_to_join(state.hosts[name])

@@ -65,7 +65,7 @@ def without(plan: Plan, postponed: Mapping[str, str]) -> Plan:
         for stage in plan.stages
     )
     notes = (f"{name} is skipped for now: {reason}" for name, reason in postponed.items())
-    return replace(plan, stages=tuple(each for each in stages if each.steps), notes=(*plan.notes, *notes))
+    return replace(plan, stages=tuple(stage for stage in stages if stage.steps), notes=(*plan.notes, *notes))
 
 
 def _why_misplaced(cluster: ClusterSpec, state: ClusterState, name: str) -> str | None:
@@ -78,7 +78,7 @@ def _why_misplaced(cluster: ClusterSpec, state: ClusterState, name: str) -> str 
 
 
 def _advise_replacement(cluster: ClusterSpec, state: ClusterState, host: HostState) -> str:
-    """Advise replacing a member that has continued in another directory."""
+    """Advise replacing a member that has run with its data in another directory; empty for any other member."""
     if Data.MEMBER not in (host.data, host.wal) or (host.wrong_dir and host.wrong_dir.by):
         return ""
     if host.health.serves_reads and (place := other_data_dir(host)):
@@ -104,15 +104,15 @@ def _outdated_data(host: HostState, place: str) -> str:
 
 
 def _some_in_place(cluster: ClusterSpec, state: ClusterState) -> bool:
-    """Whether a healthy member uses the inventory's directories. Then they are right, and others can be replaced."""
+    """Whether a healthy member uses the inventory's directories. Then the inventory is right, and others are wrong."""
     return any(in_place(cluster, host) for host in state.serving.values())
 
 
 def in_place(cluster: ClusterSpec, host: HostState) -> bool:
     """Whether the installed etcd has its data and its log where the inventory says."""
     paths = cluster.paths
-    used = host.installed
-    return used is None or (used.data, used.wal) == (paths.data, paths.wal or "")
+    installed = host.installed
+    return installed is None or (installed.data, installed.wal) == (paths.data, paths.wal or "")
 
 
 def moved(cluster: ClusterSpec, host: HostState, *, links: bool = False) -> str | None:
@@ -125,22 +125,30 @@ def _differences(cluster: ClusterSpec, host: HostState, *, links: bool) -> Itera
     if host.installed is None:
         return
     paths = cluster.paths
-    used = host.installed
-    unit = host.paths.get(Layout.UNIT)
-    user = re.search(r"^User=(\S+)$", unit.text or "", re.M) if unit else None
-    place = directory(host, used.data)
-    if (place and place.owner == cluster.user) or (user and user[1] == "root"):
-        user = None  # the owner of the data counts: a deploy fixes an edited unit, and hands root's data over
+    installed = host.installed
     differences = [
-        ("paths.data", used.data, paths.data),
-        ("paths.wal", used.wal, paths.wal or ""),
-        ("paths.config", used.config, paths.config),
-        ("user", user[1] if user else cluster.user, cluster.user),
+        ("paths.data", installed.data, paths.data),
+        ("paths.wal", installed.wal, paths.wal or ""),
+        ("paths.config", installed.config, paths.config),
+        ("user", _effective_user(cluster, host, installed.data), cluster.user),
     ]
     if links:
-        differences.append(("paths.bin", used.paths.bin, paths.bin))
+        differences.append(("paths.bin", installed.paths.bin, paths.bin))
     yield from (
         f"{key} is {present or 'not set'} on the host"
         for key, present, wanted in differences
         if present != wanted
     )
+
+
+def _effective_user(cluster: ClusterSpec, host: HostState, data: str) -> str:
+    """Return the user in the host's unit, or the inventory's user if a deploy can switch to that one.
+
+    It can if the inventory's user owns the data, so that only the unit was edited. It also hands root's data over.
+    """
+    unit = host.paths.get(Layout.UNIT)
+    user_line = re.search(r"^User=(\S+)$", unit.text or "", re.M) if unit else None
+    unit_user = user_line[1] if user_line else cluster.user
+    folder = directory(host, data)
+    owns_data = folder and folder.owner == cluster.user
+    return cluster.user if owns_data or unit_user == "root" else unit_user

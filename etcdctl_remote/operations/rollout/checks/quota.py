@@ -20,9 +20,9 @@ def quota_too_small(desired: DesiredState, state: ClusterState) -> dict[str, str
         if host is None or host.endpoint is None or wanted is None:
             continue
         current_quota = running_quota(node, host)
-        if host.endpoint.db_size + MAX_WRITE_BYTES >= wanted and (
-            current_quota is None or wanted < current_quota
-        ):
+        would_be_full = host.endpoint.db_size + MAX_WRITE_BYTES >= wanted
+        is_lowered = current_quota is None or wanted < current_quota
+        if would_be_full and is_lowered:
             reasons[node.name] = (
                 f"its database is {size(host.endpoint.db_size)}, so with a `{FLAG}` of {size(wanted)} it would reject "
                 "all writes. Set a higher quota, or run `defrag` first if that frees enough space"
@@ -30,16 +30,17 @@ def quota_too_small(desired: DesiredState, state: ClusterState) -> dict[str, str
     return reasons
 
 
-def refuse_beyond_quota(cluster: ClusterSpec, what: str, database: int) -> None:
+def refuse_beyond_quota(cluster: ClusterSpec, source: str, database: int) -> None:
     """Refuse to create members from a database that fills their quota: they would start, but reject writes."""
     quotas = {node.name: parse_quota(node.settings.get(FLAG, "0")) for node in cluster.nodes}
-    if small := {
+    too_small = {
         name: limit for name, limit in quotas.items() if limit and database + MAX_WRITE_BYTES >= limit
-    }:
+    }
+    if too_small:
         where = wording_of(cluster).say(Remedy.SET_QUOTA)
         raise Refused(
-            f"the database of {what} is {size(database)}, so members with a `{FLAG}` of {size(min(small.values()))} "
+            f"the database of {source} is {size(database)}, so members with a `{FLAG}` of {size(min(too_small.values()))} "
             "would reject all writes; nothing was changed",
             f"set `{FLAG}` to more than {database + MAX_WRITE_BYTES} in {where}, then run the task again",
-            {name: f"`{FLAG}` is {size(limit)}" for name, limit in small.items()},
+            {name: f"`{FLAG}` is {size(limit)}" for name, limit in too_small.items()},
         )

@@ -25,11 +25,11 @@ def other_release(desired: DesiredState, state: ClusterState) -> dict[str, str]:
     """Find members with another version, even one installed by hand: an older etcd cannot read a newer one's data."""
     wanted = desired.cluster.version
     running = member_versions(desired.cluster, state)
-    known = sorted(set(running.values()))
+    versions_in_use = sorted(set(running.values()))
 
     def advise(version: Version) -> str:
-        if len(known) > 1:
-            return f"members run {' and '.join(map(str, known))}; {advise_one_version(known, wanted)}"
+        if len(versions_in_use) > 1:
+            return f"members run {' and '.join(map(str, versions_in_use))}; {advise_one_version(versions_in_use, wanted)}"
         return f"set version {version} in the inventory, then run {_task(version, wanted)}"
 
     return {
@@ -54,26 +54,29 @@ def unknown_release(desired: DesiredState, state: ClusterState) -> dict[str, str
 
 @reports("other-version")
 def other_minor(names: Collection[str], desired: DesiredState, state: ClusterState) -> dict[str, str]:
-    """A new member must start with the oldest minor version that the others run, even during an upgrade.
+    """Check that new members get a version that the others run, of their oldest minor version.
 
-    That is the cluster's version, and etcd rejects members below it.
+    That holds even during an upgrade: it is the cluster's version, and etcd rejects members below it.
     """
     link = desired.cluster.paths.etcd
     others = [host for name, host in state.serving.items() if name not in names]
-    known = sorted({version for host in others if (version := version_of(link, host))})
-    oldest_minor = [version for version in known if version.line == known[0].line]
+    versions_in_use = sorted({version for host in others if (version := version_of(link, host))})
+    oldest_minor = [version for version in versions_in_use if version.line == versions_in_use[0].line]
     if not oldest_minor or desired.cluster.version in oldest_minor:
         return {}
     reason = (
-        f"members run etcd {' and '.join(map(str, known))}, but the inventory asks for {desired.cluster.version}. Set "
-        f"version {oldest_minor[-1]} in the inventory so that the node can join, then run the task again"
+        f"members run etcd {' and '.join(map(str, versions_in_use))}, but the inventory asks for {desired.cluster.version}. "
+        f"Set version {oldest_minor[-1]} in the inventory so that the node can join, then run the task again"
     )
     return dict.fromkeys(names, reason)
 
 
 @reports("downgrade-unfinished")
 def during_downgrade(names: Collection[str], desired: DesiredState, state: ClusterState) -> dict[str, str]:
-    """During a downgrade etcd rejects a new member of the newer version. By then the old member would be removed."""
+    """Check that no member of the newer version joins during a downgrade.
+
+    etcd would reject it, but only after a replacement has removed the old member.
+    """
     line = version_conditions.line_of(version_conditions.downgrade_target(state))
     if line in ("", desired.cluster.version.line):
         return {}
@@ -132,8 +135,8 @@ def release_of(link: str, host: HostState) -> str | None:
     """
     if host.endpoint and host.endpoint.version:
         return host.endpoint.version
-    place = host.paths.get(link)
-    for path in (host.unit.program, place and place.target):
+    link_state = host.paths.get(link)
+    for path in (host.unit.program, link_state and link_state.target):
         if release := Layout.release_of(path or ""):
             return release
-    return "" if place else None
+    return "" if link_state else None

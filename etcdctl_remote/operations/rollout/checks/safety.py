@@ -34,7 +34,7 @@ from .release import during_downgrade, other_minor, other_release, unknown_relea
 from .tls import loses_tls, new_without_tls, tls_differs, tls_differs_everywhere, two_schemes
 
 Check = Callable[[DesiredState, ClusterState], Mapping[str, str]]
-"""Returns a sentence for every host that fails it: what was seen, and what to do. An empty one passes."""
+"""Returns a sentence for every host that fails it: what was seen, and what to do. An empty sentence means that it passes."""
 
 
 def refuse_unsafe(desired: DesiredState, state: ClusterState, *, any_release: bool = False) -> None:
@@ -67,13 +67,13 @@ def refuse_unsafe(desired: DesiredState, state: ClusterState, *, any_release: bo
         unreleased,
         *last_checks,
     )
-    _refuse(f"deploy to {desired.cluster.name} would be unsafe", checks, desired, state)
+    _refuse_failing(f"deploy to {desired.cluster.name} would be unsafe", checks, desired, state)
 
 
 def refuse_non_members(desired: DesiredState, state: ClusterState) -> None:
     """Refuse to give certificates to a host that is not, or not yet, a member of this cluster."""
     checks = (undeployed, foreign_process, other_cluster, two_clusters, other_members_data, misplaced)
-    _refuse(f"not every host is a member of {desired.cluster.name}", checks, desired, state)
+    _refuse_failing(f"not every host is a member of {desired.cluster.name}", checks, desired, state)
 
 
 def refuse_unfit_hosts(desired: DesiredState, state: ClusterState, names: Collection[str]) -> None:
@@ -85,12 +85,14 @@ def refuse_unfit_hosts(desired: DesiredState, state: ClusterState, names: Collec
     host_checks = (foreign_process, foreign_data, other_cluster, misplaced, *host_setup.SETUP)
     checks = [partial(_among, check, names) for check in host_checks]
     join_checks = partial(former_member, names), partial(other_minor, names), partial(during_downgrade, names)
-    _refuse(title, (*checks, *join_checks, two_clusters, unreleased, tls_differs_everywhere), desired, state)
+    _refuse_failing(
+        title, (*checks, *join_checks, two_clusters, unreleased, tls_differs_everywhere), desired, state
+    )
 
 
 def refuse_wiped(desired: DesiredState, state: ClusterState) -> None:
     """Refuse members without their data before checking addresses: a blank host has no address to compare."""
-    _refuse(f"not every member of {desired.cluster.name} has its data", (wiped,), desired, state)
+    _refuse_failing(f"not every member of {desired.cluster.name} has its data", (wiped,), desired, state)
 
 
 def refuse_unrestorable(desired: DesiredState, state: ClusterState) -> None:
@@ -101,7 +103,7 @@ def refuse_unrestorable(desired: DesiredState, state: ClusterState) -> None:
     refuse_unreachable(state)
     lost_certificates.refuse_lost(desired, state)
     checks = (foreign_process, foreign_to_restore, misplaced, *host_setup.SETUP, unreleased, unknown_release)
-    _refuse(
+    _refuse_failing(
         f"{desired.cluster.name} cannot be restored onto these hosts", (*checks, loses_tls), desired, state
     )
 
@@ -109,11 +111,14 @@ def refuse_unrestorable(desired: DesiredState, state: ClusterState) -> None:
 def _among(
     check: Check, names: Collection[str], desired: DesiredState, state: ClusterState
 ) -> Mapping[str, str]:
-    """Ask a check about these hosts only."""
+    """Run a check on these hosts only."""
     return check(desired, replace(state, hosts={name: state.hosts[name] for name in names}))
 
 
-def _refuse(message: str, checks: Iterable[Check], desired: DesiredState, state: ClusterState) -> None:
+def _refuse_failing(
+    message: str, checks: Iterable[Check], desired: DesiredState, state: ClusterState
+) -> None:
+    """Run all checks, and refuse with each host's reasons. For a cloned host, say only that it is a clone."""
     reasons: dict[str, list[str]] = {}
     for check in checks:
         for host, reason in check(desired, state).items():
@@ -136,7 +141,7 @@ def refuse_unreachable(state: ClusterState) -> None:
 
 
 def refuse_vanished(desired: DesiredState, state: ClusterState) -> None:
-    """Refuse a cluster that once ran, but that no host remembers. Its data is lost or not mounted."""
+    """Refuse a cluster that once ran, but of which no host has a trace. Its data is lost or not mounted."""
     formed = desired.generation.formed
     if formed is None or state.formed:
         return

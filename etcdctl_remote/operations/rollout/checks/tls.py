@@ -1,4 +1,4 @@
-"""Find differences between `tls` in the inventory and the running members that a task cannot bridge. Pure.
+"""Find differences between `tls` in the inventory and the running members that a task cannot resolve. Pure.
 
 Each check returns a sentence for every host that fails it. Only `deploy` turns TLS on: see `deploy/enable_tls.py`.
 """
@@ -38,9 +38,8 @@ def _difference(desired: DesiredState, state: ClusterState, host: HostState) -> 
         return ""
     if running.peers == "on" and wanted.peers == "off":
         return "uses TLS with its peers, and that cannot be turned off again: set `tls.peers: on`"
-    if not desired.enables_tls and (
-        running.clients != wanted.clients or (running.peers, wanted.peers) == ("off", "on")
-    ):
+    peers_gain_tls = running.peers == "off" and wanted.peers == "on"
+    if not desired.enables_tls and (running.clients != wanted.clients or peers_gain_tls):
         return (
             f"runs with `tls.clients: {running.clients}` and peers {running.peers}, "
             "unlike the inventory: run `deploy` first"
@@ -73,7 +72,8 @@ def loses_tls(desired: DesiredState, state: ClusterState) -> dict[str, str]:
             reasons[name] = (
                 f"has more TLS than the inventory: set `tls: {{clients: {present.clients}, peers: {peers}}}`"
             )
-    return reasons if 2 * len(reasons) >= len(state.installed) else {}
+    at_least_half = 2 * len(reasons) >= len(state.installed)
+    return reasons if at_least_half else {}
 
 
 @reports("known-bugs")

@@ -49,7 +49,7 @@ def refuse_rejected_leaves(
         return _try_certificates(desired, stored, state, host)
 
     if hosts := [name for name in dict.fromkeys(all_nodes) if name in state.hosts]:
-        _refuse(session.fleet.each(try_on, hosts=hosts, doing="test the new certificates"))
+        _refuse_faults(session.fleet.each(try_on, hosts=hosts, doing="test the new certificates"))
 
 
 def refuse_invalid_leaves(
@@ -59,10 +59,10 @@ def refuse_invalid_leaves(
     hosts = {name: host for name, host in state.hosts.items() if nodes is None or name in nodes}
     if hosts:
         refuse_wrong_clock(state)
-    _refuse({name: list(_node_faults(desired, name, host)) for name, host in hosts.items()})
+    _refuse_faults({name: list(_node_faults(desired, name, host)) for name, host in hosts.items()})
 
 
-def _refuse(faults: Mapping[str, list[str]]) -> None:
+def _refuse_faults(faults: Mapping[str, list[str]]) -> None:
     if reasons := {name: "; ".join(lines) for name, lines in faults.items() if lines}:
         raise Refused(
             "the new certificates would not work; nothing was installed",
@@ -79,7 +79,7 @@ def _node_faults(desired: DesiredState, name: str, host: HostState) -> Iterator[
     for kind in Kind:
         leaf = desired.generation.leaf(name, kind)
         credential = desired.generation.credential(name, kind)
-        yield from (f"{kind.value}: {what}" for what in _leaf_faults(leaf, credential, clock))
+        yield from (f"{kind.value}: {fault}" for fault in _leaf_faults(leaf, credential, clock))
         if lacking := lacking_names(leaf, profiles[kind]):
             yield f"{kind.value}: the certificate is not valid for {', '.join(lacking)}"
         bundle = desired.generation.peer_ca_bundle if kind is Kind.PEER else desired.generation.ca_bundle
@@ -118,11 +118,13 @@ def _try_certificates(
     """
     faults = []
     trials = {}
-    for address, port, kind, who in _connections(desired, state, host.name):
-        new = desired.generation.credential(host.name, kind)
-        trials[address, port, kind, who] = start_in_background(_connect, host, address, port, new)
-    for (address, port, kind, who), trial in trials.items():
-        new = desired.generation.credential(host.name, kind)
+    for address, port, kind, receiver in _connections(desired, state, host.name):
+        new_credential = desired.generation.credential(host.name, kind)
+        trials[address, port, kind, receiver] = start_in_background(
+            _connect, host, address, port, new_credential
+        )
+    for (address, port, kind, receiver), trial in trials.items():
+        new_credential = desired.generation.credential(host.name, kind)
         served = trial.result()
         if served.accepted:
             continue
@@ -130,10 +132,13 @@ def _try_certificates(
             if kind is Kind.CLIENT:
                 faults.append(f"cannot check which certificate it serves: {served.error}")
             continue
-        present = stored.credentials.get((host.name, kind)) if stored else None
-        if present not in (None, new) and not _connect(host, address, port, present).accepted:
+        present_credential = stored.credentials.get((host.name, kind)) if stored else None
+        if (
+            present_credential not in (None, new_credential)
+            and not _connect(host, address, port, present_credential).accepted
+        ):
             continue
-        faults.append(f"{who} rejects the new {kind.value} certificate: {served.error}")
+        faults.append(f"{receiver} rejects the new {kind.value} certificate: {served.error}")
     return faults
 
 
@@ -160,7 +165,10 @@ def _shown_already(desired: DesiredState, state: ClusterState, host: Host) -> bo
 def _connections(
     desired: DesiredState, state: ClusterState, name: str
 ) -> Iterator[tuple[str, int, Kind, str]]:
-    """List a node's connections and the certificate of each: its own client port, and the others' peer ports."""
+    """List the connections that a node makes: to its own client port, and to the other members' peer ports.
+
+    Each has an address, a port, the kind of certificate that the node presents, and the receiver's name for messages.
+    """
     for other in [node.name for node in desired.cluster.nodes]:
         if (host := state.serving.get(other)) is None:
             continue

@@ -72,17 +72,17 @@ def refuse_unstartable(
     If a host lacks the version or the user, another host tests its settings. If no host has both, nothing is tested.
     """
     version = str(desired.cluster.version)
-    able = [name for name, host in state.hosts.items() if version in host.releases and host.user_exists]
-    places = {name: name if name in able else able[0] for name in names if able}
+    able_hosts = [name for name, host in state.hosts.items() if version in host.releases and host.user_exists]
+    places = {name: name if name in able_hosts else able_hosts[0] for name in names if able_hosts}
     trials: dict[str, list[TrialStart]] = {}
     for step in trial_starts(desired, state, tuple(places), places):
         trials.setdefault(step.host, []).append(step)
 
-    def ask(host: Host) -> None:
+    def run_trials(host: Host) -> None:
         for step in trials[host.name]:
             step.run(host, ignore_progress)
 
-    session.fleet.each(ask, tuple(trials), doing="checking that etcd accepts its settings")
+    session.fleet.each(run_trials, tuple(trials), doing="checking that etcd accepts its settings")
 
 
 def _trial_step(desired: DesiredState, state: ClusterState, spec: HostSpec, place: TrialHost) -> TrialStart:
@@ -91,17 +91,17 @@ def _trial_step(desired: DesiredState, state: ClusterState, spec: HostSpec, plac
     trial_node = place.node
     node = cluster.node(spec.node)
     flags = build_host_spec.flags(cluster, node, desired.membership(node))
-    current = cluster.paths.certificates
-    pki = PKI if place.certificates else current
+    installed_pki = cluster.paths.certificates
+    pki = PKI if place.certificates else installed_pki
     on_own_host = spec.node == trial_node.name
     dirs = cluster.paths.directories
-    given = given_first(spec, state.hosts[trial_node.name])
+    given_to_user = given_first(spec, state.hosts[trial_node.name])
     missing_dirs: Collection[str] | None = None  # on another node's host, any may be missing
     if place.first:
         missing_dirs = ()
     elif on_own_host:
         missing_dirs = (cluster.paths.config, *dirs, *logs.directories(flags))
-    writable_dirs = [f"{path}/." for path in dirs if path not in given]
+    writable_dirs = [f"{path}/." for path in dirs if path not in given_to_user]
     peers = () if desired.generation.pending else tuple(_healthy_peer_urls(desired, state, trial_node.name))
     return TrialStart(
         trial_node.name,
@@ -111,7 +111,9 @@ def _trial_step(desired: DesiredState, state: ClusterState, spec: HostSpec, plac
         release=Layout.release(cluster.version),
         name=spec.node,
         address=f"[{trial_node.bind}]" if ":" in trial_node.bind else trial_node.bind,
-        words=tuple(word.replace(f"={current}/", f"={pki}/") for word in _trial_flags(flags, trial_node)),
+        words=tuple(
+            word.replace(f"={installed_pki}/", f"={pki}/") for word in _trial_flags(flags, trial_node)
+        ),
         alone=_single_member_flags(cluster.version, flags),
         pki=pki,
         certificates=place.certificates,
@@ -135,7 +137,7 @@ def given_first(spec: HostSpec, host: HostState) -> set[str]:
 def _unit(spec: HostSpec, missing: Collection[str] | None) -> str:
     """Return the unit's text with the `missing` directories made optional. None means all of them."""
 
-    def line(match: re.Match[str]) -> str:
+    def with_optional_paths(match: re.Match[str]) -> str:
         paths = (
             f"-{path}" if path.startswith("/") and (missing is None or path in missing) else path
             for path in match[2].split(" ")
@@ -143,7 +145,7 @@ def _unit(spec: HostSpec, missing: Collection[str] | None) -> str:
         return f"{match[1]}={' '.join(paths)}"
 
     text = next(file.data.decode() for file in spec.files if file.path == Layout.UNIT)
-    return re.sub(r"(?m)^(Read(?:Write|Only)Paths)=(.*)$", line, text)
+    return re.sub(r"(?m)^(Read(?:Write|Only)Paths)=(.*)$", with_optional_paths, text)
 
 
 def _trial_flags(flags: Mapping[str, str], place: NodeSpec) -> Iterator[str]:

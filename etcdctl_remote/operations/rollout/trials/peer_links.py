@@ -25,7 +25,7 @@ RENEW = " (`rotate-certs` renews expired certificates)"
 
 
 def refuse_partitioned(session: Session, generation: Generation, state: ClusterState) -> None:
-    """Refuse if an unhealthy member and its peers cannot reach each other. Free if all members are healthy.
+    """Refuse if an unhealthy member and its peers cannot reach each other. If all members are healthy, test nothing.
 
     `state` must be stable, so that a member that has just restarted is healthy again.
     """
