@@ -1,4 +1,4 @@
-"""The one way to change a cluster. A task plans; the duties that every change has are here."""
+"""The one way to change a cluster. A task makes a plan, and this module checks it, has it confirmed and runs it."""
 
 from __future__ import annotations
 
@@ -49,16 +49,18 @@ def carry_out(
     with ExitStack() as stack:
         # The canary starts with the first change, so that it does not run while a passphrase is typed.
         begin = cache(lambda: stack.enter_context(with_canary(session, plan, on=canary and state.has_quorum)))
-        ready = replace(session, guards=replace(session.guards, begin=begin, confirmed=ConfirmedPlan(plan)))
+        confirmed = replace(
+            session, guards=replace(session.guards, begin=begin, confirmed=ConfirmedPlan(plan))
+        )
         if run:
-            run(ready)
+            run(confirmed)
         else:
-            ready.execute(plan)
+            confirmed.execute(plan)
     return True
 
 
 class Sequel:
-    """What a shared duty adds to a task's plan. One question covers both."""
+    """Steps that follow a task's own plan, such as updating the clients. The operator confirms both at once."""
 
     def __init__(self, consent: Consent, forecast: Callable[[Plan], Plan]) -> None:
         self._forecast = forecast
@@ -83,7 +85,10 @@ class Sequel:
         return self._extend(self.after(own_plan))
 
     def confirm(self, session: Session, own_plan: Plan) -> Session:
-        """Return a session for the addition's steps. If the task had nothing to ask about, ask now. Not for a dry run."""
+        """Return a session that may run the addition. Do not call this in a dry run.
+
+        If the task's own plan needed no confirmation, the operator is asked now.
+        """
         if not self.asked:
             self.consent.given(own_plan)
         return confirmed_session(session, self.part(own_plan))
@@ -95,15 +100,18 @@ def confirmed_session(session: Session, part: Plan) -> Session:
 
 
 def allow_announced(session: Session, *kinds: type[Step]) -> Session:
-    """Also allow these kinds of steps. A note in the plan must announce them: they depend on how its steps turn out."""
-    agreed = session.guards.confirmed
-    if agreed:
-        agreed = replace(agreed, announced=(*agreed.announced, *kinds))
-    return replace(session, guards=replace(session.guards, confirmed=agreed))
+    """Return a session that also runs these kinds of steps, although the confirmed plan does not list them.
+
+    This is for steps that depend on how earlier ones turn out. A note in the plan must announce them.
+    """
+    confirmed = session.guards.confirmed
+    if confirmed:
+        confirmed = replace(confirmed, announced=(*confirmed.announced, *kinds))
+    return replace(session, guards=replace(session.guards, confirmed=confirmed))
 
 
 def before_each_stage(session: Session, prepare: Callable[[Stage], None]) -> Session:
-    """Return a session that calls `prepare` before each stage, and then whatever it called there so far."""
+    """Return a session that calls `prepare` before each stage, and then the earlier `before_stage`."""
 
     def before_stage(stage: Stage) -> None:
         prepare(stage)

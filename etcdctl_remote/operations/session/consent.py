@@ -47,7 +47,8 @@ class Consent:
     def given(self, plan: Plan) -> bool:
         """Whether to carry the plan out: never in a dry run. Declined if the answer is no.
 
-        A plan with dangers requires the cluster's name; --yes is never enough. Any other accepts the name as a yes.
+        A plan with dangers requires the cluster's name; --yes is never enough. For any other plan, the name
+        counts as a yes too.
         """
         if self.dry_run:
             return False
@@ -75,9 +76,9 @@ class Consent:
             )
 
 
-def _refuse_other_name(given: str, cluster: str) -> None:
+def _refuse_other_name(confirmed_name: str, cluster: str) -> None:
     """Refuse a --confirm that names another cluster: most likely, this is the wrong inventory."""
-    if given != cluster:
+    if confirmed_name != cluster:
         raise UsageError(
-            f"--confirm {given} is not the cluster's name", f"to confirm, give --confirm {cluster}"
+            f"--confirm {confirmed_name} is not the cluster's name", f"to confirm, give --confirm {cluster}"
         )

@@ -24,7 +24,7 @@ journal is written. `change`: in addition, the lock is taken, and the hosts get 
 
 
 class StoreUse(Enum):
-    """What a task does with the certificate store, and so what happens if that is behind the hosts'."""
+    """What a task does with the certificate store, and so what happens if the store is older than what the hosts have."""
 
     INSTALLS = auto()
     """The task installs certificates, so it is refused with an outdated store."""
@@ -87,7 +87,7 @@ class Duties:
     needs_users: bool = True
     """Whether the nodes' users in etcd must exist before it plans."""
     during_restore: bool = False
-    """Whether the task may run while a restore is unfinished: it finishes that, undoes it, or only stops members."""
+    """Whether the task may run while a restore is unfinished: it finishes the restore, undoes it, or only stops members."""
     during_adoption: bool = False
     """Whether the task may run while an adoption is unfinished: it brings members back, and knows their old units."""
     adopts: bool = False

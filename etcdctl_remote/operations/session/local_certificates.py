@@ -59,7 +59,7 @@ class LocalCertificates:
         """Work out the certificates in memory: what exists, and what would be issued.
 
         Without `due`, only certificates that are missing, expired or do not fit the inventory are issued. If
-        signing needs an encrypted key or an external CA, the new ones are placeholders until `signed`.
+        signing needs an encrypted key or an external CA, the new ones are placeholders until `sign` replaces them.
         `replacing` allows other CAs in the inventory than those in use; `moving` allows other hosts.
         """
         now = datetime.now(UTC)

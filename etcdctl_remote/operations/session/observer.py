@@ -86,8 +86,8 @@ class Observer:
         def ask(host: Host) -> HostState:
             if generation is None or host.name not in dials:
                 return look_at(host)
-            shown = dials.shown if isinstance(dials, AllLinks) else dials
-            dial = look if host.name in shown else links
+            with_certificates = dials.shown if isinstance(dials, AllLinks) else dials
+            dial = look if host.name in with_certificates else links
             running = self.running(host.name)
             wire = start_in_background(dial, running, generation, host)
             host_state = look_at(host)
@@ -97,17 +97,21 @@ class Observer:
             )
 
         hosts, failed = split_answers(self.fleet.spread(self.fleet.hosts, ask), "observe")
+        state = self._with_markers(case_matched(self.cluster, self._cluster_state(hosts, failed, began)))
+        return state if generation is None else self._links_tried(generation, state)
+
+    def _cluster_state(
+        self, hosts: Mapping[str, HostState], failed: Mapping[str, Problem], began: float
+    ) -> ClusterState:
+        """Combine the hosts' answers with the reasons of those that `failed` now or were never connected."""
         silent = {**self.unreachable, **failed}
-        lost = {name: bare(name, problem) for name, problem in silent.items()}
+        reasons = {name: bare(name, problem) for name, problem in silent.items()}
         not_ours = frozenset(
             name for name, problem in self.unreachable.items() if isinstance(problem, NotOurs)
         )
         with_hints = (NotOurs, LoginFailed, HostKeyRefused)
         fixes = {name: problem.hint for name, problem in silent.items() if isinstance(problem, with_hints)}
-        state = self._with_markers(
-            case_matched(self.cluster, ClusterState(hosts, lost, began, fixes, not_ours))
-        )
-        return state if generation is None else self._links_tried(generation, state)
+        return ClusterState(hosts, reasons, began, fixes, not_ours)
 
     @property
     def last_seen(self) -> ClusterState:
@@ -193,6 +197,7 @@ class Observer:
         return self.certs.tls_context(node, speaks)
 
     def _with_markers(self, state: ClusterState) -> ClusterState:
+        """Correct what only a comparison of the hosts shows: copied data, several clusters, and lost markers."""
         state = without_copies(self.cluster, state)
         if len(state.cluster_ids) > 1:
             state = replace(state, own=inventory_cluster_id(state, len(self.cluster.nodes)))
@@ -221,20 +226,26 @@ class Observer:
         host_state = observe(self.cluster, replace(question, etcdctl=by_etcdctl), host)
         if host_state.unit.active != "active":
             return host_state
-        ours = host_state.installed is not None and host_state.installed.endpoint == running.endpoint(address)
-        usable = ours and not any(Layout.CURRENT in path for path in host_state.missing)
+        at_expected_endpoint = (
+            host_state.installed is not None and host_state.installed.endpoint == running.endpoint(address)
+        )
+        usable = at_expected_endpoint and not any(Layout.CURRENT in path for path in host_state.missing)
         if usable and (answer := result_within(0 if by_etcdctl else SECONDS, answers)):
             connections.given_up.discard(host.name)
             return answer.of(host_state)
         if by_etcdctl:
             return host_state
-        later = as_running(self.cluster, host_state)
-        if (later.node(host.name).bind, later.tls) == (address, running.tls):  # else it has just changed
+        observed = as_running(self.cluster, host_state)
+        asked_right_listener = observed.node(host.name).bind == address and observed.tls == running.tls
+        if asked_right_listener:  # otherwise its address or its use of TLS has just changed
             connections.given_up.add(host.name)
         return observe(self.cluster, question, host)
 
     def _same_activity(self, earlier: ClusterState) -> bool:
-        """Check the hosts that were asked a while ago, and those whose member cannot tell us that it runs."""
+        """Whether nothing has happened on the hosts since the `earlier` observation.
+
+        A host is asked only if that observation of it is not fresh any more, or if its member was unhealthy.
+        """
         due = {
             name: host
             for name, host in earlier.hosts.items()

@@ -1,8 +1,8 @@
-"""Is this host ours? Every meaning that this question has, each under its own name. Pure.
+"""Decide whether a host belongs to this cluster. Tasks need different degrees of proof, so each has a function. Pure.
 
 The same host may be in two inventories, or run an etcd that was set up by hand. The evidence is the cluster token in
 its unit, the names and ids in its identity file, the marker that links to that file once etcd was ready, and the ids
-in its log. A function named `…_reason` returns a sentence against the host, or nothing.
+in its log. A function named `…_reason` says why the host is not ours, or returns an empty string.
 """
 
 from __future__ import annotations
@@ -91,7 +91,7 @@ def refuse_other_store(cluster: ClusterSpec, generation: Generation | None, stat
 
 
 def store_is_wrong(cluster: ClusterSpec, token: str | None, hosts: Collection[HostState]) -> bool:
-    """Whether the certs folder is to blame: no host has its token, and the members with our name share another."""
+    """Whether the certs folder is the wrong one: no host has its token, and the members with our name share another."""
     rejected = [host for host in hosts if other_cluster_reason(cluster, host, token)]
     other_tokens = {host.token for host in rejected if has_our_name(cluster, host)}
     return len(other_tokens) == 1 and all(host.token != token for host in hosts)
@@ -183,14 +183,20 @@ def wrong_identity_reason(
 
 
 def _cluster_id_confirmed(generation: Generation, state: ClusterState, name: str) -> bool:
-    """Whether other evidence shows that the host's cluster is ours. The deploy then corrects the host's marker."""
+    """Whether other evidence shows that the host's cluster is ours. The deploy then corrects the host's marker.
+
+    The evidence is the id in the certificate store, or in all other markers. It is needed only if this host's cluster
+    id is the only one that the members report.
+    """
     cluster_id = state.hosts[name].cluster_id
     formed = generation.formed
-    others = {host.marker.cluster_id for other, host in state.hosts.items() if host.marker and other != name}
+    ids_in_other_markers = {
+        host.marker.cluster_id for other, host in state.hosts.items() if host.marker and other != name
+    }
     return (
         list(state.cluster_ids) != [cluster_id]
         or (formed is not None and formed.cluster_id == cluster_id)
-        or others == {cluster_id}
+        or ids_in_other_markers == {cluster_id}
     )
 
 
@@ -205,10 +211,8 @@ def with_lost_markers(
     our_cluster_ids = {host.marker.cluster_id for host in state.hosts.values() if host.marker}
     if generation and generation.formed:
         logs = [host.written_by for host in state.hosts.values() if host.token == generation.token]
-        our_cluster_ids |= {
-            generation.formed.cluster_id,
-            *(cluster_id for cluster_id, _ in filter(None, logs)),
-        }
+        our_cluster_ids.add(generation.formed.cluster_id)
+        our_cluster_ids.update(cluster_id for cluster_id, _ in filter(None, logs))
     peers = {member.id: member.peer_urls for member in state.members}
     hosts = dict(state.hosts)
     for name, host in state.hosts.items():
@@ -230,7 +234,8 @@ def _other_member_ids(
     """Return the other nodes' member ids: as they report them, from their logs, and as first assigned by etcd."""
     others = [host for other, host in state.hosts.items() if other != name]
     reported = {host.member_id for host in others} | {host.marker.member_id for host in others if host.marker}
-    in_logs = {host.written_by[1] for host in others if host.written_by}
+    logs = [host.written_by for host in others if host.written_by]
+    in_logs = {log_member_id for _, log_member_id in logs}
     founding = set()
     if generation:
         founding = {

@@ -28,7 +28,11 @@ class StageReporter:
     def stage(
         self, what: str, where: str = LAPTOP, size: int = 0, *, things: bool = False
     ) -> Iterator[Callable[[int], None]]:
-        """Run one stage. Yields a function to call with the number of bytes (or `things`) in each piece of `size`."""
+        """Report the block as one stage with the title `what`, on the host `where`.
+
+        Yields a function to call with the size of each finished piece. `size` is their expected sum. Sizes are in bytes,
+        or with `things` in items.
+        """
         self.number += 1
         tell = self.session.announce
         sent = adding_up(lambda done, total: tell(Transferred(where, done, max(total, done), things)), size)

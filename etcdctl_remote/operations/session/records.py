@@ -1,4 +1,4 @@
-"""What the hosts together say about the last change. Each has one vote. Pure."""
+"""What the hosts together say about the last change. Each host has one vote. Pure."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True)
 class Records:
-    """What all hosts say."""
+    """The records of the last change, by host."""
 
     hosts: Mapping[str, HostRecord] = field(default_factory=dict)
     silent: int = 0
@@ -22,7 +22,7 @@ class Records:
 
     @property
     def voters(self) -> dict[str, HostRecord]:
-        """The hosts that have etcd installed; after a destroy, those that had."""
+        """The hosts that have etcd installed, or else, as after a destroy, those with a record. A backup counts too."""
         installed = {name: host for name, host in self.hosts.items() if host.directory}
         former = {name: host for name, host in self.hosts.items() if host.record}
         return {**(installed or former), **self.backup}
@@ -37,7 +37,10 @@ class Records:
 
     @property
     def shared(self) -> SharedCopy | None:
-        """The file that a majority vouches for. The only survivor of several hosts could lie."""
+        """The copy of the shared file that a majority of the voters has recorded.
+
+        Among several hosts, at least two must have it: the record of a single one could be forged.
+        """
         voters = (host for name, host in self.voters.items() if name in self.hosts)
         copies = [host.record.shared for host in voters if host.record and host.record.shared]
         credible = (copy for copy in copies if copies.count(copy) > 1 or len(self.hosts) == 1)

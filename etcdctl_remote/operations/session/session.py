@@ -112,8 +112,11 @@ class Session:
         """See `Observer.observe`."""
         return self.observer.observe(paths, dials)
 
-    def execute(self, plan: Plan, seen: ClusterState | None = None) -> ClusterState | None:
-        """Run a plan with journal, progress and gates (see `Executor`). `seen`, with all links, may open the first gate."""
+    def execute(self, plan: Plan, planned_from: ClusterState | None = None) -> ClusterState | None:
+        """Run a plan with journal, progress and gates (see `Executor`).
+
+        `planned_from` is the observation behind the plan. If it is recent and has all links, it may open the first gate.
+        """
         from ...plan.execute import Executor  # noqa: PLC0415 (only a change needs the steps and the gate)
 
         if self.guards.confirmed:
@@ -131,7 +134,7 @@ class Session:
             before_stage=self.guards.before_stage,
             refresh=self.observer.refresh,
         )
-        return executor.execute(plan, seen)
+        return executor.execute(plan, planned_from)
 
     def announce(self, event: Event) -> None:
         """Tell the journal and the display."""

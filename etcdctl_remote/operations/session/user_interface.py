@@ -31,4 +31,4 @@ class UserInterface:
     unfinished: Callable[[Sequence[Coded]], None] | None = None
     """Takes the changes that are unfinished when the session ends; None if nobody would see them."""
     undone: list[Plan] = field(default_factory=list)
-    """Collects what a session has left out when it ends. The task shows it with its result, and exits 1."""
+    """Collects plans whose work the session left undone. The task shows them with its result, and exits with 1."""

@@ -19,7 +19,7 @@ ETCD_SECONDS = 1.0
 
 @contextmanager
 def report_unfinished_after(session: Session) -> Iterator[None]:
-    """Give `session.ui` what is unfinished after the block. After Ctrl-C, no host is asked any more."""
+    """After the block, report the unfinished changes to `session.ui`. After Ctrl-C, report nothing and ask no host."""
     report = session.ui.unfinished
     if report is None:
         yield
@@ -52,7 +52,7 @@ def _saw_traces(session: Session) -> bool:
 
 
 def _unfinished_in_time(session: Session) -> list[Coded]:
-    """List the unfinished changes, and never fail. If a host hangs, the task's last observation counts."""
+    """List the unfinished changes, and never fail. If a host hangs, use the task's last observation."""
     from .changes import unfinished_changes  # noqa: PLC0415 (slow to load)
     from .traces import trace_paths  # noqa: PLC0415
 

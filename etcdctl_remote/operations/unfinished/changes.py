@@ -54,11 +54,11 @@ def _adoption(state: ClusterState) -> Iterator[Coded]:
 def _member_changes(session: Session, state: ClusterState) -> Iterator[Coded]:
     """List the open member changes. A removal and a replacement leave a note, and an addition leaves a learner."""
     cluster = session.cluster
-    noted = pending_change.advice(cluster, state)
-    yield from noted.values()
+    advice_from_notes = pending_change.advice(cluster, state)
+    yield from advice_from_notes.values()
     for node in cluster.nodes:
         member = member_of(cluster, state, node)
-        if member and member.learner and node.name not in noted:
+        if member and member.learner and node.name not in advice_from_notes:
             advice = wording_of(cluster, state).say(Remedy.PROMOTE, node.name)
             yield Coded("learner", f"{node.name} is still joining: {advice}")
 
