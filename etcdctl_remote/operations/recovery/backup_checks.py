@@ -1,4 +1,4 @@
-"""Whether a backup fits the cluster that is restored from it, and what the plan says about it. Pure."""
+"""Check that a backup fits the cluster, and describe the backup in the plan of a restore. Pure."""
 
 from __future__ import annotations
 
@@ -19,16 +19,16 @@ def refuse_newer(cluster: ClusterSpec, backup: FetchedBackup) -> None:
     if 0 < backup.minor <= cluster.version.minor:
         return
     if backup.manifest and backup.manifest.too_new_for(cluster.version):
-        saved = Version.leading(backup.manifest.version)
+        saved_by = Version.leading(backup.manifest.version)
         if not allows(cluster, "upgrade"):
             raise UsageError(
-                f"{backup.name} was saved by etcd {saved}, but the members have {cluster.version}; nothing was changed",
+                f"{backup.name} was saved by etcd {saved_by}, but the members have {cluster.version}; nothing was changed",
                 "upgrade them first, or choose an older backup from `backup.list`",
             )
         raise UsageError(
-            f"{backup.name} was saved by etcd {saved}, but the inventory asks for {cluster.version}, which may not be "
+            f"{backup.name} was saved by etcd {saved_by}, but the inventory asks for {cluster.version}, which may not be "
             "able to read it; nothing was changed",
-            f'set `version: "{saved}"` in the inventory: the restore installs it. Or choose an older backup from '
+            f'set `version: "{saved_by}"` in the inventory: the restore installs it. Or choose an older backup from '
             "`backup.list`",
         )
 
@@ -49,12 +49,12 @@ def _all_unknown(cluster: ClusterSpec, members: Mapping[str, str]) -> bool:
     """Whether a snapshot lists members, and the inventory knows none of them by its name or address."""
     names = {node.name for node in cluster.nodes}
     addresses = {urlsplit(cluster.peer_url(node)).hostname for node in cluster.nodes}
-    listed = {_host(url) for urls in members.values() for url in urls.split(",")}
-    return bool(members) and names.isdisjoint(members) and addresses.isdisjoint(listed)
+    member_hosts = {_url_host(url) for urls in members.values() for url in urls.split(",")}
+    return bool(members) and names.isdisjoint(members) and addresses.isdisjoint(member_hosts)
 
 
-def _host(url: str) -> str | None:
-    """Return the host of a URL; one from a snapshot may be malformed."""
+def _url_host(url: str) -> str | None:
+    """Return the host of a URL; None if the URL is malformed, as one from a snapshot may be."""
     try:
         return urlsplit(url).hostname
     except ValueError:
@@ -84,7 +84,7 @@ def notes(cluster: ClusterSpec, state: ClusterState, backup: FetchedBackup) -> I
     yield from backup.passed
     manifest = backup.manifest
     if manifest is None:
-        yield from _without_manifest(cluster, backup)
+        yield from _notes_without_manifest(cluster, backup)
     elif manifest.cluster != cluster.name:
         yield f"{backup.name} is a backup of another cluster, {manifest.cluster}: {cluster.name} gets its data"
     elif manifest.cluster_id and state.cluster_ids and manifest.cluster_id not in state.cluster_ids:
@@ -94,7 +94,7 @@ def notes(cluster: ClusterSpec, state: ClusterState, backup: FetchedBackup) -> I
         )
 
 
-def _without_manifest(cluster: ClusterSpec, backup: FetchedBackup) -> Iterator[str]:
+def _notes_without_manifest(cluster: ClusterSpec, backup: FetchedBackup) -> Iterator[str]:
     yield f"{backup.name} has no manifest: its cluster and its date are unknown"
     if backup.minor > cluster.version.minor:
         yield (

@@ -1,7 +1,7 @@
 """`recover` when no member is sound: rebuild the cluster from what can be salvaged.
 
-The snapshot is made before the question, so the plan says exactly what comes back. From then on it is a restore: the
-new data is prepared beside the damaged files, which are moved aside.
+The snapshot is made before the operator confirms, so the plan says exactly what comes back. The rest works like a
+restore: the new data is prepared beside the damaged files, which are then moved aside.
 """
 
 from __future__ import annotations
@@ -57,7 +57,7 @@ def salvage_for_rebuild(
 
 
 def _refuse_running(installation: Installation, state: ClusterState) -> None:
-    """A member that runs could take writes after its files are copied."""
+    """Refuse while a member with data runs: it could take writes after its files are copied."""
     if running := [name for name in with_data(state) if state.hosts[name].unit.running]:
         stop = wording_of(installation.cluster, state).say(Remedy.STOP_ALL)
         message = f"etcd still runs on {', '.join(running)}, so its files may change"
@@ -65,6 +65,7 @@ def _refuse_running(installation: Installation, state: ClusterState) -> None:
 
 
 def recover_salvaged(session: Session, consent: Consent, job: Rebuild, member: SalvagedMember) -> Plan:
+    """Rebuild the cluster from the salvaged snapshot, once the operator has confirmed what is lost."""
     result = member.result
     outcome = f"{result.amount} can be recovered. {result.loss}"
     if not result.is_lossless and (sound := sorted(set(with_data(job.state)) - {member.node})):
@@ -82,12 +83,12 @@ def recover_salvaged(session: Session, consent: Consent, job: Rebuild, member: S
     plan = rebuild.with_warnings(job, plan)
 
     def run(ready: Session) -> None:
-        signed = job.with_certificates()
-        with rebuild.cleanup_on_failure(ready, signed):
-            ready.execute(replace(plan, stages=_before_stop(signed)))
+        signed_job = job.with_certificates()
+        with rebuild.cleanup_on_failure(ready, signed_job):
+            ready.execute(replace(plan, stages=_before_stop(signed_job)))
         expected = edited_content(result.proof.content, job.snapshot, job.source)
         with hint_on_failure():
-            rebuild.switch_and_verify(ready, signed, replace(plan, stages=_switch(signed)), expected)
+            rebuild.switch_and_verify(ready, signed_job, replace(plan, stages=_switch(signed_job)), expected)
 
     carry_out(session, consent, plan, job.state, run, canary=False)
     return plan

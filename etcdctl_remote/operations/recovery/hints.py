@@ -13,32 +13,32 @@ from ...observed.diagnosis.remedies import Remedy, wording_of
 
 
 def undo_hint(cluster: ClusterSpec) -> str:
-    """Name the undo command. Use it only once the note is written: before that, it would undo an older restore."""
+    """Name the undo command. Until the hosts have this run's note, that command would undo an older restore."""
     return f"run `restore --undo --confirm {cluster.name}` to get the previous data back"
 
 
 @contextmanager
-def hint_on_failure(*undos: str) -> Iterator[None]:
+def hint_on_failure(*undo_hints: str) -> Iterator[None]:
     """Tell the operator how to continue or undo, on any error in the block and on Ctrl-C."""
     again = "run the task again: it continues from here"
     try:
         yield
     except Problem as problem:
-        problem.hint = "; or ".join((problem.with_rerun(again), *undos))
+        problem.hint = "; or ".join((problem.with_rerun(again), *undo_hints))
         problem.rerun = True
         raise
     except KeyboardInterrupt as pressed:
-        raise KeyboardInterrupt("; or ".join((again, *undos))) from pressed
+        raise KeyboardInterrupt("; or ".join((again, *undo_hints))) from pressed
 
 
 @contextmanager
 def hint_on_lost_host(task: str, inventory: Path) -> Iterator[None]:
     """Add to an unreachable host's error what to do if it never comes back."""
-    instead = wording_of(load(inventory)).say(Remedy.GIVE_UP_HOST)
+    give_up_host = wording_of(load(inventory)).say(Remedy.GIVE_UP_HOST)
     try:
         yield
     except Unreachable as problem:
-        fix = f"if a host is lost for good, {instead}, then run `{task}` again"
+        fix = f"if a host is lost for good, {give_up_host}, then run `{task}` again"
         if task not in ("recover", "readdress"):
             fix = f"{fix}; `start` starts the other members with the data they have now"
         if problem.hint and task == "readdress":

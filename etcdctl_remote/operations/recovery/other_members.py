@@ -20,18 +20,24 @@ from ..session.session import Session
 
 
 def _unlisted(installation: Installation, state: ClusterState) -> dict[str, str]:
-    """Return the members that the settings or the last member list have and the inventory does not: names by peer URL."""
+    """Map peer URL to name, for members that are in etcd's settings or last member list, but not in the inventory."""
     members = {node: installation.member(state, node) for node in state.hosts}
     new_urls = {url for member in members.values() for url in member.peer_urls}
-    with_data = {members[node].name for node in state.installed if state.hosts[node].data is Data.MEMBER}
+    names_with_data = {
+        members[node].name for node in state.installed if state.hosts[node].data is Data.MEMBER
+    }
     entries = sorted(entry for member in members.values() for entry in member.initial_cluster)
-    known = {}
+    names_by_url = {}
     for entry in entries:
         name, _, url = entry.partition("=")
-        known[untrusted.url(url)] = name
+        names_by_url[untrusted.url(url)] = name
     for listed in state.last_members:
-        known |= dict.fromkeys(listed.peer_urls, listed.name or f"{listed.id:x}")
-    return {url: name for url, name in known.items() if url and name not in with_data and url not in new_urls}
+        names_by_url |= dict.fromkeys(listed.peer_urls, listed.name or f"{listed.id:x}")
+    return {
+        url: name
+        for url, name in names_by_url.items()
+        if url and name not in names_with_data and url not in new_urls
+    }
 
 
 def notes(installation: Installation, state: ClusterState) -> Iterator[str]:
@@ -50,9 +56,9 @@ def refuse_running(installation: Installation, state: ClusterState) -> None:
     if generation := session.certs.held():
         running = _in_member_list(session.cluster, state)
         if not running:
-            running = _listing_our_hosts(session, generation, state, unlisted)
+            running = _find_in_our_cluster(session, generation, state, unlisted)
     else:
-        running = _responding(session, unlisted)
+        running = _find_responding(session, unlisted)
     if running:
         raise Refused(
             f"members that are not in the inventory would keep running as a second {session.cluster.name}: "
@@ -64,6 +70,7 @@ def refuse_running(installation: Installation, state: ClusterState) -> None:
 
 
 def _in_member_list(cluster: ClusterSpec, state: ClusterState) -> dict[str, str]:
+    """Map name to peer URLs, for the entries of the current member list that belong to no node."""
     nodes = nodes_by_id(cluster, state)
     return {
         gate_name(state, member): " ".join(member.peer_urls)
@@ -72,8 +79,8 @@ def _in_member_list(cluster: ClusterSpec, state: ClusterState) -> dict[str, str]
     }
 
 
-def _responding(session: Session, unlisted: Mapping[str, str]) -> dict[str, str]:
-    """Find the unlisted members that respond at all. Without a peer certificate, none tells its member list."""
+def _find_responding(session: Session, unlisted: Mapping[str, str]) -> dict[str, str]:
+    """Find the unlisted members that respond at all. Their member lists cannot be read without a peer certificate."""
     hosts = session.fleet.hosts
     return {
         name: f"{url} responds"
@@ -82,10 +89,13 @@ def _responding(session: Session, unlisted: Mapping[str, str]) -> dict[str, str]
     }
 
 
-def _listing_our_hosts(
+def _find_in_our_cluster(
     session: Session, generation: Generation, state: ClusterState, unlisted: Mapping[str, str]
 ) -> dict[str, str]:
-    """From each host, ask each unlisted member for its member list. A list that names the host is this cluster's."""
+    """Find the unlisted members that still run as members of this cluster.
+
+    Each host with data asks each of them for its member list. A list that names the asking host is this cluster's.
+    """
     cluster = session.cluster
 
     def ask(pair: tuple[str, str]) -> str:

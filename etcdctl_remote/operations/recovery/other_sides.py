@@ -68,12 +68,15 @@ class Side:
 def find_sides(
     session: Session, state: ClusterState, logs: Mapping[str, Survivor], chosen: str
 ) -> list[Side]:
-    """Compare the database of every other host with the chosen one."""
+    """Download the databases, and find the hosts whose history differs from that of the `chosen` node."""
     began = datetime.now(UTC)
     with work_folder() as folder:
-        apart = dict(_hosts_apart(_Downloads(session, state, folder), logs, chosen))
-    # The name of a backup has whole seconds.
-    return [Side(node, apart[node], began + timedelta(seconds=place)) for place, node in enumerate(apart)]
+        keys_by_node = dict(_find_diverged_hosts(_Downloads(session, state, folder), logs, chosen))
+    # The dates are a second apart, so that each backup gets its own name.
+    return [
+        Side(node, keys, began + timedelta(seconds=position))
+        for position, (node, keys) in enumerate(keys_by_node.items())
+    ]
 
 
 def save_sides(session: Session, state: ClusterState, sides: Sequence[Side]) -> list[Side]:
@@ -107,14 +110,15 @@ class _Downloads:
         return History.read(node, path)
 
 
-def _hosts_apart(
+def _find_diverged_hosts(
     downloads: _Downloads, logs: Mapping[str, Survivor], chosen: str
 ) -> Iterator[tuple[str, OtherKeys | None]]:
+    """Yield each host with another history, and the keys that only it has; None for keys that cannot be compared."""
     chosen_tail = logs[chosen].tail
     for node in sorted(logs.keys() - {chosen}):
-        apart_by_ids = (
-            logs[node].tail.cluster != chosen_tail.cluster or logs[node].tail.member == chosen_tail.member
-        )
+        tail = logs[node].tail
+        # A log of another cluster, or a second log of the chosen member, is always a side.
+        apart_by_ids = tail.cluster != chosen_tail.cluster or tail.member == chosen_tail.member
         try:
             kept = downloads.database(chosen)
             given_up = downloads.database(node)

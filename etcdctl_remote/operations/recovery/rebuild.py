@@ -58,17 +58,19 @@ class Rebuild:
     """etcd's tool and the flags that are the same on every host."""
     at: datetime
     earlier: RestoreNote | None = None
-    """The run that this one continues: the old data stays under that run's stamp."""
+    """The interrupted run that this one continues. The old data stays in the directory that it was first moved to."""
     origin: str = ""
     """Where the snapshot comes from, as `RestoreNote.source` says it."""
     pause: Pause | None = None
-    """None if the snapshot has no old keys."""
+    """What is known of the snapshot's keys, and the edits that pause Patroni. None for `readdress`, which edits nothing."""
     token: str = field(default_factory=lambda: secrets.token_hex(16))
 
     @property
     def source(self) -> Path:
-        """The snapshot that the members are built from."""
-        return self.pause.into if self.pause and (self.pause.needed or self.login) else self.snapshot
+        """The file that the members are built from: the snapshot, or its edited copy."""
+        if self.pause and (self.pause.needed or self.login):
+            return self.pause.into
+        return self.snapshot
 
     @property
     def login(self) -> Login | None:
@@ -115,7 +117,7 @@ class Rebuild:
 
 
 def needs_login(cluster: ClusterSpec, old: OldKeys) -> bool:
-    """Whether only a password gives the role root in this data. The password of that time may be lost."""
+    """Whether our tasks need a password to log in to this data. The password that the data has may no longer be known."""
     return old.cluster.auth and not cluster.knows_certificates
 
 
@@ -123,7 +125,7 @@ def needs_login(cluster: ClusterSpec, old: OldKeys) -> bool:
 
 
 def trials(installation: Installation, state: ClusterState) -> Iterable[Stage]:
-    """Plan to try the next start of every member. If the cluster is down anyway, no trial may hold up its repair."""
+    """Plan a trial start of every member. A cluster that is surely down gets none, so that its repair is not held up."""
     return installation.trial_stages(state.hosts) if state.has_quorum or state.uncertain else ()
 
 
@@ -136,7 +138,8 @@ def tools(job: Rebuild) -> Iterator[Stage]:
 def take_out(job: Rebuild, state: ClusterState, log: Survivor) -> Step:
     """Plan to make the snapshot from a member's data.
 
-    A copy of the data runs as an only member. An etcd newer than the inventory's would convert that copy's format.
+    A temporary etcd runs on a copy of the data. It is never newer than the inventory's version, because it would then
+    convert the copy to a newer format.
     """
     version = min(version_on(job.cluster, state.hosts[log.node]), job.cluster.version)
     if job.pause and job.pause.old.cluster.minor > version.minor:  # the host was downgraded since
@@ -147,11 +150,13 @@ def take_out(job: Rebuild, state: ClusterState, log: Survivor) -> Step:
 
 def prepare(job: Rebuild) -> Iterator[Stage]:
     """Plan to restore the snapshot beside the data. That is slow, but disturbs no member."""
-    yield from _edit(job)
-    listed = ",".join(f"{member.name}={url}" for member in job.members.values() for url in member.peer_urls)
+    yield from _edit_stages(job)
+    initial_cluster = ",".join(
+        f"{member.name}={url}" for member in job.members.values() for url in member.peer_urls
+    )
     steps = []
     for node, member in job.members.items():
-        flags = revisions.member_flags(member.name, ",".join(member.peer_urls), listed, job.token)
+        flags = revisions.member_flags(member.name, ",".join(member.peer_urls), initial_cluster, job.token)
         command = (*job.command, *flags)
         steps.append(
             PrepareData(node, job.source, user=member.user, data=member.data, wal=member.wal, words=command)
@@ -159,16 +164,19 @@ def prepare(job: Rebuild) -> Iterator[Stage]:
     yield Stage("Prepare the new data on all hosts, next to the current data", tuple(steps))
 
 
-def _edit(job: Rebuild) -> Iterator[Stage]:
+def _edit_stages(job: Rebuild) -> Iterator[Stage]:
+    """Plan to edit a copy of the snapshot, if Patroni must be paused or our login must be written into the data."""
     if not job.pause or job.source == job.snapshot:
         return
-    changes = {}
+    changes_by_purpose = {}
     if job.pause.needed:
-        changes["PostgreSQL's primary"] = "pause Patroni and delete its leader key"
+        changes_by_purpose["PostgreSQL's primary"] = "pause Patroni and delete its leader key"
     if job.login:
-        changes["the login of these tasks"] = f"give the user {job.login.user} its present password"
+        changes_by_purpose["the login of these tasks"] = (
+            f"give the user {job.login.user} its present password"
+        )
     node, member = next(iter(job.members.items()))
-    title = f"in a copy of the snapshot, {', and '.join(changes.values())}"
+    title = f"in a copy of the snapshot, {', and '.join(changes_by_purpose.values())}"
     edit = EditSnapshot(
         node,
         title,
@@ -180,15 +188,16 @@ def _edit(job: Rebuild) -> Iterator[Stage]:
         tool=job.command[0],
         login=job.login,
     )
-    yield Stage(f"Keep {' and '.join(changes)}", (edit,))
+    yield Stage(f"Keep {' and '.join(changes_by_purpose)}", (edit,))
 
 
 def record(job: Rebuild) -> Stage:
+    """Plan to write the note from which an undo, or a later run, finds the old data."""
     return job.installation.write_note(job.note, "Record where the current data will be kept")
 
 
 def stop(installation: Installation, state: ClusterState) -> Iterator[Stage]:
-    """Plan to stop every member that runs, or that its runner would try again."""
+    """Plan to stop every member that runs, or that its runner (such as systemd or kubelet) may start again."""
     running = [
         name for name, host in state.hosts.items() if not (host.unit.idle and runner_of(host).acts_at_once)
     ]
@@ -197,7 +206,10 @@ def stop(installation: Installation, state: ClusterState) -> Iterator[Stage]:
 
 
 def swap(job: Rebuild, suffix: str = "unused") -> Stage:
-    """Plan the renames. Where an earlier run kept the old data, the present data goes to `STAMP-suffix`."""
+    """Plan to move the present data aside, and to rename the prepared data into its place.
+
+    If an earlier run has already moved the old data aside, that stays, and the present data goes to `STAMP-suffix`.
+    """
     steps: list[Step] = []
     for node, member in job.members.items():
         places = Places(
@@ -222,15 +234,16 @@ def start(job: Rebuild) -> Iterable[Stage]:
 def _all_serve(job: Rebuild) -> Gate:
     """Wait until all members are healthy with the new id. A leftover old member would report the old id.
 
-    A member that denies us is ready, so it has a quorum. The data may lack its node's user, which is created next.
+    A member that denies us access counts as healthy: it only answers once it has a quorum. The restored data may lack
+    the etcd user of its node, which is created afterwards.
     """
     new_id = job.cluster_id
 
     def gate(state: ClusterState) -> str | None:
         old_ids = {name: id for id, names in state.cluster_ids.items() if id != new_id for name in names}
-        down = conditions.all_serve([name for name in job.note.hosts if name not in state.denied])(state)
-        if down:
-            return down
+        must_serve = [name for name in job.note.hosts if name not in state.denied]
+        if why_down := conditions.all_serve(must_serve)(state):
+            return why_down
         return "; ".join(f"{name} reports cluster id {id:x}" for name, id in old_ids.items()) or None
 
     return gate
@@ -240,7 +253,7 @@ def _all_serve(job: Rebuild) -> Gate:
 
 
 def with_warnings(job: Rebuild, plan: Plan) -> Plan:
-    """Add what the plan of every rebuild says, and have only the titles of its stages shown."""
+    """Add the notes and dangers that all rebuilds share. The plan then shows only the titles of its stages."""
     plan = plan.with_notes(other_members.notes(job.installation, job.state))
     plan = plan.with_notes(revisions.implausible_notes(job.state, job.at))
     plan = plan.with_notes(version_notes(job.cluster, job.state))

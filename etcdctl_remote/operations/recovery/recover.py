@@ -51,7 +51,7 @@ from ..installation.interface import Installation
 from ..patroni import old_keys
 from ..patroni.pause import Pause
 from ..rollout.checks.quota import refuse_beyond_quota
-from ..rollout.restore_state import SALVAGED
+from ..rollout.restore_state import SALVAGED, RestoreNote
 from ..session.consent import Consent
 from ..session.session import Session
 from . import other_members, rebuild, resume, revisions
@@ -91,7 +91,7 @@ def recover(
     installation, in_place = installation_of(session).for_rebuild()
     cluster = installation.cluster
     note = installation.unfinished(in_place)
-    if note and in_place.has_quorum and (note.source in ("", SALVAGED) or node in ("", note.source)):
+    if note and in_place.has_quorum and _agrees_with_source(node, note):
         return resume.finish(session, consent, note)
     # After an interrupted run, `state` shows the data that this `earlier` run has moved aside.
     earlier, state = resume.data_to_recover(installation, in_place)
@@ -122,14 +122,20 @@ def recover(
     return recovery
 
 
+def _agrees_with_source(node: str, note: RestoreNote) -> bool:
+    """Whether the operator's `--node`, if any, asks for no other data than the interrupted run has used."""
+    return note.source in ("", SALVAGED) or node in ("", note.source)
+
+
 def _choose_survivor(session: Session, state: ClusterState, node: str) -> Choice:
     logs = read_logs(session, state)
     best = best_log(session, state, logs, node)
     refuse_beyond_quota(session.cluster, best.node, best.size)
-    return Choice(logs, best, bool(node), find_sides(session, state, logs, best.node))
+    return Choice(logs, best, named=bool(node), sides=find_sides(session, state, logs, best.node))
 
 
 def _rebuild_from(installation: Installation, state: ClusterState, best: Survivor, folder: Path) -> Rebuild:
+    """Describe the cluster that is built from a survivor's data. Refused if the inventory's etcd cannot read it."""
     keys = old_keys.on_host(installation.session, best.node, state.installed[best.node].data)
     refuse_newer_data(installation.cluster, state, best.node, keys.cluster.minor)
     at = datetime.now(UTC)
@@ -150,16 +156,16 @@ def best_log(session: Session, state: ClusterState, logs: Mapping[str, Survivor]
     if node:
         return choose(session.cluster, state, logs, node)
     best_undamaged(session.cluster, state, logs)  # refuses if the logs cannot be compared
-    return furthest(
-        keep_agreeing_logs(session, state, {name: logs[name] for name in data_loss.with_data(state)})
-    )
+    sound_logs = {name: logs[name] for name in data_loss.with_data(state)}
+    return furthest(keep_agreeing_logs(session, state, sound_logs))
 
 
 def best_undamaged(cluster: ClusterSpec, state: ClusterState, logs: Mapping[str, Survivor]) -> Survivor:
-    """Choose among the members that can start. The plan says if a damaged one has a longer log."""
+    """Choose the newest log among the members whose data is not damaged. Refused if the logs cannot be compared."""
     refuse_mixed(cluster, logs)
-    sound = replace(state, hosts={name: state.hosts[name] for name in data_loss.with_data(state)})
-    return choose(cluster, sound, {name: log for name, log in logs.items() if name in sound.hosts}, "")
+    sound_state = replace(state, hosts={name: state.hosts[name] for name in data_loss.with_data(state)})
+    sound_logs = {name: log for name, log in logs.items() if name in sound_state.hosts}
+    return choose(cluster, sound_state, sound_logs, node="")
 
 
 def plan(job: Rebuild, choice: Choice, cost: str) -> Plan:
@@ -184,8 +190,11 @@ def plan(job: Rebuild, choice: Choice, cost: str) -> Plan:
 
 def _before_stop(job: Rebuild, choice: Choice) -> tuple[Stage, ...]:
     def still_no_quorum(state: ClusterState) -> str | None:
-        excused = not state.has_quorum and (choice.named or not _may_serve_unseen(state))
-        return None if excused and not state.unreachable else conditions.no_quorum(state)
+        # A silent member is no obstacle if it cannot be in a quorum, or if the operator has named the node.
+        counts_as_down = not state.has_quorum and (choice.named or not _may_serve_unseen(state))
+        if counts_as_down and not state.unreachable:
+            return None
+        return conditions.no_quorum(state)
 
     return (
         *rebuild.trials(job.installation, job.state),
@@ -208,27 +217,30 @@ def execute(session: Session, recovery: Plan, job: Rebuild, choice: Choice) -> N
     """Record the run on the hosts, rebuild the cluster from the chosen data, and check that every member has it."""
     refuse_full(job.snapshot.parent, choice.best.size)
     job = job.with_certificates()
-    sound = {name: choice.logs[name] for name in data_loss.with_data(job.state) if name in choice.logs}
+    sound_logs = {name: choice.logs[name] for name in data_loss.with_data(job.state) if name in choice.logs}
     with rebuild.cleanup_on_failure(session, job):
         session.execute(replace(recovery, stages=_before_stop(job, choice)))
-        with hint_next_best(job.cluster, sound, choice.best), hint_on_failure(undo_hint(job.cluster)):
+        with hint_next_best(job.cluster, sound_logs, choice.best), hint_on_failure(undo_hint(job.cluster)):
             session.execute(replace(recovery, stages=tuple(rebuild.stop(job.installation, job.state))))
-            best = _confirm_choice(session, job.state, choice)
-            saved = save_sides(job.installation.session, job.state, choice.sides)
+            best = _recheck_choice(session, job.state, choice)
+            saved_sides = save_sides(job.installation.session, job.state, choice.sides)
             rebuild.switch_and_verify(session, job, replace(recovery, stages=_after_stop(job, best)))
-    for side in saved:
+    for side in saved_sides:
         session.ui.warn(
             f"any writes that only {side.node} took are not in the cluster yet. {side.advice(job.cluster)}"
         )
 
 
-def _confirm_choice(session: Session, state: ClusterState, choice: Choice) -> Survivor:
-    """Read the chosen log again: members take writes until they stop. Fail if another has overtaken it since the plan."""
+def _recheck_choice(session: Session, state: ClusterState, choice: Choice) -> Survivor:
+    """Read the logs again, because members take writes until they stop, and return the chosen one.
+
+    Failed if another log has grown since the plan was made, and is now newer than the chosen one.
+    """
     logs = read_logs(session, state)
     best = choose(session.cluster, state, logs, choice.best.node)
-    apart = {side.node for side in choice.sides}
+    side_nodes = {side.node for side in choice.sides}
     for name, planned in choice.logs.items():
-        if name in logs and name not in apart and logs[name].rank > max(best.rank, planned.rank):
+        if name in logs and name not in side_nodes and logs[name].rank > max(best.rank, planned.rank):
             raise Failed(
                 f"the log of {name} has grown since the plan was made, and is newer than that of {best.node}. All "
                 "members are stopped, with their data",
@@ -244,13 +256,13 @@ def hint_next_best(cluster: ClusterSpec, logs: Mapping[str, Survivor], best: Sur
     try:
         yield
     except Unreadable as problem:
-        others = {name: log for name, log in same_cluster(logs, best).items() if name != best.node}
+        other_logs = {name: log for name, log in same_cluster(logs, best).items() if name != best.node}
         problem.hint = (
             f"run `recover --salvage --confirm {cluster.name}` to get back what is sound; or restore a backup with "
             f"`restore --from latest --confirm {cluster.name}`"
         )
-        if others:
-            next_best = furthest(others)
+        if other_logs:
+            next_best = furthest(other_logs)
             problem.hint = (
                 f"run `recover --node {next_best.node} --confirm {cluster.name}` to use the data of {next_best.node}, up to "
                 f"entry {next_best.tail.index}; or {problem.hint}"
@@ -262,8 +274,8 @@ def _plan_with_logs_only(session: Session, state: ClusterState) -> Plan:
     """Show the logs in a dry run that cannot reach every host."""
     logs = read_logs(session, state)
     notes = list(log_notes(state, logs))
-    instead = wording_of(session.cluster).say(Remedy.GIVE_UP_HOST)
-    notes += [f"{name} is unreachable; if it is lost for good, {instead}" for name in state.unreachable]
+    give_up_host = wording_of(session.cluster).say(Remedy.GIVE_UP_HOST)
+    notes += [f"{name} is unreachable; if it is lost for good, {give_up_host}" for name in state.unreachable]
     title = f"recover {session.cluster.name}"
     return Plan(title, notes=tuple(notes), left_out=tuple(state.unreachable), incomplete=True)
 
@@ -281,7 +293,7 @@ def _describe_data(host: HostState, log: Survivor | None) -> str:
 
 
 def refuse_quorum(cluster: ClusterSpec, state: ClusterState, node: str = "") -> None:
-    """Refuse if the cluster has a quorum. If it only may have one, or is split, the operator has to name a `node`."""
+    """Refuse if the cluster has a quorum. Unless a `node` is named, also refuse if it is split or may have a quorum."""
     if state.has_quorum:
         raise Refused(
             f"{cluster.name} has a quorum, so there is nothing to recover; nothing was changed",
@@ -301,7 +313,7 @@ def refuse_quorum(cluster: ClusterSpec, state: ClusterState, node: str = "") -> 
 
 
 def _may_serve_unseen(state: ClusterState) -> list[str]:
-    """Name the silent members that may be in a quorum. One that never had data, or crashes on it, cannot be."""
+    """Name the silent members that may be in a quorum: all but those that never had data, or have damaged data."""
     hosts = (state.hosts[name] for name in state.uncertain)
     return [
         host.node
@@ -344,25 +356,27 @@ def loss_note(
 ) -> str:
     """Say which writes will be lost, or may be. The confirmation shows this."""
     after = f"after entry {best.tail.index} of {best.node} ({best.written:%Y-%m-%d %H:%M:%S} UTC)"
-    apart = [side.node for side in sides]
-    logs = {name: log for name, log in same_cluster(logs, best).items() if name not in apart}
+    side_nodes = [side.node for side in sides]
+    logs = {name: log for name, log in same_cluster(logs, best).items() if name not in side_nodes}
     newest = furthest(logs)
     if newest.rank > best.rank:
         holders = " and ".join(sorted(name for name, log in logs.items() if log.rank == newest.rank))
         missing_entries = newest.tail.index - best.tail.index
-        last_term = newest.rank[0]
+        last_term, _ = newest.rank
         amount = (
             f"log entries: {missing_entries}"
             if missing_entries > 0
             else f"log entries of the later term {last_term}"
         )
-        fix = (
-            "its data is damaged, but `recover --salvage` may keep them"
-            if data_loss.describe_damage(state.hosts[newest.node])
-            else f"to keep them, run `recover --node {newest.node}`"
-        )
+        if data_loss.describe_damage(state.hosts[newest.node]):
+            fix = "its data is damaged, but `recover --salvage` may keep them"
+        else:
+            fix = f"to keep them, run `recover --node {newest.node}`"
         return f"writes {after} will be lost, although they are still on {holders} ({amount}); {fix}"
-    if apart:
-        return f"the cluster keeps only the data of {best.node}, and loses the writes that only {' or '.join(apart)} took"
+    if side_nodes:
+        given_up = " or ".join(side_nodes)
+        return (
+            f"the cluster keeps only the data of {best.node}, and loses the writes that only {given_up} took"
+        )
     size = state.size(len(cluster.nodes))
     return f"any writes that the other {counted(size - 1, 'member')} acknowledged {after} will be lost"

@@ -1,7 +1,8 @@
 """A rebuild gives every host the inventory's version of etcd, whichever it ran before.
 
-During an upgrade that is the old version, and the data keeps its format until the last member has restarted. During a
-downgrade it is the newer version, which reads both formats. So only the data decides whether a rebuild is possible.
+During an upgrade the inventory has the old version, and the data keeps the old format until the last member has
+restarted. During a downgrade the inventory has the newer version, which reads both formats. So only the format of the
+data decides whether a rebuild is possible.
 """
 
 from __future__ import annotations
@@ -18,8 +19,8 @@ from ..rollout.checks.release import member_versions
 
 def version_notes(cluster: ClusterSpec, state: ClusterState) -> Iterator[Coded]:
     """Name the members whose version changes."""
-    if others := _other_versions(cluster, state):
-        message = ", ".join(f"{node} has etcd {version}" for node, version in others.items())
+    if changing := _other_versions(cluster, state):
+        message = ", ".join(f"{node} has etcd {version}" for node, version in changing.items())
         yield Coded(
             "other-version", f"all members will run the inventory's etcd {cluster.version}; {message}"
         )

@@ -12,10 +12,11 @@ Dangers, and what is done about them:
   inventory runs.
 - Watchers miss changes if revisions go back. Revisions are raised above all that were seen, and older ones are marked as
   compacted, so that clients list again.
-- An old leader key makes Patroni promote a replica. It does not come back: see `patroni/pause.py`.
+- An old leader key makes Patroni promote a replica. That key is not restored: see `patroni/pause.py`.
 - The backup may be forged. The plan and the question warn if no signature or journal proves its origin.
 - The restore may be a mistake, or be interrupted. The old data is moved aside, and `restore --undo` brings it back. A
-  second run continues the first, and keeps the same old data. If that backup is in place already, it only finishes.
+  second run continues the first, and keeps the same old data. If the same backup is already in place, the second run
+  only does the remaining steps.
 """
 
 from __future__ import annotations
@@ -64,9 +65,9 @@ def restore(session: Session, consent: Consent, backup: FetchedBackup, folder: P
     _refuse_unfit(cluster, backup)
     installation.refuse_unrestorable(state)
     earlier = resume.interrupted_run(installation, state)
-    begun = earlier or resume.awaiting_patroni(installation, state)
-    if begun and begun.source == backup.checksum and resume.is_in_place(session, begun, state):
-        return resume.finish(session, consent, begun)
+    unfinished = earlier or resume.awaiting_patroni(installation, state)
+    if unfinished and unfinished.source == backup.checksum and resume.is_in_place(session, unfinished, state):
+        return resume.finish(session, consent, unfinished)
     other_members.refuse_running(installation, state)
 
     installation = installation.with_release(state, dry_run=consent.dry_run)

@@ -1,7 +1,7 @@
 """Import the certificates that are stored next to a backup, on a computer that has none.
 
-The creator of that file has the keys of the CA that the cluster will trust. If its origin is not proven, the operator
-must confirm with the cluster's name.
+Whoever created the backup has the keys of the CA that the cluster will trust. So if the backup's origin is not proven,
+the operator must confirm with the cluster's name.
 """
 
 from __future__ import annotations

@@ -3,7 +3,7 @@
 Dangers, and what is done about them:
 
 - A client may write a key after the plan was made. Each write is a transaction that then fails.
-- A newer value is lost if it is replaced. That happens only with `overwrite`, and needs the cluster's name.
+- A newer value is lost if it is replaced. That needs `overwrite`, and a confirmation with the cluster's name.
 - A key with a lease, such as a lock, would come back without it and never expire. It is left out.
 - An old key of Patroni's, such as a request for a switchover, could change PostgreSQL's primary. It is left out.
 - A member's history may be damaged. Every member that serves must have the same keys at that revision.
@@ -87,9 +87,10 @@ def restore_keys(session: Session, consent: Consent, request: KeyRequest) -> Pla
         _refuse_disputed(session, request, source, former, set(state.serving) - {node})
     else:
         former = _collect(keys_in_backup(source, request.selection))
-    today = read_scopes(session) if any(map(patroni.prefix_of, former)) else {}
+    present_scopes = read_scopes(session) if any(map(patroni.prefix_of, former)) else {}
     step = WriteKeys(node, "", (), connect)
-    key_plan = plan(request, former, _digests(read(_PRESENT)), step, set(risky_patroni_keys(former, today)))
+    present = _digests(read(_PRESENT))
+    key_plan = plan(request, former, present, step, set(risky_patroni_keys(former, present_scopes)))
     written = [key for step in key_plan.steps if isinstance(step, WriteKeys) for key in step.keys]
 
     def run(session: Session) -> None:
@@ -97,28 +98,28 @@ def restore_keys(session: Session, consent: Consent, request: KeyRequest) -> Pla
         _verify(written, _digests(read(_PRESENT)))
 
     if key_plan:
-        _refuse_without_room(cluster, state, _weight(written))
+        _refuse_without_room(cluster, state, _bytes_needed(written))
         carry_out(session, consent, key_plan, state, run)
     return key_plan
 
 
 def _refuse_disputed(
-    session: Session, request: KeyRequest, revision: int, former: Keys, others: Collection[str]
+    session: Session, request: KeyRequest, revision: int, former: Keys, other_nodes: Collection[str]
 ) -> None:
     """Refuse keys from one member's history unless the other members have the same."""
     expected = _digests(former.values())
-    for node in sorted(others):
+    for node in sorted(other_nodes):
         connect = partial(admin.connect_as_node, session, node, keys.LARGEST_ANSWER)
         if _digests(_read(node, connect, request.selection, revision)) != expected:
             message = f"the members disagree about these keys at revision {revision}"
             raise unchanged(Refused(Coded("data-differs", message), "run `compare`, which names the repair"))
 
 
-def risky_patroni_keys(former: Keys, today: Scopes) -> Iterator[bytes]:
+def risky_patroni_keys(former: Keys, present_scopes: Scopes) -> Iterator[bytes]:
     """List the keys that could change a primary. A running Patroni rewrites all its keys except `config`."""
-    for prefix in {*patroni.scopes(former.values()), *today}:
+    for prefix in {*patroni.scopes(former.values()), *present_scopes}:
         yield from (prefix + patroni.FAILOVER, prefix + patroni.SYNC)
-    running = [scope for scope in today.values() if scope.members]
+    running = [scope for scope in present_scopes.values() if scope.members]
     for scope in running:
         yield from (scope.prefix + name for name in patroni.NAMES if name != patroni.CONFIG)
         if scope.config and (key := former.get(scope.prefix + patroni.CONFIG)):
@@ -130,21 +131,24 @@ def risky_patroni_keys(former: Keys, today: Scopes) -> Iterator[bytes]:
 def plan(
     request: KeyRequest, former: Keys, present: Keys, step: WriteKeys, patroni_keys: Collection[bytes] = ()
 ) -> Plan:
-    """Compare the keys. The values of `present` are digests, and `step` says through which member to write."""
+    """Plan to write the `former` keys that the cluster lacks, and with `overwrite` those that differ.
+
+    The values of `present` are digests. `step` is the template of the plan's steps: it names the member to write through.
+    """
     if not former:
         raise UsageError(
             f"{request.origin} has none of these keys; nothing was changed",
             "check the spelling, or choose an earlier revision or a backup from `backup.list`",
         )
-    changed = [key for key in sorted(former) if not _has(present, former[key])]
+    changed = [key for key in sorted(former) if not _has_same_value(present, former[key])]
     leased = {key for key in changed if former[key].leased or (key in present and present[key].leased)}
     allowed = [key for key in changed if key not in leased and key not in patroni_keys]
     missing = [replace(former[key], modified=0) for key in allowed if key not in present]
     differ = [replace(former[key], modified=present[key].modified) for key in allowed if key in present]
-    work = {"create": missing, "overwrite": differ if request.overwrite else []}
+    entries_by_verb = {"create": missing, "overwrite": differ if request.overwrite else []}
     steps = tuple(
         replace(step, verb=verb, keys=tuple(entries), diff=_listing(entries))
-        for verb, entries in work.items()
+        for verb, entries in entries_by_verb.items()
         if entries
     )
     counts = (
@@ -153,30 +157,32 @@ def plan(
     )
     notes = [
         Fact(counts),
-        *_unmatched(request, former),
+        *_unmatched_notes(request, former),
         *_notes(request, [entry.key for entry in differ], leased),
     ]
     if risky := [key for key in changed if key in patroni_keys]:
-        notes.append(f"keys of Patroni that could change PostgreSQL's primary are left out: {_named(risky)}")
-    why = "the notes say which keys were left out" if changed else "no key is missing"
+        notes.append(
+            f"keys of Patroni that could change PostgreSQL's primary are left out: {_list_names(risky)}"
+        )
+    if_empty = "the notes say which keys were left out" if changed else "no key is missing"
     stage = Stage("Write the keys", steps)
-    key_plan = Plan(f"restore keys from {request.origin}", (stage,), tuple(notes), if_empty=why)
-    return key_plan.with_dangers(_dangers(request, len(work["overwrite"])) if key_plan else ())
+    key_plan = Plan(f"restore keys from {request.origin}", (stage,), tuple(notes), if_empty=if_empty)
+    return key_plan.with_dangers(_dangers(request, len(entries_by_verb["overwrite"])) if key_plan else ())
 
 
-def _unmatched(request: KeyRequest, former: Keys) -> Iterator[str]:
-    chosen = request.selection
-    absent = [key for key in chosen.keys if key not in former]
-    absent += [prefix for prefix in chosen.prefixes if not any(key.startswith(prefix) for key in former)]
+def _unmatched_notes(request: KeyRequest, former: Keys) -> Iterator[str]:
+    selection = request.selection
+    absent = [key for key in selection.keys if key not in former]
+    absent += [prefix for prefix in selection.prefixes if not any(key.startswith(prefix) for key in former)]
     if absent:
-        yield f"{request.origin} has nothing for {_named(absent)}: check the spelling"
+        yield f"{request.origin} has nothing for {_list_names(absent)}: check the spelling"
 
 
 def _notes(request: KeyRequest, differ: Collection[bytes], leased: Collection[bytes]) -> Iterator[str]:
     if differ and not request.overwrite:
-        yield f"keys with another value are kept, unless you add `--overwrite`: {_named(differ)}"
+        yield f"keys with another value are kept, unless you add `--overwrite`: {_list_names(differ)}"
     if leased:
-        yield f"keys with a lease are left out, since their owner must write them: {_named(leased)}"
+        yield f"keys with a lease are left out, since their owner must write them: {_list_names(leased)}"
     if isinstance(request.source, FetchedBackup):
         yield from request.source.passed
 
@@ -192,7 +198,7 @@ def _listing(entries: Iterable[KeyValue]) -> PlainLines:
     return PlainLines("\n".join(f"+{untrusted.key(entry.key)}" for entry in entries))
 
 
-def _named(names: Collection[bytes]) -> str:
+def _list_names(names: Collection[bytes]) -> str:
     more = (
         f" and {len(names) - MAX_KEYS_SHOWN} more, which a longer prefix shows"
         if len(names) > MAX_KEYS_SHOWN
@@ -202,22 +208,25 @@ def _named(names: Collection[bytes]) -> str:
 
 
 def keys_in_backup(backup: FetchedBackup, selection: Selection) -> Iterator[KeyValue]:
-    """Read the file twice: first find each key's last revision, so that no older value is kept in memory."""
-    last: dict[bytes, int] = {}
-    for number, entry in enumerate(Revisions(backup.path)):
+    """Yield the selected keys that exist in a backup, with their last values.
+
+    The file is read twice: the first pass finds each key's last revision, so that no older value is kept in memory.
+    """
+    last_positions: dict[bytes, int] = {}
+    for position, entry in enumerate(Revisions(backup.path)):
         if entry.key in selection:
-            last[entry.key] = -1 if entry.deleted else number
-    for number, entry in enumerate(Revisions(backup.path)):
-        if last.get(entry.key) == number:
+            last_positions[entry.key] = -1 if entry.deleted else position
+    for position, entry in enumerate(Revisions(backup.path)):
+        if last_positions.get(entry.key) == position:
             yield KeyValue(entry.key, *entry.content())
 
 
 def _read(
-    node: str, connect: Callable[[], MemberApi], chosen: Selection, revision: int
+    node: str, connect: Callable[[], MemberApi], selection: Selection, revision: int
 ) -> Iterator[KeyValue]:
     try:
         with closing(connect()) as etcd:
-            yield from keys.read(etcd, chosen, revision)
+            yield from keys.read(etcd, selection, revision)
     except ERRORS as error:
         for words, meaning in _REVISION_ERRORS.items():
             if words in str(error):
@@ -226,44 +235,47 @@ def _read(
 
 
 def _collect(entries: Iterable[KeyValue]) -> Keys:
-    kept = {}
-    weight = 0
+    """Gather entries by key; Refused if they exceed `MAX_MEMORY_BYTES`."""
+    by_key = {}
+    total_bytes = 0
     for entry in entries:
-        kept[entry.key] = entry
-        weight += _weight([entry])
-        if weight > MAX_MEMORY_BYTES:
+        by_key[entry.key] = entry
+        total_bytes += _bytes_needed([entry])
+        if total_bytes > MAX_MEMORY_BYTES:
             message = f"the selected keys take more than {size(MAX_MEMORY_BYTES)}"
             raise Refused(message, "choose longer prefixes, and run the task for each")
-    return kept
+    return by_key
 
 
 def _digests(entries: Iterable[KeyValue]) -> Keys:
+    """Gather entries by key, each with the SHA-256 of its value in place of the value."""
     return _collect(replace(entry, value=sha256(entry.value).digest()) for entry in entries)
 
 
-def _has(present: Keys, wanted: KeyValue) -> bool:
+def _has_same_value(present: Keys, wanted: KeyValue) -> bool:
     return wanted.key in present and present[wanted.key].value == sha256(wanted.value).digest()
 
 
-def _weight(entries: Iterable[KeyValue]) -> int:
+def _bytes_needed(entries: Iterable[KeyValue]) -> int:
     return sum(len(entry.key) + len(entry.value) + PER_KEY for entry in entries)
 
 
-def _refuse_without_room(cluster: ClusterSpec, state: ClusterState, weight: int) -> None:
+def _refuse_without_room(cluster: ClusterSpec, state: ClusterState, new_bytes: int) -> None:
     """Refuse during an alarm, and if the keys may raise one. A value may take twice its size in etcd's pages."""
     for name, endpoint in state.endpoints.items():
         if endpoint.alarms:
             raise unchanged(Refused("an alarm is active, so etcd rejects writes", "run `alarms.resolve`"))
         quota = running_quota(cluster.node(name), state.hosts[name])
-        if quota and max(endpoint.db_size, endpoint.db_in_use + 2 * weight) >= quota:
-            message = f"{size(weight)} more may fill the database of {name}, whose quota is {size(quota)}"
+        if quota and max(endpoint.db_size, endpoint.db_in_use + 2 * new_bytes) >= quota:
+            message = f"{size(new_bytes)} more may fill the database of {name}, whose quota is {size(quota)}"
             raise unchanged(Refused(message, f"see `usage`, or {advise_raising(state.hosts[name])}"))
 
 
 def _verify(written: Iterable[KeyValue], present: Keys) -> None:
-    if unwritten := [entry.key for entry in written if not _has(present, entry)]:
+    """Fail unless the cluster has every written key, with the written value."""
+    if unwritten := [entry.key for entry in written if not _has_same_value(present, entry)]:
         raise Failed(
-            f"the other keys are restored, but not these: {_named(unwritten)}",
+            f"the other keys are restored, but not these: {_list_names(unwritten)}",
             "a client has changed them since the plan, or they exceed `max-request-bytes`; run the task again for a "
             "new plan",
         )

@@ -1,7 +1,7 @@
 """How a run continues an interrupted restore, recovery or undo.
 
-It keeps the old data where the first run put it. That is wrong once the new cluster has been in use: then the current
-data has the newest writes, and counts as the old data.
+A run that continues another leaves the old data where the first run put it. Once the new cluster has been in use, a run
+starts afresh instead: the current data then has the newest writes, so it is the data that an undo must bring back.
 """
 
 from __future__ import annotations
@@ -69,7 +69,10 @@ def interrupted_run(installation: Installation, state: ClusterState) -> RestoreN
 def to_continue(
     installation: Installation, state: ClusterState, logs: Mapping[str, Survivor], at: datetime
 ) -> RestoreNote | None:
-    """Return the note of the run to continue. The running cluster decides, or without a quorum the `logs`."""
+    """Return the note of the run to continue; None if there is none, or if its new cluster has been in use.
+
+    Without a quorum, the `logs` show whether the cluster has been in use.
+    """
     note = installation.unfinished(state)
     if note is None or is_back(note, state):
         return None
@@ -79,42 +82,46 @@ def to_continue(
         return note
     in_use_from = note.began + IN_USE
     if state.has_quorum:
-        used = at >= in_use_from or note.task != "restore"
+        was_in_use = at >= in_use_from or note.task != "restore"
     else:
-        used = at >= in_use_from and any(
+        was_in_use = at >= in_use_from and any(
             log.had_leader and log.written > in_use_from for log in logs.values()
         )
-    return None if used else note
+    return None if was_in_use else note
 
 
 def data_to_recover(
     installation: Installation, state: ClusterState
 ) -> tuple[RestoreNote | None, ClusterState]:
-    """Return the run to continue, and the hosts with the data that it found.
+    """Return the interrupted run to continue, if any, and the state of the data that the recovery starts from.
 
-    If its new cluster had a leader, the data in place may have newer writes. Then this run is a new one: under the old
-    stamp, a run after another interruption would go back to the older data.
+    A continued run starts from the data that the interrupted run has moved aside. But if that run's new cluster had a
+    leader, the data in place may have newer writes. Then this run starts afresh, with its own note: with the old note, a
+    run after another interruption would go back to the older data.
     """
     note = interrupted_run(installation, state)
     if note is None:
         return None, state
-    kept = installation.moved_aside(note, state)
-    before = with_old_data(state, note, kept)
+    moved_aside = installation.moved_aside(note, state)
+    old_state = with_old_data(state, note, moved_aside)
     # A host without a unit cannot have started its new member.
-    swapped = {
-        name: state.hosts[name] for name in state.installed if name in kept and not kept[name].started_empty
-    }
-    logs = read_logs(installation.session, replace(state, hosts=swapped))
-    refuse_unread(replace(state, hosts=swapped), logs)
+    swapped = [
+        name for name in state.installed if name in moved_aside and not moved_aside[name].started_empty
+    ]
+    swapped_state = replace(state, hosts={name: state.hosts[name] for name in swapped})
+    logs = read_logs(installation.session, swapped_state)
+    refuse_unread(swapped_state, logs)
     if any(log.had_leader for log in logs.values()):
         return None, state
-    return note, before
+    return note, old_state
 
 
-def with_old_data(state: ClusterState, note: RestoreNote, kept: Mapping[str, MovedAside]) -> ClusterState:
+def with_old_data(
+    state: ClusterState, note: RestoreNote, moved_aside: Mapping[str, MovedAside]
+) -> ClusterState:
     """Return the hosts as if their data directory were the one that was moved aside, where there is one."""
     hosts = dict(state.hosts)
-    for name, old in kept.items():
+    for name, old in moved_aside.items():
         host = hosts[name]
         if old.member and host.installed:
             wal = host.installed.wal and f"{host.installed.wal}/{note.aside}"

@@ -15,8 +15,11 @@ from ..session.session import Session
 JUMP = 10_000_000
 """The minimum gap above the old revisions. It covers writes during the confirmation, and after it."""
 PACE = 1_000_000
-"""The first revision is at least this many times the seconds since 1970: more than any cluster writes per second. So it is
-also above the last restore's, even if that was undone or no member is left to ask. Stays below 2^53 until 2255."""
+"""More revisions per second than any cluster writes. The first revision is at least `PACE` times the seconds since 1970.
+
+So it is above the revisions of the last restore, even if that was undone or no member is left to ask. It stays below
+2^53 until the year 2255.
+"""
 
 _BUMP = "--bump-revision="
 RESTART = "restart every client that watches keys (kube-apiservers, controllers), or it will miss changes"
@@ -33,7 +36,7 @@ def restore_command_with_bump(
 ) -> tuple[str, ...]:
     """Return the restore command that raises revisions above all that a client can have seen, if the version can.
 
-    `revision` is the snapshot's. None means not read yet: then each host reads it before it restores.
+    `revision` is the snapshot's last revision. If it is None, each host reads it from the snapshot before it restores.
     """
     version = cluster.version
     words = restore_command(cluster.version, cluster.releases)
@@ -71,7 +74,10 @@ def tell_restarts(session: Session) -> None:
 
 
 def implausible_notes(state: ClusterState, at: datetime) -> Iterator[str]:
-    """Name members that report an impossible revision. It is ignored: near the largest number, etcd stops for good."""
+    """Name the members that report an impossibly high revision.
+
+    The restore ignores such a revision, because etcd stops for good when its revision nears the largest 64-bit number.
+    """
     for name, revision in sorted(_revisions(state).items()):
         if revision > _highest_plausible(at):
             yield (
@@ -99,5 +105,5 @@ def first_revision(revision: int, command: tuple[str, ...]) -> int:
 
 def can_raise(version: Version) -> bool:
     """Whether a release can raise revisions: 3.4.27, 3.5.10, and all of 3.6 and later."""
-    first = {"3.4": 27, "3.5": 10}.get(version.line, 0)
-    return version.patch >= first
+    first_patch = {"3.4": 27, "3.5": 10}.get(version.line, 0)
+    return version.patch >= first_patch

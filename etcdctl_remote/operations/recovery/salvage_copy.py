@@ -60,24 +60,28 @@ def salvage_copy(request: CopyRequest, stage: Stage, tell: Tell) -> Salvaged:
             )
         method = findings.method(partial=request.partial)
         if method.outcome is Outcome.NOTHING:
-            older = "" if request.backup else "If you have a snapshot of this cluster, add `--backup FILE`. "
-            raise nothing_true(f"keep these files. {older}`--partial` saves what can be read, but {PARTIAL}")
+            backup_advice = (
+                "" if request.backup else "If you have a snapshot of this cluster, add `--backup FILE`. "
+            )
+            raise nothing_true(
+                f"keep these files. {backup_advice}`--partial` saves what can be read, but {PARTIAL}"
+            )
         release = request.etcd or _download_release(findings.minor, tell)
         programs = _check_programs(release, findings.minor)
         result = salvage(findings, method, TemporaryEtcd.here(programs), folder, stage)
         with stage(f"write {request.out}", 0):
-            _write(result.path, request.out)
+            _write_snapshot(result.path, request.out)
     return result
 
 
 def _refuse_paths(request: CopyRequest) -> None:
-    given = {
+    paths_by_flag = {
         "--from": request.source,
         "--wal": request.wal,
         "--backup": request.backup,
         "--etcd": request.etcd,
     }
-    for flag, path in given.items():
+    for flag, path in paths_by_flag.items():
         if path and not (os.path.isdir(path) or os.path.isfile(path)):  # noqa: PTH112, PTH113 (these never raise)
             raise UsageError(f"{flag} {path}: there is no such file or folder that your user can reach")
     out = request.out
@@ -87,9 +91,8 @@ def _refuse_paths(request: CopyRequest) -> None:
         raise UsageError(f"--out {out}: {out.parent} is no folder that your user can write to")
     if os.path.lexists(out):
         raise UsageError(f"--out {out}: it exists already", "choose another name")
-    if any(
-        folder and out.resolve().is_relative_to(folder.resolve()) for folder in (request.source, request.wal)
-    ):
+    damaged_paths = filter(None, (request.source, request.wal))
+    if any(out.resolve().is_relative_to(damaged.resolve()) for damaged in damaged_paths):
         raise UsageError(
             f"--out {out}: it lies in the damaged data, which is never changed", "choose another folder"
         )
@@ -147,7 +150,7 @@ def _cannot_run_etcd(reason: str) -> Refused:
     return unchanged(Refused(f"this computer cannot run etcd to replay the log: {reason}", advice))
 
 
-def _write(snapshot: Path, out: Path) -> None:
+def _write_snapshot(snapshot: Path, out: Path) -> None:
     """Write the snapshot to `out`. The file gets that name only when it is complete."""
     with suppress(OSError), snapshot.open("rb") as file:  # on one file system, it needs no copy
         durable.sync(file.fileno())

@@ -15,7 +15,8 @@ from ..session.progress import StageReporter
 def trial_restore(site: DrillSite, source: FetchedBackup, *, dry_run: bool) -> DrillResult | None:
     """Run the test restore; Refused if the backup differs from its manifest.
 
-    None if there is no etcd or no free space for the test, and no running member would be stopped for an untested backup.
+    If the test lacks etcd or free space, return None in a dry run or if no member runs. Otherwise raise that problem, so
+    that no running member is stopped for an untested backup.
     """
     session = site.session
     version = site.version

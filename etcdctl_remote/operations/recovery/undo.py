@@ -6,8 +6,8 @@ Dangers, and what is done about them:
   with the cluster's name.
 - Watchers miss changes if revisions go back, and API servers serve deleted data from their caches. So the old directories
   are not renamed back: the data of the old member with the newest log is restored with higher revisions.
-- That needs free space, and old data that can be read. Both problems appear while the restored cluster still
-  runs. Then a second plan renames the directories back (`undo_renames`), and says which clients must restart.
+- That restore needs free space, and old data that can be read. It is prepared while the restored cluster still runs. If
+  it fails, a second plan renames the directories back (`undo_renames`), and says which clients must restart.
 - The run may be interrupted. The next run starts again from the old data, or only finishes if all hosts have it in place.
 
 Renames are also used if the old data has no majority, or if etcd cannot raise revisions and the data needs no change.
@@ -72,9 +72,9 @@ def undo(session: Session, consent: Consent, folder: Path) -> Plan:
         return undo_by_renames(session, consent, why="")
 
     at = datetime.now(UTC)
-    old = _read_old(session, old_state, note)
-    _refuse_newer(cluster, state, note, old)
-    pause = Pause.of(session, old, folder)
+    old_data = _read_old_data(session, old_state, note)
+    _refuse_newer(cluster, state, note, old_data)
+    pause = Pause.of(session, old_data, folder)
     command = revisions.restore_command_with_bump(cluster, state, None, at)
     job = Rebuild(
         note.task,
@@ -102,47 +102,53 @@ def undo(session: Session, consent: Consent, folder: Path) -> Plan:
 
     def run(session: Session) -> None:
         nonlocal undo_plan
-        signed = job.with_certificates()
-        if failure := _prepare(session, signed, old_state, logs):
+        signed_job = job.with_certificates()
+        if failure := _prepare(session, signed_job, old_state, logs):
             undo_plan = by_renames(failure)
             return
         with hint_on_failure():
-            rebuild.switch_and_verify(session, signed, replace(undo_plan, stages=_switch(signed)))
+            rebuild.switch_and_verify(session, signed_job, replace(undo_plan, stages=_switch(signed_job)))
 
     carry_out(session, consent, undo_plan, state, run, canary=False)
     return undo_plan
 
 
 def _prepare(session: Session, job: Rebuild, old_state: ClusterState, logs: Mapping[str, Survivor]) -> str:
-    """Restore the old data beside the present. Return what has failed, if renames can do without it."""
+    """Restore the old data beside the present data. Return an empty string, or why that has failed.
+
+    After such a failure the caller falls back to renames. Unreadable data is raised instead: renames would not help.
+    """
     refuse_full(job.snapshot.parent, max(log.size for log in logs.values()))
     session.execute(Plan(_title(job), tuple(rebuild.trials(job.installation, job.state))))
     try:
         with rebuild.cleanup_on_failure(session, job):
             session.execute(Plan(_title(job), tuple(rebuild.tools(job))))
-            _take_out_furthest(session, job, old_state, logs)
+            _copy_newest_data(session, job, old_state, logs)
             session.execute(Plan(_title(job), tuple(rebuild.prepare(job))))
     except Unreadable:
         raise
     except (Failed, Refused) as problem:
-        return "; ".join(f"{name}: {what}" for name, what in problem.by_host.items()) or problem.message
+        return "; ".join(f"{name}: {message}" for name, message in problem.by_host.items()) or problem.message
     return ""
 
 
 def _is_undone(session: Session, note: RestoreNote, state: ClusterState) -> bool:
-    """Whether an earlier undo reached all hosts. If its cluster had a leader, a host without data lost it later."""
+    """Whether an earlier undo has put the old data back on all hosts.
+
+    If the cluster has had a leader since, a host without data does not count: it has lost its data after that undo.
+    """
     return marked_back(note, state) and (is_back(note, state) or resume.had_leader(session, state))
 
 
 def old_members(
-    state: ClusterState, note: RestoreNote, kept: Mapping[str, MovedAside]
+    state: ClusterState, note: RestoreNote, moved_aside: Mapping[str, MovedAside]
 ) -> ClusterState | None:
     """Return the old cluster's members with their old data; None if they are no majority, so renames are needed."""
-    ids = Counter(old.cluster_id for old in kept.values() if old.member)
-    id, count = ids.most_common(1)[0] if ids else (0, 0)
+    id_counts = Counter(old.cluster_id for old in moved_aside.values() if old.member)
+    cluster_id, count = id_counts.most_common(1)[0] if id_counts else (0, 0)
     if count < quorum(len(state.hosts)):
         return None
-    members = {name: old for name, old in kept.items() if old.member and old.cluster_id == id}
+    members = {name: old for name, old in moved_aside.items() if old.member and old.cluster_id == cluster_id}
     hosts = resume.with_old_data(state, note, members).hosts
     return replace(state, hosts={name: hosts[name] for name in members})
 
@@ -153,11 +159,13 @@ def plan(job: Rebuild, old_state: ClusterState, best: Survivor) -> Plan:
     stages = (
         *rebuild.trials(job.installation, job.state),
         *rebuild.tools(job),
-        _take_out(job, old_state, best),
+        _copy_stage(job, old_state, best),
         *rebuild.prepare(job),
         *_switch(job),
     )
-    raised = "revisions continue above all earlier ones, so clients that watch keys will reload them"
+    revisions_raised = (
+        "revisions continue above all earlier ones, so clients that watch keys will reload them"
+    )
     notes = (
         LossNote(
             f"{cluster.name} is unavailable to all clients for some seconds, while it switches to the prepared data",
@@ -168,7 +176,7 @@ def plan(job: Rebuild, old_state: ClusterState, best: Survivor) -> Plan:
             f"{job.members[best.node].data}/{ASIDE}.{stamp_of(job.at)}-undone",
             restates=_describe_loss(job),
         ),
-        next(revisions.restart_notes(cluster), raised),
+        next(revisions.restart_notes(cluster), revisions_raised),
     )
     undo_plan = Plan(_title(job), stages, notes, dangers=(Coded("loses-writes", _describe_loss(job)),))
     return rebuild.with_warnings(job, undo_plan)
@@ -186,7 +194,10 @@ def _switch(job: Rebuild) -> tuple[Stage, ...]:
 
 
 def _fall_back_to_renames(consent: Consent, job: Rebuild, pause: Pause, why: str) -> Plan:
-    """Move the old data back as it is, unless a part of it is outdated. `why` says what else has failed."""
+    """Move the old data back unchanged. `why` says why it could not be rebuilt; empty if that was not tried.
+
+    Refused if the cluster would not work with the unchanged data, or if Patroni might change its primary.
+    """
     session = job.installation.session
     if outdated := _why_outdated(job, pause.old):
         raise Refused(
@@ -194,9 +205,9 @@ def _fall_back_to_renames(consent: Consent, job: Rebuild, pause: Pause, why: str
             f"{outdated}; nothing was changed",
             f"fix that, then run the task again. Or {_FROM_BACKUP}",
         )
-    today = pause.read_again() or pause.today
-    harm = [f"{scope} may promote a replica" for scope in today.values() if scope.members]
-    if pause.old.scopes and not today:
+    present_scopes = pause.read_again() or pause.today
+    harm = [f"{scope} may promote a replica" for scope in present_scopes.values() if scope.members]
+    if pause.old.scopes and not present_scopes:
         restored = old_keys.newest(session, {node: (member.data,) for node, member in job.members.items()})
         harm += changed_leaders(pause.old, restored)
     if harm:
@@ -224,25 +235,29 @@ def _why_outdated(job: Rebuild, old: OldKeys) -> str:
 def _needs_change(job: Rebuild, pause: Pause) -> bool:
     """Whether the old data has Patroni's keys, other members than the inventory, or a password that may be outdated."""
     old = pause.old
-    differ = old.cluster.peer_urls and old.cluster.peer_urls != _peer_urls(job)
-    return bool(old.scopes or pause.today or differ or rebuild.needs_login(job.cluster, old))
+    has_other_members = old.cluster.peer_urls and old.cluster.peer_urls != _peer_urls(job)
+    return bool(old.scopes or pause.today or has_other_members or rebuild.needs_login(job.cluster, old))
 
 
 def _peer_urls(job: Rebuild) -> set[str]:
     return {url for member in job.members.values() for url in member.peer_urls}
 
 
-def _read_old(session: Session, old_state: ClusterState, note: RestoreNote) -> OldKeys:
-    """Read the old database. Refused if it is unreadable, because a downgrade may have followed the restore."""
-    places = {node: config.data for node, config in old_state.installed.items()}
-    old = old_keys.newest(session, {node: (data,) for node, data in places.items()})
-    if old.revision is None and note.done:  # an unfinished restore admits no other change
+def _read_old_data(session: Session, old_state: ClusterState, note: RestoreNote) -> OldKeys:
+    """Read the database from before the restore.
+
+    After a finished restore, an unreadable one is refused: the members may have been downgraded since, and might not
+    start with it.
+    """
+    data_dirs = {node: config.data for node, config in old_state.installed.items()}
+    old = old_keys.newest(session, {node: (data,) for node, data in data_dirs.items()})
+    if old.revision is None and note.done:  # no downgrade is possible while a restore is unfinished
         raise Refused(
             "no database from before the restore could be downloaded and read, so it is unknown whether the members "
             "would start with it; nothing was changed",
             "check that etcd's user can read member/snap/db in these directories, and that it fits into "
             f"{spool_dir()} on this computer. If it is damaged, {_FROM_BACKUP}",
-            places,
+            data_dirs,
         )
     return old
 
@@ -274,11 +289,11 @@ def _describe_loss(job: Rebuild) -> str:
     return f"all data written to {job.cluster.name} since {job.note} will be lost"
 
 
-def _take_out(job: Rebuild, old_state: ClusterState, log: Survivor) -> Stage:
+def _copy_stage(job: Rebuild, old_state: ClusterState, log: Survivor) -> Stage:
     return Stage(f"Copy the previous data of {log.node}", (rebuild.take_out(job, old_state, log),))
 
 
-def _take_out_furthest(
+def _copy_newest_data(
     session: Session, job: Rebuild, old_state: ClusterState, logs: Mapping[str, Survivor]
 ) -> None:
     """Snapshot the old member with the newest log. If it is damaged, try the next one.
@@ -287,14 +302,14 @@ def _take_out_furthest(
     """
     best = furthest(logs)
     try:
-        session.execute(Plan(_title(job), (_take_out(job, old_state, best),)))
+        session.execute(Plan(_title(job), (_copy_stage(job, old_state, best),)))
     except Unreadable as problem:
-        others = {name: log for name, log in logs.items() if name != best.node}
-        if len(others) < quorum(len(job.cluster.nodes)):
+        other_logs = {name: log for name, log in logs.items() if name != best.node}
+        if len(other_logs) < quorum(len(job.cluster.nodes)):
             problem.hint = _FROM_BACKUP
             raise
-        session.ui.tell(f"{problem.message}; using the data of {furthest(others).node} instead")
-        _take_out_furthest(session, job, old_state, others)
+        session.ui.tell(f"{problem.message}; using the data of {furthest(other_logs).node} instead")
+        _copy_newest_data(session, job, old_state, other_logs)
 
 
 def _refuse_unread(cluster: ClusterSpec, old_state: ClusterState, logs: Mapping[str, Survivor]) -> None:

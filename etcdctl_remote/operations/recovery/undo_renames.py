@@ -57,14 +57,14 @@ def _execute(session: Session, undo_plan: Plan, why: str) -> None:
         revisions.tell_restarts(session)
     installation, state = installation_of(session).for_rebuild()
     members = [name for name, host in state.hosts.items() if host.data is Data.MEMBER]
-    serves = len(members) >= quorum(len(state.hosts))
-    if serves:
+    can_form_quorum = len(members) >= quorum(len(state.hosts))
+    if can_form_quorum:
         start = plan_whole_start(installation, state, session.certs.held())
         allow_announced(session, StartEtcd, StartApiServer).execute(start)
     session.execute(replace(undo_plan, stages=(delete_note,)))
     if why:
         session.ui.tell(WATCHERS)
-    if not serves:
+    if not can_form_quorum:
         raise Failed(
             f"the restore was undone, but no member was started: before the restore, {_who_had(members)} data of "
             f"{session.cluster.name}",
@@ -75,22 +75,22 @@ def _execute(session: Session, undo_plan: Plan, why: str) -> None:
 def plan(installation: Installation, state: ClusterState, at: datetime) -> Plan:
     """Stop all members and rename the directories back, if any was moved. The note is deleted last."""
     cluster = installation.cluster
-    data = installation.member(state, min(state.hosts)).data
+    data_dir = installation.member(state, min(state.hosts)).data
     note = installation.read_note(state)
     if note is None:
         raise Refused(
             f"no host of {cluster.name} has a record of a restore to undo; nothing was changed",
             "if the last restore is undone already, the previous data is in use again: see `status`. If that undo was a "
-            f"mistake, run `restore --from FILE` with a copy of `{data}/{ASIDE}.*-undone/member/snap/db`",
+            f"mistake, run `restore --from FILE` with a copy of `{data_dir}/{ASIDE}.*-undone/member/snap/db`",
         )
     nothing_to_move = "that run had not changed any data yet"
     if note.renaming_back:
         nothing_to_move = "an earlier undo has moved the previous data back already"
     note = note.without_undo()  # an interrupted undo starts again
-    kept = installation.moved_aside(note, state)
-    _refuse_staying(cluster, state, note, kept)
-    _refuse_worse(cluster, state, note, kept)
-    renames = tuple(_rename_stages(installation, state, note, at)) if kept else ()
+    moved_aside = installation.moved_aside(note, state)
+    _refuse_without_old_data(cluster, state, note, moved_aside)
+    _refuse_losing_quorum(cluster, state, note, moved_aside)
+    renames = tuple(_rename_stages(installation, state, note, at)) if moved_aside else ()
     stages = (
         *renames,
         installation.delete_note(note, f"Delete the record of {note}, once all members are healthy"),
@@ -98,14 +98,15 @@ def plan(installation: Installation, state: ClusterState, at: datetime) -> Plan:
     danger = Coded("loses-writes", f"all data written to {cluster.name} since that restore will be lost")
     notes = (
         LossNote(f"all data written to {cluster.name} since {note} will be lost", restates=danger),
-        f"all members start with their previous data; the current data is moved aside to {data}/{ASIDE}.{_undone_stamp(at)}",
+        "all members start with their previous data; the current data is moved aside to "
+        f"{data_dir}/{ASIDE}.{_undone_stamp(at)}",
         *revisions.restart_notes(cluster),
     )
     return Plan(
         f"undo {note} in {cluster.name}",
         stages,
-        notes if kept else (nothing_to_move,),
-        dangers=(danger,) if kept else (),
+        notes if moved_aside else (nothing_to_move,),
+        dangers=(danger,) if moved_aside else (),
     ).as_outline()
 
 
@@ -130,14 +131,14 @@ def _undone_stamp(at: datetime) -> str:
     return f"{restore_state.stamp_of(at)}-undone"
 
 
-def _refuse_staying(
-    cluster: ClusterSpec, state: ClusterState, note: RestoreNote, kept: Mapping[str, MovedAside]
+def _refuse_without_old_data(
+    cluster: ClusterSpec, state: ClusterState, note: RestoreNote, moved_aside: Mapping[str, MovedAside]
 ) -> None:
     """Refuse if a host would stay in the restored cluster: it was added later, or its old data was removed."""
-    marked = {name: host.marker.cluster_id for name, host in state.hosts.items() if host.marker}
-    old_ids = {0, *(old.cluster_id for old in kept.values())}
-    if kept:
-        staying = [name for name, id in marked.items() if id not in old_ids and name not in kept]
+    marked_ids = {name: host.marker.cluster_id for name, host in state.hosts.items() if host.marker}
+    old_ids = {0, *(old.cluster_id for old in moved_aside.values())}
+    if moved_aside:
+        staying = [name for name, id in marked_ids.items() if id not in old_ids and name not in moved_aside]
     else:
         staying = list(state.hosts) if note.done else []
     if not staying:
@@ -157,14 +158,14 @@ def _refuse_staying(
     )
 
 
-def _refuse_worse(
-    cluster: ClusterSpec, state: ClusterState, note: RestoreNote, kept: Mapping[str, MovedAside]
+def _refuse_losing_quorum(
+    cluster: ClusterSpec, state: ClusterState, note: RestoreNote, moved_aside: Mapping[str, MovedAside]
 ) -> None:
     """Refuse to replace a working cluster with old data that cannot form a quorum."""
     had_data = [
         name
         for name, host in state.hosts.items()
-        if (kept[name].member if name in kept else host.data is Data.MEMBER)
+        if (moved_aside[name].member if name in moved_aside else host.data is Data.MEMBER)
     ]
     if len(had_data) >= quorum(len(state.hosts)):
         return

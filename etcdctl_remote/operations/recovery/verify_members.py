@@ -18,15 +18,13 @@ from .revisions import first_revision
 
 
 def edited_content(content: Content | None, snapshot: Path, edited: Path) -> Content | None:
-    """Return a backup's content with the changes for Patroni."""
+    """Return what the `edited` copy of a snapshot holds, given the `content` of the original; None if unknown."""
     if content is None or edited.samefile(snapshot):
         return content
     edited_keys = old_keys.in_file(edited)
-    return (
-        replace(content, revision=edited_keys.revision, keys=edited_keys.count)
-        if edited_keys.revision
-        else None
-    )
+    if not edited_keys.revision:
+        return None
+    return replace(content, revision=edited_keys.revision, keys=edited_keys.count)
 
 
 def verify_members(
@@ -38,8 +36,8 @@ def verify_members(
     if not clients:
         session.ui.tell("the members' data was not compared: etcd auth denies access to it")
         return
-    reached = min(endpoint.revision for endpoint in state.endpoints.values())
-    revision = first_revision(backup.revision, command) if backup else reached
+    lowest_revision = min(endpoint.revision for endpoint in state.endpoints.values())
+    revision = first_revision(backup.revision, command) if backup else lowest_revision
     obstacles = (prepare_hash(session.fleet.hosts[name], state) for name in clients)
     obstacle = next(filter(None, obstacles), "")
     if obstacle:
@@ -55,13 +53,13 @@ def verify_members(
     except Compacted:
         session.ui.tell(f"the members' data was not compared: revision {revision} is already compacted")
         return
-    content, *others = set(contents.values())
-    if others or (backup and content.keys != backup.keys):
+    content, *other_contents = set(contents.values())
+    if other_contents or (backup and content.keys != backup.keys):
         expected = f"the {describe(backup)} of the backup" if backup else "the same data"
         raise Failed(
             f"the members are running, but do not hold {expected}",
             "run the task again, or choose another backup from `backup.list`",
-            {name: describe(each) for name, each in contents.items()},
+            {name: describe(member_content) for name, member_content in contents.items()},
         )
     result = f"every member holds {describe(content)}"
     if "--mark-compacted" in command:
