@@ -4,10 +4,10 @@ Dangers, and what is done about them:
 
 - A new voter that never starts can cost the quorum. A learner does not count for it, and is promoted only
   once it has caught up.
-- A new member copies the leader's data, which may be wrong. None is added while the members differ.
+- A new member copies the leader's data, which may be wrong. No node is added while the members' data differs.
 - The data directory may hold something. It must be proven empty, or hold only this node's interrupted start.
 - The run may be killed. The next one finds the learner in the member list, and continues with it.
-- A restart of the members would disturb clients. Their units get the new list on disk only.
+- A restart of the members would disturb clients. The new member list is written into their units, without a restart.
 """
 
 from __future__ import annotations
@@ -92,17 +92,19 @@ def _is_missing(desired: DesiredState, state: ClusterState, node: NodeSpec) -> b
 
 def _refuse_while_voter_lost(desired: DesiredState, state: ClusterState, names: Sequence[str]) -> None:
     """Refuse while a lost voter keeps etcd from adding a member, and name the replacement that works."""
-    new = [name for name in names if member_of(desired.cluster, state, desired.cluster.node(name)) is None]
-    commands = [place.command for place in vacancies(desired.cluster, state) if place.new in new]
-    if commands and (reason := unaddable(desired.cluster, desired.cluster.node(new[0]), state)):
+    new_nodes = [
+        name for name in names if member_of(desired.cluster, state, desired.cluster.node(name)) is None
+    ]
+    commands = [vacancy.command for vacancy in vacancies(desired.cluster, state) if vacancy.new in new_nodes]
+    if commands and (reason := unaddable(desired.cluster, desired.cluster.node(new_nodes[0]), state)):
         raise Refused(
-            f"{new[0]} cannot be added: {reason}; nothing was changed",
+            f"{new_nodes[0]} cannot be added: {reason}; nothing was changed",
             f"if that host is lost for good, run {', then '.join(commands)}; otherwise bring it back first",
         )
 
 
 def plan(desired: DesiredState, state: ClusterState, names: Sequence[str]) -> Plan:
-    """Let one node join after the other; then write the new member list into all units."""
+    """Plan that the nodes join one at a time; then write the new member list into all units."""
     cluster = desired.cluster
     members = state.members
     stages: list[Stage] = []
@@ -129,10 +131,12 @@ def _notes(voters: int) -> Iterator[str]:
 
 def with_unreachable(task_plan: Plan, cluster: ClusterSpec, state: ClusterState) -> Plan:
     """Report the nodes that should be added and cannot be reached; the task then ends with exit 1."""
-    lost = [
+    left_out = [
         node.name
         for node in cluster.nodes
         if node.name in state.unreachable and member_of(cluster, state, node) is None
     ]
-    notes = (f"{name} is left out: {state.unreachable[name]}" for name in lost)
-    return replace(task_plan, notes=(*task_plan.notes, *notes), left_out=tuple(lost), incomplete=bool(lost))
+    notes = (f"{name} is left out: {state.unreachable[name]}" for name in left_out)
+    return replace(
+        task_plan, notes=(*task_plan.notes, *notes), left_out=tuple(left_out), incomplete=bool(left_out)
+    )

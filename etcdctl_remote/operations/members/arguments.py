@@ -21,10 +21,10 @@ def _move_mistakes(cluster: ClusterSpec, name: str, address: str) -> Iterator[Us
     yield from _unknown_names(cluster, [name])
     if address:
         yield from _address_mistakes(cluster, address)
-    others = [node for node in cluster.nodes if address and node.name != name]
-    if taken := [node.name for node in others if address in (node.address, node.advertise)]:
+    other_nodes = [node for node in cluster.nodes if address and node.name != name]
+    if holders := [node.name for node in other_nodes if address in (node.address, node.advertise)]:
         yield UsageError(
-            f"{address} is the address of {taken[0]}; nothing was changed", "choose another address"
+            f"{address} is the address of {holders[0]}; nothing was changed", "choose another address"
         )
     for node in cluster.nodes:
         if address and node.name == name and (node.interface or node.advertise):
@@ -66,7 +66,7 @@ def remove_node(path: Path, name: str) -> None:
 
 
 def _only_node(cluster: ClusterSpec, name: str) -> Iterator[UsageError]:
-    """Refuse the only node: a cluster needs at least one member."""
+    """Yield a mistake if `name` is the only node: a cluster needs at least one member."""
     if [node.name for node in cluster.nodes] == [name]:
         yield UsageError(
             f"{name} is the only node of {cluster.source.name}; nothing was changed",
@@ -99,9 +99,9 @@ def _missing_name(name: str) -> Iterator[UsageError]:
 
 
 def _unknown_names(cluster: ClusterSpec, names: Collection[str]) -> Iterator[UsageError]:
-    known = [node.name for node in cluster.nodes]
-    if unknown := [name for name in names if name and name not in known]:
+    node_names = [node.name for node in cluster.nodes]
+    if unknown := [name for name in names if name and name not in node_names]:
         yield UsageError(
             f"{', '.join(unknown)}: not in {cluster.source.name}; nothing was changed",
-            f"its nodes are {', '.join(known)}; add a new node to that file first",
+            f"its nodes are {', '.join(node_names)}; add a new node to that file first",
         )

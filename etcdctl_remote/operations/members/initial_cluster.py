@@ -1,4 +1,4 @@
-"""etcd's `--initial-cluster`: the member list as the units have it. Pure."""
+"""Keep etcd's flag `--initial-cluster` in the systemd units equal to the member list. Pure."""
 
 from __future__ import annotations
 
@@ -26,13 +26,13 @@ def value(cluster: ClusterSpec, members: Sequence[Member]) -> str:
     etcd would merge two members of the same name, so those are named by their ids. That is harmless: etcd matches
     existing members by their URLs (`ValidateClusterAndAssignIDs`).
     """
-    nodes = {peer_url(cluster, node): node.name for node in cluster.nodes}
+    node_names_by_url = {peer_url(cluster, node): node.name for node in cluster.nodes}
     name_counts = Counter(member.name for member in members)
     pairs = []
     for member in members:
         has_unique_name = member.name and name_counts[member.name] == 1
         own_name = member.name if has_unique_name else f"{member.id:x}"
-        pairs += [(nodes.get(url) or own_name, url) for url in member.peer_urls]
+        pairs += [(node_names_by_url.get(url) or own_name, url) for url in member.peer_urls]
     return ",".join(f"{name}={url}" for name, url in sorted(pairs))
 
 
@@ -41,7 +41,7 @@ def updating(
 ) -> Stage:
     """Plan to write `initial-cluster` into the units of these members, and of the hosts that have `joined` by then.
 
-    On disk only: etcd does not read it as long as it has its data.
+    No member is restarted: etcd ignores the flag as long as it has its data.
     """
     nodes = nodes_by_id(cluster, state)
     wanted = value(cluster, members)
@@ -50,7 +50,10 @@ def updating(
     steps: list[Step] = []
     for name, host in sorted({**hosts, **joined}.items()):
         unit = None if host.old_unit else host.paths.get(Layout.UNIT)
-        if unit and unit.text and (text := in_unit(unit.text, wanted)) != unit.text:
+        if not (unit and unit.text):
+            continue
+        text = in_unit(unit.text, wanted)
+        if text != unit.text:
             steps.append(unit_step(name, FileSpec(Layout.UNIT, text.encode()), host))
     return Stage("Write the new member list into all units; no restart", tuple(steps))
 

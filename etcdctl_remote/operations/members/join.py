@@ -43,7 +43,7 @@ class Joiner:
     host: HostState
     """Its present state, or its state once the old member's files are removed."""
     members: tuple[Member, ...]
-    """The member list when its turn comes."""
+    """The member list just before this node joins."""
 
     @property
     def url(self) -> str:
@@ -63,9 +63,9 @@ class Joiner:
     @property
     def members_after(self) -> tuple[Member, ...]:
         """The member list once it has joined; etcd chooses its id."""
-        others = (member for member in self.members if self.url not in member.peer_urls)
-        own = Member(0, self.node.name, (self.url,), (self.desired.cluster.client_url(self.node),))
-        return (*others, own)
+        other_members = (member for member in self.members if self.url not in member.peer_urls)
+        new_member = Member(0, self.node.name, (self.url,), (self.desired.cluster.client_url(self.node),))
+        return (*other_members, new_member)
 
     @property
     def host_after(self) -> HostState:
@@ -75,7 +75,7 @@ class Joiner:
         return replace(self.host, paths={**self.host.paths, **as_paths(self.spec())})
 
     def spec(self) -> HostSpec:
-        """Say what its host should look like before its first start: no marker yet, and no identity."""
+        """Return the desired state of its host before the first start, which has no marker and no identity file yet."""
         member_list = initial_cluster.value(self.desired.cluster, self.members_after)
         joining = replace(self.desired.membership(self.node), initial_cluster=member_list)
         return self.desired.spec_as(self.node, self.host, joining)
@@ -104,7 +104,7 @@ def catching_up(start: StartEtcd, gate: Gate) -> Stage:
 
 
 def _record_ids(joiner: Joiner) -> Iterator[Stage]:
-    """Write the identity of a learner that a reboot started before it was written. Its log has the ids."""
+    """Plan to write a missing identity file, from the ids in the log. A reboot may have started the learner early."""
     cluster = joiner.desired.cluster
     name = joiner.node.name
     path = cluster.paths.identity
@@ -123,10 +123,12 @@ def _set_aside(joiner: Joiner, state: ClusterState) -> Iterator[Stage]:
     """
     cluster = joiner.desired.cluster
     name = joiner.node.name
-    alone = replace(state, hosts={name: joiner.host})
-    stopping = failing(alone, [name]) if joiner.member else started_without_log(alone)
+    joiner_state = replace(state, hosts={name: joiner.host})
+    stopping = failing(joiner_state, [name]) if joiner.member else started_without_log(joiner_state)
     yield from (
-        stage for stage in set_aside_stages(cluster, alone, stopping, _without_log(name)) if stage.steps
+        stage
+        for stage in set_aside_stages(cluster, joiner_state, stopping, _without_log(name))
+        if stage.steps
     )
 
 
@@ -135,27 +137,28 @@ def _install_and_add(joiner: Joiner, state: ClusterState) -> Iterator[Stage]:
     name = joiner.node.name
     spec = joiner.spec()
     install = (*installing(joiner.desired, spec, joiner.host), first_trial_start(joiner.desired, state, spec))
-    by_hand = joiner.member is not None and not joiner.member.learner
-    gate = _blank(name) if by_hand else conditions.all_gates(_blank(name), _addable(joiner))
+    added_by_hand = joiner.member is not None and not joiner.member.learner
+    gate = _blank(name) if added_by_hand else conditions.all_gates(_blank(name), _addable(joiner))
     yield Stage(f"Install on {name}", install, gate=gate)
-    title = f"Set up {name} as the voter that was already added" if by_hand else f"Add {name} as a learner"
-    yield Stage(title, (replace(_add_step(joiner, state), listed=by_hand),), gate=gate)
+    title = (
+        f"Set up {name} as the voter that was already added" if added_by_hand else f"Add {name} as a learner"
+    )
+    yield Stage(title, (replace(_add_step(joiner, state), listed=added_by_hand),), gate=gate)
 
 
 def _add_step(joiner: Joiner, state: ClusterState) -> JoinAsLearner:
     """Build the step that adds the node, using its own etcdctl against the healthy voters."""
     cluster = joiner.desired.cluster
     nodes = membership.nodes_by_id(cluster, state)
-    healthy = [
-        node for member in state.voters if (node := nodes.get(member.id)) and node.name in state.serving
-    ]
+    voter_nodes = [nodes[member.id] for member in state.voters if member.id in nodes]
+    healthy = [node for node in voter_nodes if node.name in state.serving]
     endpoints = ",".join(cluster.endpoint(node.advertised) for node in healthy)
     etcdctl = cluster.paths.argv(endpoints)
     return JoinAsLearner(joiner.node.name, joiner.url, cluster.name, cluster.paths.identity, etcdctl)
 
 
 def _without_log(name: str) -> Gate:
-    """The host's etcd has not written a log yet."""
+    """Require that the host's etcd has not written a log yet."""
 
     def gate(state: ClusterState) -> str | None:
         host = state.hosts.get(name)
@@ -167,7 +170,7 @@ def _without_log(name: str) -> Gate:
 
 
 def _blank(name: str) -> Gate:
-    """No etcd runs on the host, and its data directory holds no log."""
+    """Require that no etcd runs on the host, and that its data directory holds no log."""
 
     def gate(state: ClusterState) -> str | None:
         host = state.hosts.get(name)
@@ -183,7 +186,7 @@ def _blank(name: str) -> Gate:
 
 
 def _addable(joiner: Joiner) -> Gate:
-    """etcd would add the node."""
+    """Require that etcd would accept the node as a new member."""
     advice = ": fix that, or replace a lost voter with `replace-node --name NODE`, which removes it first"
     return lambda state: unaddable(joiner.desired.cluster, joiner.node, state, advice)
 
@@ -195,13 +198,17 @@ def unaddable(cluster: ClusterSpec, node: NodeSpec, state: ClusterState, advice:
     if len(state.cluster_ids) > 1:
         return f"{len(state.cluster_ids)} different clusters respond"
     peer = own_peer_url(cluster, state, node)
-    if blocking := [m for m in state.members if (m.learner or m.odd) and peer not in m.peer_urls]:
-        other = blocking[0].name or f"{blocking[0].id:x}"
-        if blocking[0].learner:
-            return f"{other} is a learner: `promote` it, or run `remove-node --name {other}`, before you add {node.name}"
+    other_members = (member for member in state.members if peer not in member.peer_urls)
+    if blocker := next((member for member in other_members if member.learner or member.odd), None):
+        blocker_name = blocker.name or f"{blocker.id:x}"
+        if blocker.learner:
+            return (
+                f"{blocker_name} is a learner: `promote` it, or run `remove-node --name {blocker_name}`, "
+                f"before you add {node.name}"
+            )
         return (
-            f"{other} has an unusable peer URL in the member list, and a new member needs all peer URLs: "
-            f"run `remove-node --name {other}` before you add {node.name}"
+            f"{blocker_name} has an unusable peer URL in the member list, and a new member needs all peer URLs: "
+            f"run `remove-node --name {blocker_name}` before you add {node.name}"
         )
     if member_at_url(state.members, peer):
         return None
@@ -210,7 +217,10 @@ def unaddable(cluster: ClusterSpec, node: NodeSpec, state: ClusterState, advice:
 
 
 def _why_too_few(state: ClusterState) -> str | None:
-    """Say why too few voters are healthy. etcd needs the quorum of one more member; before 3.5.30 and 3.6.11, all."""
+    """Say that too few voters are healthy for etcd to add a member; None if there are enough.
+
+    etcd needs as many as the quorum of a cluster with one more voter. Before 3.5.30 and 3.6.11, it needs all.
+    """
     voters = state.voters
     unhealthy = membership.silent_voters(state)
     strict = any(_needs_all_voters(host.endpoint.version) for host in state.hosts.values() if host.endpoint)
@@ -231,7 +241,7 @@ def _needs_all_voters(version: str) -> bool:
 
 
 def _listed(joiner: Joiner) -> Gate:
-    """The node is in the member list: otherwise its etcd would find no cluster to join."""
+    """Require that the node is in the member list: otherwise its etcd would find no cluster to join."""
 
     def gate(state: ClusterState) -> str | None:
         if joiner.host.data is Data.MEMBER and joiner.member:
@@ -244,7 +254,7 @@ def _listed(joiner: Joiner) -> Gate:
 
 @dataclass
 class CatchUp:
-    """A learner has applied nearly all that the others have. Until then, report its progress, speed and time left.
+    """A gate that opens once a learner has applied nearly all entries. Until then it reports progress and time left.
 
     etcd does not respond until it has caught up. It first receives the whole database, which is seen on its disk.
     """
@@ -262,9 +272,8 @@ class CatchUp:
             return download or conditions.name_unhealthy(state, self.node)
         furthest = state.furthest
         applied = host.endpoint.raft_applied
-        if host.health.serves_reads or (
-            furthest - applied <= LAG and applied >= LEARNER_READY_SHARE * furthest
-        ):
+        is_close = furthest - applied <= LAG and applied >= LEARNER_READY_SHARE * furthest
+        if host.health.serves_reads or is_close:
             return None
         pace = self._describe_pace("entries", state, applied, furthest, lambda rate: f"{rate:.0f}")
         return f"{self.node} has applied {applied} of {furthest} entries{pace}"
@@ -280,9 +289,9 @@ class CatchUp:
         return f"{self.node} has received {size(received)} of the database's {size(total)}{pace}"
 
     def _describe_pace(
-        self, unit: str, state: ClusterState, done: int, total: int, show: Callable[[float], str]
+        self, unit: str, state: ClusterState, count: int, total: int, show: Callable[[float], str]
     ) -> str:
         """Report the speed since the first observation, and the time left; empty while there is no progress."""
-        since, before = self.first.setdefault(unit, (state.taken_at, done))
-        rate = (done - before) / max(state.taken_at - since, 0.001)
-        return f", {show(rate)} per second, about {(total - done) / rate:.0f} s left" if rate > 0 else ""
+        first_time, first_count = self.first.setdefault(unit, (state.taken_at, count))
+        rate = (count - first_count) / max(state.taken_at - first_time, 0.001)
+        return f", {show(rate)} per second, about {(total - count) / rate:.0f} s left" if rate > 0 else ""

@@ -51,7 +51,7 @@ class Leaver:
 
     @property
     def removal(self) -> Intent:
-        """What the gate is asked."""
+        """The removal, as an intent for the quorum gate to judge."""
         return Intent(Act.REMOVE, self.target.name)
 
     def owns(self, host: HostState) -> bool:
@@ -60,8 +60,8 @@ class Leaver:
 
     def others(self, members: Sequence[Member]) -> tuple[Member, ...]:
         """Return a member list without the member that leaves."""
-        own = self.target.member
-        return tuple(member for member in members if own is None or member.id != own.id)
+        leaving = self.target.member
+        return tuple(member for member in members if leaving is None or member.id != leaving.id)
 
 
 def removal_stages(leaver: Leaver, state: ClusterState, gate: Permit) -> Iterator[Stage]:
@@ -111,7 +111,7 @@ def stopping(leaver: Leaver, stop: StopEtcd) -> Stage:
 
 
 def _unlisted(member: Member | None, node: str) -> Gate:
-    """The member list has neither this member nor any that the node's host claims to be."""
+    """Require that the member list has neither this member nor any that the node's host claims to be."""
 
     def gate(state: ClusterState) -> str | None:
         if member and (reason := membership.absent(member, node)(state)):
@@ -139,9 +139,11 @@ def remove_from_inventory(session: Session, state: ClusterState, node: NodeSpec)
     generation = session.certs.held()
     if generation and any(owner == name for owner, _ in generation.credentials):
         credentials = {
-            slot: credential for slot, credential in generation.credentials.items() if slot[0] != name
+            (owner, kind): credential
+            for (owner, kind), credential in generation.credentials.items()
+            if owner != name
         }
-        leaves = {slot: leaf for slot, leaf in generation.leaves.items() if slot[0] != name}
+        leaves = {(owner, kind): leaf for (owner, kind), leaf in generation.leaves.items() if owner != name}
         reason = f"{name} is no longer a node"
         session.certs.save(replace(generation, credentials=credentials, leaves=leaves, issued=(reason,)))
     editing.drop_node(source, name)
@@ -182,7 +184,8 @@ def member_notes(target: Target, state: ClusterState) -> Iterator[str]:
     )
     if any(host.endpoint and host.endpoint.leader == member_id for host in state.hosts.values()):
         yield f"{name} is the leader and cannot be asked to transfer leadership: writes will pause for an election"
-    if linked := [n for n, host in state.hosts.items() if host.wire and member_id in (host.wire.links or ())]:
+    links = {node: host.wire.links or () for node, host in state.hosts.items() if host.wire}
+    if linked := [node for node, peer_ids in links.items() if member_id in peer_ids]:
         yield (
             f"{name} may still be running and voting: {', '.join(linked)} reported a link to it. The report can be out of "
             f"date: a member that joined while {name} was the leader reports that link until it restarts, "
@@ -198,9 +201,9 @@ def node_notes(leaver: Leaver) -> Iterator[str]:
     yield f"afterwards, {node.name} is removed from {leaver.cluster.source.name}"
     issued = leaver.held.leaves if leaver.held else {}
     if leaves := [leaf for (owner, _), leaf in issued.items() if owner == node.name]:
-        last = max(leaf.not_after for leaf in leaves)
+        last_expiry = max(leaf.not_after for leaf in leaves)
         serials = ", ".join(leaf.serial for leaf in leaves)
         yield (
-            f"its certificates ({serials}) stay valid until {last:%Y-%m-%d}: if its keys may have leaked, "
+            f"its certificates ({serials}) stay valid until {last_expiry:%Y-%m-%d}: if its keys may have leaked, "
             "revoke each one afterwards with `certs.revoke --serial SERIAL`"
         )

@@ -31,7 +31,7 @@ def move_leader(session: Session, consent: Consent, to: str = "") -> Plan:
 
 
 def plan(cluster: ClusterSpec, state: ClusterState, to: str) -> Plan:
-    """Ask the leader itself: no other member can transfer leadership."""
+    """Plan the transfer. It runs on the leader's host, because no other member can transfer leadership."""
     membership.refuse_no_quorum(cluster, state)
     leader = state.leader
     title = f"move the leader of {cluster.name}"
@@ -102,11 +102,16 @@ def _choose_successor(state: ClusterState, leader: str) -> Member:
             "see `status`",
         )
     ready_now = [voter for voter in candidates if _why_not_counted(voter, state) is None]
-    return max(ready_now or candidates, key=lambda voter: (-lags[state.node_of(voter) or ""], voter.name))
+
+    def preference(voter: Member) -> tuple[int, str]:
+        lag = lags[state.node_of(voter) or ""]
+        return -lag, voter.name
+
+    return max(ready_now or candidates, key=preference)
 
 
 def _fit_to_lead(member: Member) -> Gate:
-    """The member counts for the quorum: it responds, is not behind, and its host is not shutting down."""
+    """Require that the member counts for the quorum: it responds, is not behind, and its host is not shutting down."""
 
     def gate(state: ClusterState) -> str | None:
         reason = _why_not_counted(member, state)

@@ -92,7 +92,7 @@ def _refuse_address(desired: DesiredState, state: ClusterState, node: NodeSpec) 
 
 
 def only(state: ClusterState, names: Collection[str]) -> ClusterState:
-    """Return the observation of these hosts alone: the others need no release archive."""
+    """Return the state with only the named hosts, so that no release archive is fetched for the others."""
     return replace(state, hosts={name: state.hosts[name] for name in names})
 
 
@@ -101,31 +101,33 @@ def preflight(
 ) -> None:
     """Check the hosts, the network between them and the members, and the settings.
 
-    A fault of a node that leaves is no reason to refuse: it may be why the node leaves. Nor are healthy
-    members in other directories than the inventory's a reason to refuse a replacement: they are replaced next.
+    A fault of a node that leaves is no reason to refuse: it may be why the node leaves. A replacement also tolerates
+    healthy members whose data is not in the inventory's directories: such members are moved by replacing them in turn.
     """
     # During an adoption, a member under its old unit would look like a foreign process on our ports.
     fleet = session.among([name for name, host in state.hosts.items() if not host.old_unit]).fleet
     cluster = replace(
         desired.cluster, nodes=tuple(node for node in desired.cluster.nodes if node.name in fleet.hosts)
     )
-    elsewhere = [name for name, host in state.serving.items() if not in_place(cluster, host)]
-    added = {step.host: state.largest_database for step in plan.steps if isinstance(step, JoinAsLearner)}
+    with_misplaced_data = [name for name, host in state.serving.items() if not in_place(cluster, host)]
+    download_sizes = {
+        step.host: state.largest_database for step in plan.steps if isinstance(step, JoinAsLearner)
+    }
     # A host with an old unit has been a member until now, so it needs no checks to join again.
     if fleet.hosts.keys() >= set(turnover.joining):
         checks.refuse_failing(
             cluster,
             desired.generation,
             fleet,
-            checks.Scope(units=unit.customised(cluster, turnover.joining), joining=added),
-            cleared=(*turnover.leaving, *elsewhere) if turnover.leaving else (),
+            checks.Scope(units=unit.customised(cluster, turnover.joining), joining=download_sizes),
+            cleared=(*turnover.leaving, *with_misplaced_data) if turnover.leaving else (),
             leaving=set(turnover.leaving) - set(turnover.joining),
         )
     refuse_unstartable(session, desired, state, turnover.joining)
 
 
 def issue_certificates(session: Session, desired: DesiredState) -> DesiredState:
-    """Have the prepared certificates signed, and save them: only after the plan was agreed to."""
+    """Have the prepared certificates signed, and save them. Call this only after the operator has agreed to the plan."""
     generation = session.certs.sign(desired.generation)
     if generation.issued:
         session.certs.save(generation)

@@ -59,16 +59,16 @@ def plan(cluster: ClusterSpec, state: ClusterState, name: str) -> Plan:
         notes.append(Fact("there is no learner"))
     stages.append(initial_cluster.updating(cluster, state, state.members, {}))
     with_steps = tuple(stage for stage in stages if stage.steps)
-    lost = [node.name for node in cluster.nodes if node.name in state.unreachable]
+    unreachable = [node.name for node in cluster.nodes if node.name in state.unreachable]
     notes += [
-        f"{lost_node} is left out, so its unit keeps the old member list: {state.unreachable[lost_node]}"
-        for lost_node in lost
+        f"{left_out} is left out, so its unit keeps the old member list: {state.unreachable[left_out]}"
+        for left_out in unreachable
     ]
-    return Plan(title, with_steps, tuple(notes), left_out=tuple(lost), incomplete=bool(lost))
+    return Plan(title, with_steps, tuple(notes), left_out=tuple(unreachable), incomplete=bool(unreachable))
 
 
 def _votes(name: str) -> Gate:
-    """The member itself reports that it is no longer a learner."""
+    """Require that the member itself reports that it is no longer a learner."""
 
     def gate(state: ClusterState) -> str | None:
         host = state.hosts.get(name)

@@ -56,14 +56,14 @@ def follow_inventory(session: Session, consent: Consent, folder: Path, name: str
     membership.refuse_no_quorum(cluster, state)
     refuse_unreachable(state)
     refuse_wiped(desired, state)
-    going = frozenset(node for node in misplaced_members(session.cluster, state) if name in ("", node))
-    if not going:
+    moving = frozenset(node for node in misplaced_members(session.cluster, state) if name in ("", node))
+    if not moving:
         _refuse_outdated(session, state, name)
         who = name or "every member"
         return Plan(
             f"move {who}", notes=(Fact(f"{who} already has the address given in {cluster.source.name}"),)
         )
-    return one_by_one(session, consent, survey(session, state, going))
+    return one_by_one(session, consent, survey(session, state, moving))
 
 
 def _refuse_outdated(session: Session, state: ClusterState, name: str) -> None:
@@ -74,11 +74,13 @@ def _refuse_outdated(session: Session, state: ClusterState, name: str) -> None:
         if name in ("", node.name)
         if lost_address(state.hosts[node.name]) or not state.hosts[node.name].health.ok
     ]
-    if lost := {node.name: node.bind for node in unhealthy if lacks_address(session, node.name, node.bind)}:
+    if lost_addresses := {
+        node.name: node.bind for node in unhealthy if lacks_address(session, node.name, node.bind)
+    }:
         raise Refused(
-            f"{session.cluster.source.name} has an old address for {', '.join(lost)}; nothing was changed",
+            f"{session.cluster.source.name} has an old address for {', '.join(lost_addresses)}; nothing was changed",
             "write the host's new address into the node's `address`, then run `readdress`",
-            {host: f"does not have the address {address}" for host, address in lost.items()},
+            {host: f"does not have the address {address}" for host, address in lost_addresses.items()},
         )
 
 
@@ -86,5 +88,6 @@ def _members(cluster: ClusterSpec, state: ClusterState) -> set[str]:
     """Name the nodes that are members. Other nodes can join afterwards."""
     if state.has_quorum:
         return {node.name for node in cluster.nodes if member_of(cluster, state, node)}
-    listed = {pair.partition("=")[0] for config in state.installed.values() for pair in config.listed}
-    return listed | {name for name, host in state.hosts.items() if host.data is Data.MEMBER}
+    initial_cluster = (entry for config in state.installed.values() for entry in config.listed)
+    listed_names = {entry.partition("=")[0] for entry in initial_cluster}
+    return listed_names | {name for name, host in state.hosts.items() if host.data is Data.MEMBER}

@@ -2,8 +2,8 @@
 
 Dangers, and what is done about them:
 
-- SSH may use that address after the move, and fail or reach another machine. It is tried first.
-- etcd cannot listen on an address that its host lacks. The host is asked for it.
+- SSH may use that address after the move, and fail or reach another machine. A login there is tried first.
+- etcd cannot listen on an address that its host lacks. The host is asked whether it has the address.
 
 The move itself, and its dangers, are those of `readdress_rolling`.
 """
@@ -13,7 +13,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from ...desired.inventory import editing
-from ...desired.inventory.model import ClusterSpec
+from ...desired.inventory.model import ClusterSpec, NodeSpec
 from ...errors import Refused, UsageError
 from ...observed.member.matching import member_of
 from ...observed.state import ClusterState
@@ -53,12 +53,12 @@ def readdress_one(session: Session, consent: Consent, name: str, address: str) -
 
 def moved(cluster: ClusterSpec, name: str, address: str) -> ClusterSpec:
     """Return the cluster with a node at another address, which is dropped from its `names`."""
-    nodes = tuple(
-        replace(node, address=address, names=tuple(extra for extra in node.names if extra != address))
-        if node.name == name
-        else node
-        for node in cluster.nodes
-    )
+
+    def at_new_address(node: NodeSpec) -> NodeSpec:
+        other_names = tuple(extra for extra in node.names if extra != address)
+        return replace(node, address=address, names=other_names)
+
+    nodes = tuple(at_new_address(node) if node.name == name else node for node in cluster.nodes)
     return replace(cluster, nodes=nodes)
 
 
@@ -66,9 +66,9 @@ def refuse_non_voter(cluster: ClusterSpec, state: ClusterState, name: str) -> No
     """Refuse a node that is not a member, and a learner: some versions make it a voter when its URL changes."""
     member = member_of(cluster, state, cluster.node(name))
     if member is None or member.learner:
-        what = "a learner" if member else "not a member"
+        role = "a learner" if member else "not a member"
         hint = f"run `promote --name {name}` first" if member else f"add it with `add-node --name {name}`"
-        raise UsageError(f"{name} is {what}; nothing was changed", hint)
+        raise UsageError(f"{name} is {role}; nothing was changed", hint)
 
 
 def _refuse_absent(session: Session, name: str, address: str, old: str) -> None:

@@ -33,7 +33,7 @@ from ..session.consent import Consent
 from ..session.session import Session
 
 MOVE = "readdress"
-"""The task in the note on the hosts."""
+"""The task's name in the note that a rebuild writes on the hosts."""
 NOTHING_LOST = (
     "a majority of the members still have their data, so no acknowledged write is lost and revisions continue; the members "
     "get new ids"
@@ -52,7 +52,7 @@ def readdress_rebuild(session: Session, consent: Consent, folder: Path) -> Plan:
     installation.refuse_unrestorable(in_place)
     other_members.refuse_running(installation, state)
     logs = read_logs(session, state)
-    _refuse_minority(cluster, state, choose(cluster, state, logs, ""))
+    _refuse_minority(cluster, state, choose(cluster, state, logs, node=""))
     choice = Choice(logs, furthest(keep_agreeing_logs(session, state, logs)))
     refuse_beyond_quota(cluster, choice.best.node, choice.best.size)
     refuse_newer_data(cluster, state, choice.best.node, stored_minor=0)
@@ -70,7 +70,8 @@ def readdress_rebuild(session: Session, consent: Consent, folder: Path) -> Plan:
     )
     task_plan = plan(job, choice, NOTHING_LOST)
     recreated = Coded("rebuilds", "the members are recreated at their new addresses")
-    task_plan = replace(task_plan, dangers=(recreated, *task_plan.dangers[1:]))
+    _loss_of_writes, *other_dangers = task_plan.dangers
+    task_plan = replace(task_plan, dangers=(recreated, *other_dangers))
     carry_out(
         session, consent, task_plan, state, lambda ready: execute(ready, task_plan, job, choice), canary=False
     )
@@ -80,7 +81,8 @@ def readdress_rebuild(session: Session, consent: Consent, folder: Path) -> Plan:
 def _refuse_minority(cluster: ClusterSpec, state: ClusterState, best: Survivor) -> None:
     """Refuse a move with less than a majority of the data: writes may be lost, which `recover` asks about.
 
-    The unit of a host that was unreachable while members joined lists too few, so the longest list counts.
+    The cluster's size comes from the longest `initial-cluster` in the units: a host that was unreachable while members
+    joined has a list that is too short.
     """
     with_data = [host for host in state.hosts.values() if host.data is Data.MEMBER]
     longest_list = max((len(host.installed.listed) for host in with_data if host.installed), default=0)

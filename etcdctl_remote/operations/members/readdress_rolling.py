@@ -52,9 +52,10 @@ def lacks_address(session: Session, name: str, address: str) -> bool:
 
 @dataclass(frozen=True)
 class Move:
-    """The members that move, and what inventory and certificates have to name for it."""
+    """The members that move, and the addresses that the inventory and the certificates must name."""
 
     going: frozenset[str]
+    """The nodes whose members move."""
     after: ClusterSpec
     """The cluster after the move. The other members stay where they run."""
     during: ClusterSpec
@@ -64,17 +65,17 @@ class Move:
     notes: tuple[str, ...]
 
 
-def survey(session: Session, state: ClusterState, going: frozenset[str]) -> Move:
+def survey(session: Session, state: ClusterState, moving: frozenset[str]) -> Move:
     """Work out the move of these members to their addresses in the session's cluster."""
     cluster = session.cluster
     generation = session.certs.held()
-    for other in sorted(misplaced_members(cluster, state) - going):
+    for other in sorted(misplaced_members(cluster, state) - moving):
         cluster = keep_running_address(cluster, state, other, generation)
-    refuse_taken(cluster, state, going)
+    refuse_taken(cluster, state, moving)
     sources = read_source_addresses(session, cluster)
     after = _with_names(cluster, sources)
-    during = _with_names(after, {name: _former_addresses(after, state, name, generation) for name in going})
-    return Move(going, after, during, frozenset(sources), tuple(_source_notes(after, sources)))
+    during = _with_names(after, {name: _former_addresses(after, state, name, generation) for name in moving})
+    return Move(moving, after, during, frozenset(sources), tuple(_source_notes(after, sources)))
 
 
 def one_by_one(session: Session, consent: Consent, move: Move) -> Plan:
@@ -93,7 +94,7 @@ def one_by_one(session: Session, consent: Consent, move: Move) -> Plan:
 
     def run(session: Session) -> None:
         signed, signed_plan = _sign_and_plan(session, desired, state, risks(plan))
-        # The inventory first: after an interruption, every task then advises the `readdress` that finishes the move.
+        # The inventory is edited first, so that after an interruption every task advises `readdress` to finish the move.
         for edit in edits:
             editing.set_address(*edit)
         apply.execute_and_verify(session, signed, state, signed_plan)
@@ -119,7 +120,7 @@ def _plan(session: Session, desired: DesiredState, state: ClusterState, move: Mo
 def _sign_and_plan(
     session: Session, desired: DesiredState, state: ClusterState, agreed: Collection[Risk]
 ) -> tuple[DesiredState, Plan]:
-    """Have the certificates signed and tested, and plan with them. It may refuse; it changes no host."""
+    """Have the certificates signed and tested, and plan with them. The plan accepts only the `agreed` risks."""
     signed = apply.sign_certificates(session, desired)
     plan = limit_risks(planner.plan(signed, state), agreed)
     if desired.generation.pending:
@@ -136,16 +137,16 @@ def _drop_former_addresses(session: Session) -> None:
     apply.execute_and_verify(session, signed, state, plan)
 
 
-def refuse_taken(cluster: ClusterSpec, state: ClusterState, going: Collection[str]) -> None:
+def refuse_taken(cluster: ClusterSpec, state: ClusterState, moving: Collection[str]) -> None:
     """Refuse the address of a member that stays, and a node whose member is ambiguous."""
     nodes = membership.nodes_by_id(cluster, state)
-    for name in sorted(going):
+    for name in sorted(moving):
         node = cluster.node(name)
         refuse_ambiguous(cluster, state, node, member_of(cluster, state, node))
         url = cluster.peer_url(node)
         holder = member_at_url(state.members, url)
         owner = nodes[holder.id].name if holder and holder.id in nodes else ""
-        if holder and owner not in going:
+        if holder and owner not in moving:
             raise Refused(
                 f"{url} is the address of member {holder.id:x}; nothing was changed",
                 f"run `readdress` without --name to move {owner} too" if owner else "see `members`",
@@ -173,17 +174,17 @@ def read_source_addresses(session: Session, cluster: ClusterSpec) -> Mapping[str
     generation = session.certs.held()
 
     def ask(host: Host) -> tuple[str, ...]:
-        others = tuple(node.bind for node in cluster.nodes if node.name != host.name)
+        peer_addresses = tuple(node.bind for node in cluster.nodes if node.name != host.name)
         command = Command(
             scripts.load("observe/source_addresses"),
-            others,
+            peer_addresses,
             about="find the source address of connections to peers",
             writes=False,
             root=False,
         )
-        known = node_profiles(cluster, cluster.node(host.name))[Kind.PEER].names
+        new_names = node_profiles(cluster, cluster.node(host.name))[Kind.PEER].names
         addresses = set(host.run(command).text.split()) & _certified_names(generation, host.name)
-        return tuple(sorted(addresses - known))
+        return tuple(sorted(addresses - new_names))
 
     hosts = [node.name for node in nodes]
     answers = session.fleet.each(
@@ -205,9 +206,8 @@ def _former_addresses(
     running = as_running(cluster, state.hosts[name]).node(name)
     node = cluster.node(name)
     certified = {running.bind, running.advertised.lower()} & _certified_names(generation, name)
-    return tuple(
-        sorted(certified - {address.lower() for address in (node.bind, node.advertised, *node.names)})
-    )
+    new_names = {address.lower() for address in (node.bind, node.advertised, *node.names)}
+    return tuple(sorted(certified - new_names))
 
 
 def keep_running_address(
@@ -225,17 +225,17 @@ def keep_running_address(
     return replace(running, ports=cluster.ports)
 
 
-def _with_names(cluster: ClusterSpec, more: Mapping[str, tuple[str, ...]]) -> ClusterSpec:
-    """Give nodes further names."""
-    nodes = (replace(node, names=(*node.names, *more.get(node.name, ()))) for node in cluster.nodes)
+def _with_names(cluster: ClusterSpec, extra_names: Mapping[str, tuple[str, ...]]) -> ClusterSpec:
+    """Return the cluster with these addresses appended to the `names` of its nodes."""
+    nodes = (replace(node, names=(*node.names, *extra_names.get(node.name, ()))) for node in cluster.nodes)
     return replace(cluster, nodes=tuple(nodes))
 
 
 def _source_notes(cluster: ClusterSpec, sources: Mapping[str, tuple[str, ...]]) -> Iterator[str]:
     """Say how to get rid of an old source address."""
-    for name, old in sources.items():
+    for name, old_addresses in sources.items():
         yield (
-            f"{name} still connects to its peers from {', '.join(old)}, so that address stays in its certificates and in "
-            f"its `names` in {cluster.source.name}. To drop it, keep this order: remove it from the host, immediately run "
-            f"`restart --node {name}`, remove it from `names`, then run `deploy`"
+            f"{name} still connects to its peers from {', '.join(old_addresses)}, so that address stays in its "
+            f"certificates and in its `names` in {cluster.source.name}. To drop it, keep this order: remove it from the "
+            f"host, immediately run `restart --node {name}`, remove it from `names`, then run `deploy`"
         )

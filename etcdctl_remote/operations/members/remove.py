@@ -4,7 +4,8 @@ Dangers, and what is done about them:
 
 - Fewer members tolerate fewer failures. The gate counts the remaining voters, and a risk must be confirmed
   with the cluster's name.
-- The member may have the last good data. While the members differ, only an odd one or a learner is removed.
+- The member may have the last good data. While the members' data differs, only a learner or a member that differs from
+  the majority is removed.
 - Removing the leader causes an election, in which the removal can get lost. Leadership is moved first.
 - A member in the member list counts for the quorum, even if its host is cleared. The host is not touched
   until a majority of the others has confirmed the removal.
@@ -52,10 +53,10 @@ def remove_node(session: Session, consent: Consent, name: str) -> Plan:
     generation = require_certificates(session)
     state = observe_members(session, generation)
     if is_unknown(cluster, state, name) and was_node(session.certs.store().root, name):
-        done = _report_removed(cluster, generation, name)
+        already_removed = _report_removed(cluster, generation, name)
         if not consent.dry_run:
             pending_change.clear(session, state, [name])
-        return done
+        return already_removed
 
     leaver = Leaver(cluster, generation, find(cluster, state, name), datetime.now(UTC))
     editing.refuse_uneditable(editing.drop_node, cluster.source, name)
@@ -85,8 +86,8 @@ def _report_removed(cluster: ClusterSpec, generation: Generation, name: str) -> 
             "nothing was changed",
             f"put {name} back into {source} and run the task again, or run `sudo systemctl disable --now etcd` on its host",
         )
-    done = Fact(f"{name} was already removed: it is not a member, and not in {source}")
-    return Plan(f"remove {name} from {cluster.name}", notes=(done,))
+    note = Fact(f"{name} was already removed: it is not a member, and not in {source}")
+    return Plan(f"remove {name} from {cluster.name}", notes=(note,))
 
 
 def plan(leaver: Leaver, state: ClusterState) -> Plan:

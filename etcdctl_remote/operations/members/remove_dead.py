@@ -2,8 +2,8 @@
 
 Dangers, and what is done about them:
 
-- The member may only be out of our reach. It is refused while its process runs, or another member has a link to it.
-- Its data may be the last good copy. It is refused while the members that serve differ, and its data stays.
+- The member may only be out of our reach. The task is refused while its process runs, or another member has a link to it.
+- Its data may be the last good copy. The task is refused while the serving members' data differs, and deletes no data.
 """
 
 from __future__ import annotations
@@ -79,6 +79,8 @@ def _dangers(state: ClusterState, node: str) -> Iterator[Coded]:
 
 
 def _dead(name: str) -> Gate:
+    """Require that the member shows no sign of life. If its host cannot be asked, the others must report their links."""
+
     def gate(state: ClusterState) -> str | None:
         member = quorum_view(state).find(name)
         if member is None:

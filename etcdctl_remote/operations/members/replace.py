@@ -6,8 +6,8 @@ Dangers, and what is done about them:
   the host joins under a new id, as a learner first.
 - While a voter is missing, fewer may fail. With another host, and all voters healthy, the new member joins
   first. Otherwise the old one is removed first: etcd adds no member while too few voters are connected.
-- The new member copies the leader's data, which may be wrong. While the members differ, only an odd one is replaced, and
-  it is removed first.
+- The new member copies the leader's data, which may be wrong. While the members' data differs, only a member that
+  differs from the majority is replaced, and it is removed first.
 - etcd may refuse the new member after the old one is removed. etcd's conditions are checked beforehand.
 - A second run could replace the member that the first has added. A note on the new host names the old member
   until the result is verified. After that, replacing a healthy voter must be confirmed with the cluster's name.
@@ -85,9 +85,9 @@ def replace_node(session: Session, consent: Consent, old: str, new: str) -> Plan
 
 def _joins_first(change: Replacement, state: ClusterState) -> bool:
     """Whether the new member can join before the old one is removed: on another host, while all voters are healthy."""
-    return change.going is not None and not (
-        change.same_host or change.odd or membership.silent_voters(state)
-    )
+    if change.going is None or change.same_host or change.odd:
+        return False
+    return not membership.silent_voters(state)
 
 
 # -- refusals ----------------------------------------------------------------------------------
@@ -111,11 +111,11 @@ def refuse(hosts: MemberHosts, state: ClusterState, change: Replacement) -> None
             f"{new} is already a voter, so {old} would be removed without a replacement; nothing was changed",
             f"name a node that is not a member yet; to remove {old} anyway, run `remove-node --name {old}`",
         )
-    after = replaced_member.once_removed(change, state)
-    if not _joins_first(change, state) and (reason := unaddable(cluster, change.new, after)):
+    after_removal = replaced_member.once_removed(change, state)
+    if not _joins_first(change, state) and (reason := unaddable(cluster, change.new, after_removal)):
         raise Refused(
             f"etcd would not add {new} once the old member {old} is removed: {reason}; nothing was changed",
-            _advise_return(cluster, after),
+            _advise_return(cluster, after_removal),
         )
 
 
@@ -169,20 +169,23 @@ def plan(hosts: MemberHosts, state: ClusterState, change: Replacement) -> Plan:
 
 def _release_first(stages: list[Stage]) -> list[Stage]:
     """Get etcd onto the host before a member is removed: a download may fail, and an upload may take long."""
-    release = tuple(
+    install_steps = tuple(
         step for stage in stages for step in stage.steps if isinstance(step, InstallRelease | UnpackPackage)
     )
-    rest = [
-        replace(stage, steps=tuple(step for step in stage.steps if step not in release)) for stage in stages
+    remaining_stages = [
+        replace(stage, steps=tuple(step for step in stage.steps if step not in install_steps))
+        for stage in stages
     ]
-    return [stage for stage in (Stage("Install etcd's binaries", release), *rest) if stage.steps]
+    return [
+        stage for stage in (Stage("Install etcd's binaries", install_steps), *remaining_stages) if stage.steps
+    ]
 
 
 def _permit_after_join(change: Replacement, state: ClusterState) -> Permit:
-    """Make the gate for the removal, with the risks that it will have once the new member votes."""
+    """Return the gate for the removal. It accepts the risks that the removal will have once the new member votes."""
     before = quorum_view(without_recent_boots(state))
-    others = (member for member in before.members if member.name != change.new.name)
-    after = replace(before, members=(*others, MemberView(change.new.name)))
+    other_members = (member for member in before.members if member.name != change.new.name)
+    after = replace(before, members=(*other_members, MemberView(change.new.name)))
     return permit(change.old.removal, accepted=judge(Act.REMOVE, [change.old.target.name], after).risks)
 
 
@@ -202,7 +205,7 @@ def _notes(change: Replacement, state: ClusterState) -> Iterator[str]:
 
 
 def _dangers(change: Replacement, state: ClusterState) -> Iterator[str]:
-    """Warn about replacing a healthy voter that has its data."""
+    """Warn about giving up data that differs from the majority's, or replacing a healthy voter that has its data."""
     host = state.hosts[change.new.name]
     if change.odd:
         yield f"the majority does not confirm the data of {change.name}, so that data is lost to the cluster"

@@ -50,7 +50,7 @@ class Replacement:
 def find_old(session: Session, state: ClusterState, old: str, new: str) -> Target:
     """Find the old member; an earlier run may have taken it out of the list and the inventory."""
     gone = is_unknown(session.cluster, state, old)
-    if gone and _note(state, old, new):
+    if gone and _find_note(state, old, new):
         return Target(old, None, None)
     if gone and was_node(session.certs.store().root, old):
         _refuse_unless_done(session.cluster, state, old, new)
@@ -59,7 +59,10 @@ def find_old(session: Session, state: ClusterState, old: str, new: str) -> Targe
 
 
 def _refuse_unless_done(cluster: ClusterSpec, state: ClusterState, old: str, new: str) -> None:
-    """Refuse a former node's name unless nothing is left to do. Otherwise the member that the user meant would stay."""
+    """Refuse the name of a former node, unless its replacement by `new` is complete.
+
+    The operator may have meant another member, which would then stay in the cluster.
+    """
     message = f"{old} is no longer a node or a member; nothing was changed"
     if any(new in note.names for note in pending_change.read(state)):
         raise UsageError(
@@ -72,7 +75,7 @@ def _refuse_unless_done(cluster: ClusterSpec, state: ClusterState, old: str, new
         )
 
 
-def _note(state: ClusterState, old: str, new: str) -> PendingChange | None:
+def _find_note(state: ClusterState, old: str, new: str) -> PendingChange | None:
     """Find the note that an interrupted run of this replacement has left on the new node."""
     notes = (note for note in pending_change.read(state) if note.task is Task.REPLACE and note.host == new)
     return next((note for note in notes if old in (note.name, f"{note.member_id:x}")), None)
@@ -84,10 +87,13 @@ def identify(
     old: Leaver,
     new: NodeSpec,
 ) -> Replacement:
-    """Tell the old member from its successor: on the same host, the listed member can be either."""
+    """Work out how far the replacement has come.
+
+    On the same host, the listed member may be the old one, or the new one that an interrupted run has added.
+    """
     change = Replacement(old, new, resumed=False)
     member = old.target.member
-    note = _note(state, change.name, new.name)
+    note = _find_note(state, change.name, new.name)
     if member is None or not change.same_host:
         return replace(change, resumed=note is not None and (member is None or member.id == note.member_id))
     added_since_note = note is not None and member.id != note.member_id
@@ -112,8 +118,8 @@ def votes(cluster: ClusterSpec, state: ClusterState, node: NodeSpec) -> bool:
 
 def once_removed(change: Replacement, state: ClusterState) -> ClusterState:
     """Predict the observation once the old member is removed from the cluster."""
-    left = change.old.others(state.members)
+    remaining = change.old.others(state.members)
     hosts = {
-        name: replace(host, members=left) if host.members else host for name, host in state.hosts.items()
+        name: replace(host, members=remaining) if host.members else host for name, host in state.hosts.items()
     }
     return replace(state, hosts=hosts)

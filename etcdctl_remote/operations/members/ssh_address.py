@@ -24,7 +24,7 @@ def host_written(cluster: ClusterSpec, name: str) -> bool:
 
 def follows(cluster: ClusterSpec, node: NodeSpec, old: str, new: str) -> bool:
     """Whether SSH connects to the new address after the move."""
-    return node.host == old != new and not host_written(cluster, node.name)
+    return node.host == old and old != new and not host_written(cluster, node.name)
 
 
 def refuse_out_of_reach(session: Session, node: NodeSpec, old: str, new: str) -> None:
@@ -63,7 +63,7 @@ def notes(cluster: ClusterSpec, node: NodeSpec, old: str, new: str) -> Iterator[
     """Say which address SSH uses after the move."""
     if host_written(cluster, node.name):
         stays = f"SSH keeps using {node.host}, the `host` of {node.name} in {cluster.source.name}"
-        kept = f": {old} must not be removed from its host while SSH uses it" if node.host == old else ""
-        yield stays + kept
+        warning = f": {old} must not be removed from its host while SSH uses it" if node.host == old else ""
+        yield stays + warning
     elif follows(cluster, node, old, new):
         yield f"SSH will use {new} after the move: the host key must be known under that address too"

@@ -42,10 +42,10 @@ def find(cluster: ClusterSpec, state: ClusterState, name: str) -> Target:
         if member.id in nodes and name == f"{member.id:x}":
             owner = nodes[member.id].name
             raise UsageError(f"member {name} is the node {owner}", f"use its name: --name {owner}")
-    known = [node.name for node in cluster.nodes]
-    known += [member.name or f"{member.id:x}" for member in without_node]
+    choices = [node.name for node in cluster.nodes]
+    choices += [member.name or f"{member.id:x}" for member in without_node]
     raise UsageError(
-        f"no node or member is named {name}; nothing was changed", f"choose one of: {', '.join(known)}"
+        f"no node or member is named {name}; nothing was changed", f"choose one of: {', '.join(choices)}"
     )
 
 

@@ -1,10 +1,10 @@
-"""The host of another tool's member in a replacement. Its unit or manifest is never edited.
+"""What `replace-node` does on a host of an attached cluster. The member's unit or manifest is never edited.
 
 etcd reads `initial-cluster` and `initial-cluster-state` only while it has no data. So a temporary etcd makes the learner's
 first start, beside the old data, and the owner's etcd then starts with the result.
 
-A boot may start the owner's etcd at any time. Until the swap, that is a member which the others have removed and reject,
-or at most the learner. A learner's lost data does no harm either: the next run replaces that learner.
+A reboot may start the owner's etcd at any time, and does no harm. Before the data is swapped, that etcd is either the
+removed member, which the others reject, or the learner. If the learner loses its data, the next run replaces it.
 """
 
 from __future__ import annotations
@@ -54,10 +54,11 @@ _FOR_PEERS = (
     "name", "advertise-client-urls", "listen-peer-urls", "peer-", "experimental-peer-", "cipher-suites", "tls-",
     "heartbeat-interval", "election-timeout",
 )  # fmt: skip
-"""The beginnings of the owner's flags that the temporary etcd gets."""
+"""The temporary etcd gets those of the owner's flags whose names start with one of these."""
 
 
 def observe(installation: AttachedInstallation, old: str, new: str) -> tuple[AttachedHost, ClusterState]:
+    """Observe the members and the host of `new`. Refused if the member cannot be replaced on that host."""
     session = installation.session
     if old != new:
         raise _unsupported("a member of an attached cluster is replaced only on its own host")
@@ -99,16 +100,18 @@ class AttachedHost(MemberHosts):
         return self.installation.members[self.node]
 
     def is_joining(self, state: ClusterState, node: NodeSpec, member: Member) -> bool:
-        """Whether the member is a learner with intact data. Any other may have lost entries that it acknowledged."""
+        """Whether the member is a learner with intact data. Any other member may have lost acknowledged entries."""
         host = state.hosts[node.name]
         damaged = host.failure is not None and host.failure.kind is Topic.DATA
         return member.learner and host.holds == member.id and not damaged
 
     def refuse_unfit(self, state: ClusterState, change: Replacement) -> None:
         stop_checks.refuse_bad_certificates(self.installation.observer)
-        usual = stop_checks.obstacles_to_new_data(self.located, state.hosts[self.node], self.surroundings)
-        to_join = () if self._successor(state, change) else self._obstacles_to_join(state, change)
-        if reasons := "; ".join((*usual, *to_join)):
+        data_obstacles = stop_checks.obstacles_to_new_data(
+            self.located, state.hosts[self.node], self.surroundings
+        )
+        join_obstacles = () if self._successor(state, change) else self._obstacles_to_join(state, change)
+        if reasons := "; ".join((*data_obstacles, *join_obstacles)):
             raise unchanged(
                 Refused(f"{self.node} cannot join again", "follow the advice above", {self.node: reasons})
             )
@@ -117,12 +120,12 @@ class AttachedHost(MemberHosts):
         return replace(self, installation=self.installation.with_release(state, dry_run=dry_run))
 
     def trials(self, state: ClusterState, change: Replacement) -> Iterable[Stage]:
-        """Try the settings of a member with data. If only a setting is wrong, it would be removed in vain."""
+        """Plan a trial start of a member that has data: if only a setting is wrong, a new member would fail too."""
         has_data = self.node in state.serving or state.hosts[self.node].data is Data.MEMBER
         return self.installation.trial_stages([self.node]) if change.going and has_data else ()
 
     def clearing(self, state: ClusterState, change: Replacement) -> Iterator[Stage]:
-        """Stop the old member even without a process: systemd or kubelet may be about to try again."""
+        """Plan to stop the old member, even if it has no process: systemd or kubelet may be about to restart it."""
         if self._successor(state, change):
             return
         if self._stops_api_server(state, change):
@@ -133,7 +136,7 @@ class AttachedHost(MemberHosts):
     def joining(
         self, state: ClusterState, change: Replacement, members: tuple[Member, ...]
     ) -> Iterator[Stage]:
-        """Plan the join. The promotion comes last, because `status` reports an unfinished run only until then."""
+        """Plan the join. The promotion comes last: after it, `status` no longer reports the run as unfinished."""
         node = self.node
         successor = self._successor(state, change)
         if successor and not successor.learner:
@@ -144,10 +147,8 @@ class AttachedHost(MemberHosts):
         yield catching_up(StartEtcd(node, runner=self.runner), membership.listed_at(urls[0], node, state))
         working_files = (*self.installation.temporary_tools, f"{self.located.data}/{PREPARED}")
         yield Stage(f"Clean up on {node}", (Remove(node, "remove this task's working files", working_files),))
-        if (
-            self._stops_api_server(state, change)
-            or self.surroundings.get("api_server") == API_SERVER.stopped_manifest
-        ):
+        api_server_is_stopped = self.surroundings.get("api_server") == API_SERVER.stopped_manifest
+        if self._stops_api_server(state, change) or api_server_is_stopped:
             yield Stage(f"Start the API server on {node}", (StartApiServer(node),))
         yield from promoting(state, node, urls[0])
 
@@ -170,7 +171,7 @@ class AttachedHost(MemberHosts):
     def _obstacles_to_join(self, state: ClusterState, change: Replacement) -> Iterator[str]:
         """Say what would keep the new member from joining, once the old one is removed."""
         etcd = self.located.etcd
-        # After a kill, only the settings still have the removed member's URLs.
+        # If the run is killed after the removal, the next run can only take the peer URLs from the settings.
         advertised = etcd.flags.get(_PEER_URLS, "").lower().split(",")
         if change.going and {url.lower() for url in change.going.peer_urls} != set(advertised):
             listed = ",".join(change.going.peer_urls)
@@ -200,6 +201,7 @@ class AttachedHost(MemberHosts):
     def _first_start(
         self, state: ClusterState, change: Replacement, members: tuple[Member, ...], urls: tuple[str, ...]
     ) -> Iterator[Stage]:
+        """Plan to add the learner, let a temporary etcd receive the cluster's data, and put that data in place."""
         node = self.node
         data = self.located.data
         stopped = conditions.none_runs([node])
@@ -218,18 +220,18 @@ class AttachedHost(MemberHosts):
         yield Stage(f"Switch {node} to the new data", (UseReceivedData(node, places),), gate=stopped)
 
     def _command(self, members: tuple[Member, ...], urls: tuple[str, ...]) -> tuple[str, ...]:
-        """Return the temporary etcd's command. It matches the other members by URL, so their IDs serve as names."""
+        """Return the temporary etcd's command. etcd matches the other members by URL, so IDs can serve as names."""
         etcd = self.located.etcd
         version = self.cluster.version
         owners_flags = {name: value for name, value in etcd.flags.items() if name.startswith(_FOR_PEERS)}
         ignored = set(config.ignored(owners_flags, version, in_file=bool(etcd.config_file)))
-        others = [f"{member.id:x}={url}" for member in members for url in member.peer_urls]
-        own = [f"{owners_flags['name']}={url}" for url in urls]
+        other_entries = [f"{member.id:x}={url}" for member in members for url in member.peer_urls]
+        own_entries = [f"{owners_flags['name']}={url}" for url in urls]
         flags = {
             "advertise-client-urls": "http://localhost:2379",
             **{name: value for name, value in owners_flags.items() if name not in ignored},
             _PEER_URLS: ",".join(urls),
-            "initial-cluster": ",".join(others + own),
+            "initial-cluster": ",".join(other_entries + own_entries),
         }
         return (
             f"{Layout.release(version, self.cluster.releases)}/etcd",

@@ -18,7 +18,7 @@ from ..replaced_member import Replacement
 
 
 class MemberHosts(ABC):
-    """The hosts in a replacement. In all methods, `members` is the member list when the new member joins."""
+    """The hosts of the old and the new member. `members` is always the member list at the time the new one joins."""
 
     held: Generation | None = None
     """The certificates in our store, which prove a host to be ours."""
@@ -67,7 +67,7 @@ class MemberHosts(ABC):
         return plan
 
     def preflight(self, session: Session, state: ClusterState, plan: Plan, turnover: Turnover) -> None:
-        """Make the checks that a dry run cannot make."""
+        """Run the checks that a dry run leaves out."""
         return
 
     def execute(

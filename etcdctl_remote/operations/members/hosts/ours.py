@@ -1,4 +1,4 @@
-"""Our own hosts in a replacement: the old member's is cleared, and the new member's gets what the inventory says."""
+"""What `replace-node` does on hosts that we manage: clear the old member's host, and install the new member."""
 
 from __future__ import annotations
 
@@ -36,13 +36,14 @@ from .interface import MemberHosts
 
 
 def observe(session: Session, old: str, new: str) -> tuple[OurHosts, ClusterState]:
+    """Prepare the new node's certificates, and observe all hosts. The new node must be reachable."""
     new_hosts.refuse_unreachable(session, [new])
-    held = require_certificates(session)
+    generation = require_certificates(session)
     if old != new:
         editing.refuse_uneditable(editing.drop_node, session.cluster.source, old)
     desired = new_hosts.prepare_desired(session, [new])
     state = apply.observe(session, desired, links=True, leaving="" if old == new else old)
-    return OurHosts(desired, held), state
+    return OurHosts(desired, generation), state
 
 
 @dataclass(frozen=True)
@@ -82,17 +83,17 @@ class OurHosts(MemberHosts):
         self, state: ClusterState, change: Replacement, members: tuple[Member, ...]
     ) -> Iterator[Stage]:
         joiner = self._joiner(state, change, members)
-        final = change.old.others(joiner.members_after)
-        yield initial_cluster.updating(self.cluster, state, final, {change.new.name: joiner.host_after})
+        final_members = change.old.others(joiner.members_after)
+        yield initial_cluster.updating(
+            self.cluster, state, final_members, {change.new.name: joiner.host_after}
+        )
 
     def completed(self, session: Session, state: ClusterState, change: Replacement, plan: Plan) -> Plan:
         nodes = [change.new.name]
         plan = with_package_warnings(with_unsigned(plan, self.desired), self.cluster, session.fleet, nodes)
-        return (
-            node_users.with_missing_users(session, state, self.desired.generation, nodes, plan)
-            if plan
-            else plan
-        )
+        if not plan:
+            return plan
+        return node_users.with_missing_users(session, state, self.desired.generation, nodes, plan)
 
     def preflight(self, session: Session, state: ClusterState, plan: Plan, turnover: Turnover) -> None:
         new_hosts.preflight(session, self.desired, state, plan, turnover)
@@ -113,7 +114,9 @@ class OurHosts(MemberHosts):
 def _refuse_intact(change: Replacement, state: ClusterState) -> None:
     """Refuse a reinstalled host that has kept its member's data: it only needs etcd."""
     host = state.hosts.get(change.new.name)
-    marker = host.marker if change.same_host and host and has_data_only(host) else None
+    if not (change.same_host and host and has_data_only(host)):
+        return
+    marker = host.marker
     if marker and any(member.id == marker.member_id for member in state.members):
         raise Refused(
             f"{change.name} still has its member's data, and only etcd is missing; nothing was changed",
@@ -158,20 +161,20 @@ def _has_remains(change: Replacement, state: ClusterState) -> bool:
 
 
 def _once_cleared(change: Replacement, state: ClusterState) -> ClusterState:
-    """Predict the observation from which a host that stays will join: no old member, and no remains of it."""
+    """Predict the state in which the new member joins. On the same host, the old member and its files are gone."""
     after = once_removed(change, state) if change.same_host else state
     if not _has_remains(change, state):
         return after
     host = state.hosts[change.new.name]
     cluster = change.old.cluster
     moved = (path for path in _data_to_move(cluster, host) if not has_other_files(host, path))
-    gone = {Layout.UNIT, cluster.paths.marker, cluster.paths.identity, *moved}
+    removed_paths = {Layout.UNIT, cluster.paths.marker, cluster.paths.identity, *moved}
     blank = replace(
         host,
         unit=UnitState(),
         installed=None,
         old_unit="",
-        paths={path: path_state for path, path_state in host.paths.items() if path not in gone},
+        paths={path: path_state for path, path_state in host.paths.items() if path not in removed_paths},
         data=Data.ABSENT if host.data in OURS else host.data,
         wal=Data.ABSENT if host.wal in OURS else host.wal,
         marker=None,
