@@ -64,7 +64,7 @@ class Fall:
 
 
 def find_fall(baselines: Sequence[Baseline], cluster_id: int, revision: int) -> Fall | None:
-    """Compare a revision with the baselines, which come oldest first.
+    """Return the fall if a revision is below what the cluster had reached. The baselines come oldest first.
 
     Once a backup has recorded a fall, only an accepted backup ends it: new writes bring no lost key back.
     """
@@ -130,23 +130,25 @@ def newest_backups(cluster: ClusterSpec, stores: Iterable[BackupStore]) -> list[
 
 
 def read_baselines(cluster: ClusterSpec, backups: Sequence[Manifest]) -> list[Baseline]:
-    """Return the journal's baselines in its own order. Those of other folders' backups are placed by their dates."""
-    own = list(_in_journal(cluster))
-    names = {baseline.name for _, baseline in own}
-    others = [
-        (backup.taken_at, baseline_of(cluster, backup)) for backup in backups if backup.name not in names
+    """Return the journal's baselines in the journal's order. Backups that it lacks are merged in by their dates."""
+    from_journal = list(_read_journal_baselines(cluster))
+    names_in_journal = {baseline.name for _, baseline in from_journal}
+    from_stores = [
+        (backup.taken_at, baseline_of(cluster, backup))
+        for backup in backups
+        if backup.name not in names_in_journal
     ]
-    return [baseline for _, baseline in merge(own, others, key=itemgetter(0)) if baseline]
+    return [baseline for _, baseline in merge(from_journal, from_stores, key=itemgetter(0)) if baseline]
 
 
 def local_baselines(cluster: ClusterSpec) -> list[Baseline]:
-    """Read what this computer knows, without asking a remote location."""
+    """Read the baselines from the journal and the local folders, without asking a remote location."""
     folders = (folder_of(place, cluster.source) for place in cluster.backup.to if not is_address(place))
     backups = result_within(FOLDER_SECONDS, start_in_background(newest_backups, cluster, folders))
     return read_baselines(cluster, backups or ())
 
 
-def _in_journal(cluster: ClusterSpec) -> Iterator[tuple[datetime, Baseline]]:
+def _read_journal_baselines(cluster: ClusterSpec) -> Iterator[tuple[datetime, Baseline]]:
     backup_name = backup_pattern(cluster.name)
     with suppress(UsageError):  # tasks that write report a journal that cannot be read
         for entry in entries(line for line in read_lines(beside(cluster.source)) if '"baseline"' in line):

@@ -55,11 +55,11 @@ class Copies:
     """All copies of one backup. There is at least one."""
 
     best_first: Sequence[Copy]
-    """The best proven first."""
+    """The copies, sorted by their rank in `Copy.proven`."""
     silent: Mapping[str, Problem]
     """The stores that did not respond, and why."""
     passed: tuple[str, ...] = ()
-    """What may be newer than the `latest`, and why it was not taken."""
+    """Notes on the copies, and the possibly newer backups, that were skipped, each with the reason."""
 
 
 def find_named(stores: Sequence[BackupStore], name: str, provenance: Provenance) -> Copies:
@@ -81,15 +81,7 @@ def find_named(stores: Sequence[BackupStore], name: str, provenance: Provenance)
             f"{copy.store.url}: its copy of {name} was skipped: {copy.doubt}" for copy in unproven
         )
         return Copies(sorted(proven or copies, key=lambda copy: copy.proven, reverse=True), silent, skipped)
-    for store in stores:
-        if store.url in silent:
-            continue
-        if hidden := hidden_backup(store, name):
-            raise UsageError(
-                f"{store.url}: {name} {MARKED}; {NOTHING_WAS_CHANGED}",
-                f"{hidden.advice}, then run the task again",
-                rerun=True,
-            )
+    _refuse_deleted([store for store in stores if store.url not in silent], name)
     if silent:
         raise next(iter(silent.values()))
     where = ", ".join(store.url for store in stores)
@@ -98,6 +90,17 @@ def find_named(stores: Sequence[BackupStore], name: str, provenance: Provenance)
         "`backup.list` shows the available backups. A backup from `backup.schedule` is on its node: copy it to this "
         f'computer first, as {page("docs/backups.md")}, "Schedule backups", shows{_deleted_backups_hint(stores)}',
     )
+
+
+def _refuse_deleted(stores: Sequence[BackupStore], name: str) -> None:
+    """Refuse a backup that a versioned bucket hides behind a delete marker, and say how to get it back."""
+    for store in stores:
+        if hidden := hidden_backup(store, name):
+            raise UsageError(
+                f"{store.url}: {name} {MARKED}; {NOTHING_WAS_CHANGED}",
+                f"{hidden.advice}, then run the task again",
+                rerun=True,
+            )
 
 
 def _deleted_backups_hint(stores: Sequence[BackupStore]) -> str:
@@ -214,15 +217,14 @@ def find_latest(stores: Sequence[BackupStore], cluster: str, now: datetime, prov
     if newest in catalog.ahead and not all_in_journal:
         raise _dated_in_future(catalog)
     copies = find_named([store for store in stores if store.url not in catalog.silent], newest, provenance)
-    if (
-        newest in catalog.ours and copies.best_first[0].doubt
-    ):  # a store may answer differently the second time
+    # A store may answer differently the second time.
+    if newest in catalog.ours and copies.best_first[0].doubt:
         raise Refused(
             f"{newest} changed while it was being read; {NOTHING_WAS_CHANGED}",
             "run `backup.list`, and check what else writes to that backup location",
         )
-    passed = (*_note_backup_before_loss(catalog, newest, now), *_passed_over(catalog, newest), *copies.passed)
-    return replace(copies, silent={**catalog.silent, **copies.silent}, passed=passed)
+    notes = (*_note_backup_before_loss(catalog, newest, now), *_passed_over(catalog, newest), *copies.passed)
+    return replace(copies, silent={**catalog.silent, **copies.silent}, passed=notes)
 
 
 def _note_backup_before_loss(catalog: Catalog, newest: str, now: datetime) -> Iterator[str]:
@@ -236,7 +238,7 @@ def _note_backup_before_loss(catalog: Catalog, newest: str, now: datetime) -> It
 
 
 def _passed_over(catalog: Catalog, newest: str) -> Iterator[str]:
-    """Name what may be newer than the backup that is taken, and why it was not."""
+    """Name the stores and backups that may be newer than the chosen backup, and say why each was skipped."""
     for url, why in catalog.silent.items():
         yield f"{url} did not respond, and may have a newer backup: {why.message}"
     yield from newest_lines(
@@ -281,23 +283,29 @@ def _unproven_newest(catalog: Catalog) -> Refused:
 
 def _ambiguous_order(catalog: Catalog) -> Refused:
     """Say which two backups may be the newest, and what decides it."""
-    dated = catalog.known[catalog.newest]
-    higher = catalog.known[catalog.highest]
+    by_date = catalog.known[catalog.newest]
+    by_revision = catalog.known[catalog.highest]
     return Refused(
-        f"{dated.name} has the later date, but {higher.name} has the higher revision: either the cluster was restored by "
-        f"hand between the two backups, or a clock was wrong; {NOTHING_WAS_CHANGED}",
-        f"if the cluster was restored by hand, run `restore --from {dated.name}`; if not, run "
-        f"`restore --from {higher.name}`",
-        {backup.name: f"revision {backup.content.revision}" for backup in (dated, higher) if backup.content},
+        f"{by_date.name} has the later date, but {by_revision.name} has the higher revision: either the cluster was "
+        f"restored by hand between the two backups, or a clock was wrong; {NOTHING_WAS_CHANGED}",
+        f"if the cluster was restored by hand, run `restore --from {by_date.name}`; if not, run "
+        f"`restore --from {by_revision.name}`",
+        {
+            backup.name: f"revision {backup.content.revision}"
+            for backup in (by_date, by_revision)
+            if backup.content
+        },
     )
 
 
 def _dated_in_future(catalog: Catalog) -> Refused:
     """Say that the newest backup is dated in the future, and name the newest one that is not."""
-    past = next((name for name in catalog.order if name in catalog.drilled and name not in catalog.ahead), "")
+    newest_in_past = next(
+        (name for name in catalog.order if name in catalog.drilled and name not in catalog.ahead), ""
+    )
     hint = f"check the clock with `date`; to use this backup, run `restore --from {catalog.newest}`"
-    if past:
-        hint += f"; to use the newest backup dated in the past, run `restore --from {past}`"
+    if newest_in_past:
+        hint += f"; to use the newest backup dated in the past, run `restore --from {newest_in_past}`"
     return Refused(
         f"{catalog.newest} may not be the newest backup: {catalog.ahead[catalog.newest]}; {NOTHING_WAS_CHANGED}",
         hint,

@@ -61,29 +61,33 @@ class SalvagedMember:
 def salvage_best_member(
     session: Session, state: ClusterState, folder: Path, request: SalvageRequest
 ) -> SalvagedMember:
-    """Examine a copy of each member's files, and make a snapshot of the one that gets furthest."""
+    """Examine a copy of each member's files, and make a snapshot of the member whose salvaged data is the newest."""
     backups = newest_backups(session.cluster, open_backup_stores(session.cluster, session.ui.password))
     backup = next((manifest for manifest in reversed(backups) if not manifest.objection), None)
     with explain_errors(f"{folder}: the copy cannot be made"):
         names = [name for name in with_remains(state) if request.node in ("", name)]
-        members = {name: _examine(session, state, folder / name, backup) for name in names}
-        node = _choose_node(members, request, backup)
-        findings = members[node]
+        findings_by_node = {name: _examine(session, state, folder / name, backup) for name in names}
+        node = _choose_node(findings_by_node, request, backup)
+        findings = findings_by_node[node]
         version = _replay_version(session, state, node, findings.minor)
         etcd = _choose_temporary_etcd(DrillSite(session, state, version), node, dry_run=request.dry_run)
         result = salvage(
             findings, findings.method(partial=request.partial), etcd, folder, partial(_stage, session)
         )
-    complete_members = sum(member.method().outcome is Outcome.EVERYTHING for member in members.values())
-    nodes = len(session.cluster.nodes)
-    cluster_size = max(nodes, state.size(nodes), len(findings.method().base.applied.members))
+    complete_members = sum(
+        examination.method().outcome is Outcome.EVERYTHING for examination in findings_by_node.values()
+    )
+    node_count = len(session.cluster.nodes)
+    cluster_size = max(node_count, state.size(node_count), len(findings.method().base.applied.members))
     result = replace(result, had_all_writes=complete_members >= quorum(cluster_size))
     if backup and backup.content and backup.content.revision > result.proof.content.revision:
         session.ui.warn(
             f"the backup {backup.name} has a higher revision, {backup.content.revision}: see `backup.list`"
         )
         if result.outcome is Outcome.EVERYTHING and backup.cluster_id == findings.log.cluster_id:
-            result = replace(result, outcome=Outcome.EARLIER_STATE)  # the whole disk has gone back
+            result = replace(
+                result, outcome=Outcome.EARLIER_STATE
+            )  # the files are sound, but older than the backup
     return SalvagedMember(node, findings.log.cluster_id, findings.log.member_id, version, result)
 
 
@@ -139,29 +143,36 @@ def _download(session: Session, state: ClusterState, node: str, folder: Path) ->
     return files
 
 
-def _choose_node(members: Mapping[str, Examination], request: SalvageRequest, backup: Manifest | None) -> str:
+def _choose_node(
+    findings_by_node: Mapping[str, Examination], request: SalvageRequest, backup: Manifest | None
+) -> str:
     """Choose the node with the newest state that the cluster really had, or else the one with the largest files."""
-    if len({findings.log.cluster_id for findings in members.values()} - {0}) > 1:
-        choices = " or ".join(f"`{request.command} --node {node}`" for node in members)
+    if len({findings.log.cluster_id for findings in findings_by_node.values()} - {0}) > 1:
+        choices = " or ".join(f"`{request.command} --node {node}`" for node in findings_by_node)
         cluster_ids = {
-            node: f"has a log of cluster {findings.log.cluster_id:x}" for node, findings in members.items()
+            node: f"has a log of cluster {findings.log.cluster_id:x}"
+            for node, findings in findings_by_node.items()
         }
         raise unchanged(
             Refused("the hosts have data of different clusters", f"choose one: {choices}", cluster_ids)
         )
-    has_true_state = any(findings.method().outcome is not Outcome.NOTHING for findings in members.values())
-    if not (has_true_state or (members and request.partial)):
+    has_true_state = any(
+        findings.method().outcome is not Outcome.NOTHING for findings in findings_by_node.values()
+    )
+    if not (has_true_state or (findings_by_node and request.partial)):
         advice = f"`{request.command} --partial` saves what can be read, but {PARTIAL}"
         if backup:
             advice = f"run `restore --from latest --confirm {backup.cluster}`. Or {advice}"
         raise nothing_true(f"keep the members' files. {advice}")
-    return max(members, key=lambda node: (members[node].rank, members[node].files.size))
+    return max(
+        findings_by_node, key=lambda node: (findings_by_node[node].rank, findings_by_node[node].files.size)
+    )
 
 
 def _replay_version(session: Session, state: ClusterState, node: str, minor: int) -> Version:
     """Prefer the inventory's version, unless another minor version has written the data."""
-    known = (session.cluster.version, version_on(session.cluster, state.hosts[node]))
-    candidates = (*known, *map(versions.newest, versions.lines()))
+    preferred = (session.cluster.version, version_on(session.cluster, state.hosts[node]))
+    candidates = (*preferred, *map(versions.newest, versions.lines()))
     return next((version for version in candidates if version.minor == minor), session.cluster.version)
 
 

@@ -67,6 +67,7 @@ class DrillSite:
 
     @cached_property
     def _places(self) -> dict[str, Callable[[Path, Sent, int], DrillResult]]:
+        """A function that restores a snapshot, for each place that has this version: this computer, then the nodes."""
         cluster = self.session.cluster
         tell = self.session.ui.tell
         # No deploy has fetched the release of an attached cluster, and its hosts have none of ours.
@@ -116,11 +117,11 @@ def drill_and_compare(
         why = (
             f"{source.node} has {describe(in_member)}, but the restored snapshot has {describe(in_snapshot)}"
         )
-    before = source.endpoint.revision if source.endpoint else 0
-    if in_snapshot.revision < before:
+    revision_before = source.endpoint.revision if source.endpoint else 0
+    if in_snapshot.revision < revision_before:
         matches = False
         why = (
-            f"{source.node} was at revision {before} before the backup, but the restored snapshot is at "
+            f"{source.node} was at revision {revision_before} before the backup, but the restored snapshot is at "
             f"{in_snapshot.revision}"
         )
     finished = datetime.now(UTC).replace(microsecond=0)
@@ -135,7 +136,7 @@ def ask_for_content(site: DrillSite, source: HostState, in_snapshot: Content) ->
     if source.installed is None or source.endpoint is None or not source.health.serves_reads:
         return None, ""  # without a quorum; the manifest's agreement says so
     host = site.session.fleet.hosts[source.node]
-    # For the revision of a compaction, etcd repeats an older hash. `source.from_majority` has compared the values anyway.
+    # For the revision of a compaction, etcd repeats an older hash. `save_from_majority` has compared the values anyway.
     is_after_compaction = in_snapshot.revision > in_snapshot.compacted
     obstacle = prepare_hash(host, site.state) if is_after_compaction else ""
     hashed = is_after_compaction and not obstacle

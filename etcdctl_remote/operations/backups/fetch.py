@@ -54,7 +54,7 @@ class FetchedBackup:
     members: Mapping[str, str] = field(default_factory=dict)
     """The members that the backup lists, with their peer URLs. Only read if there is no manifest."""
     passed: tuple[str, ...] = ()
-    """What was skipped, and why: other copies, and backups that may be newer. Also why this one does not count."""
+    """Notes on skipped copies and on skipped backups that may be newer, and any objection to this backup."""
     doubt: str = ""
     """Why the origin of the backup and its certificates is not proven; empty if it is."""
     raw: bool = False
@@ -150,8 +150,12 @@ class Fetcher:
                 elsewhere = None
                 if with_pki and not backup.pki:
                     elsewhere = find_certificates(self._all_stores(), self.cluster.name)
-                passed = (*copies.passed, *_not_taken(copy.name, failures), *_objection(copy.manifest))
-                return replace(backup, elsewhere=elsewhere, passed=passed, foreign=self.foreign)
+                notes = (
+                    *copies.passed,
+                    *_skipped_notes(copy.name, failures),
+                    *_objection_notes(copy.manifest),
+                )
+                return replace(backup, elsewhere=elsewhere, passed=notes, foreign=self.foreign)
         raise _none_sound(copies.best_first[0].name, {**failures, **copies.silent})
 
     def _fetch_copy(self, copy: Copy, *, with_pki: bool) -> FetchedBackup:
@@ -165,9 +169,9 @@ class Fetcher:
         path = self.folder / copy.name.removesuffix(SEALED)
         raw = False
         if manifest:
-            arrived = snapshot.TrailerCheck()
-            self._download(copy, path, arrived.take)
-            _refuse_mismatch(path, snapshot.require_complete(path, arrived), manifest)
+            trailer_check = snapshot.TrailerCheck()
+            self._download(copy, path, trailer_check.take)
+            _refuse_mismatch(path, snapshot.require_complete(path, trailer_check), manifest)
         else:
             self._download(copy, path)
             unpack(path, self.sent)
@@ -238,12 +242,12 @@ def _read_members(path: Path) -> Mapping[str, str]:
     return {line(name, 64): ",".join(urls) for name, urls in islice(members.items(), MEMBERS) if urls}
 
 
-def _not_taken(name: str, failures: Mapping[str, Problem]) -> Iterator[str]:
+def _skipped_notes(name: str, failures: Mapping[str, Problem]) -> Iterator[str]:
     for url, problem in failures.items():
         yield f"{url}: its copy of {name} was skipped: {_reason_without_store(url, problem)}"
 
 
-def _objection(manifest: Manifest | None) -> Iterator[str]:
+def _objection_notes(manifest: Manifest | None) -> Iterator[str]:
     if manifest and manifest.objection:
         yield f"{manifest.name}: {manifest.objection}"
 

@@ -52,32 +52,35 @@ class StoreListing:
     @property
     def newest(self) -> Manifest | None:
         """The newest backup whose age is known."""
-        return max(self._counting(), key=_timestamp, default=None)
+        return max(self._dated_and_trusted(), key=_timestamp, default=None)
 
     @property
     def drilled(self) -> Manifest | None:
         """The newest backup of known age that passed its drill; None if it cannot be restored."""
         if self.too_new:
             return None
-        return max((each for each in self._counting() if each.counts), key=_timestamp, default=None)
+        return max(
+            (backup for backup in self._dated_and_trusted() if backup.counts), key=_timestamp, default=None
+        )
 
-    def _counting(self) -> Iterator[Manifest]:
-        """Yield the backups that count for the age check."""
+    def _dated_and_trusted(self) -> Iterator[Manifest]:
+        """Yield the backups that are neither dated in the future nor `unproven`."""
         for decision in self.verdicts:
             if not decision.ahead and decision.manifest.name not in self.unproven:
                 yield decision.manifest
 
     def fewer_keys(self, now: datetime) -> dict[str, str]:
         """Describe the recent backups that have less than half the keys of the one before, by name."""
-        losses = recent_losses(list(self._counting()), now)
-        return {
-            loss.after.name: text for loss in losses if (text := describe_fewer_keys(loss.before, loss.after))
-        }
+        descriptions = {}
+        for loss in recent_losses(list(self._dated_and_trusted()), now):
+            if description := describe_fewer_keys(loss.before, loss.after):
+                descriptions[loss.after.name] = description
+        return descriptions
 
     @property
     def to_delete(self) -> tuple[Manifest, ...]:
         """What the policy does not keep, the oldest first."""
-        return tuple(each.manifest for each in reversed(self.verdicts) if not each.why)
+        return tuple(decision.manifest for decision in reversed(self.verdicts) if not decision.why)
 
 
 @dataclass(frozen=True)
@@ -156,9 +159,9 @@ def _samples(report: Listings) -> Iterator[Sample]:
         labels = {"store": place.url}
         yield "backup_store_up", labels, float(place.problem is None)
         if place.problem is None:
-            backups = [each.manifest for each in place.verdicts]
+            backups = [decision.manifest for decision in place.verdicts]
             yield "backup_count", labels, len(backups)
-            yield "backup_bytes", labels, sum(each.stored_size for each in backups)
+            yield "backup_bytes", labels, sum(backup.stored_size for backup in backups)
             yield "backup_newest_timestamp_seconds", labels, _timestamp(place.newest)
             yield "backup_newest_drilled_timestamp_seconds", labels, _timestamp(place.drilled)
     yield "backup_max_age_seconds", {}, report.max_age.total_seconds()

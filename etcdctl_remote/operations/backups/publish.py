@@ -40,7 +40,7 @@ class SavedBackup:
     made: tuple[str, ...] = ()
     """Newly created folders, except those beside the inventory. A disk that should be mounted there may be missing."""
     warnings: tuple[Coded, ...] = ()
-    """What the operator should know of a backup that may well be right."""
+    """Warnings that do not make the backup wrong, such as a large drop in the number of keys."""
 
 
 @dataclass
@@ -116,15 +116,15 @@ def publish(
         manifest = replace(manifest, pki=pki_of(path.name), pki_sha256=hashlib.sha256(pki).hexdigest())
     manifest = sign_and_record(session, manifest)
     files = _write_files(manifest, path, pki)
-    stored, refused = _store(reporter, stores, files, manifest.stored_sha256)
-    problems += coded("backup-not-stored", refused)
+    stored, store_errors = _store(reporter, stores, files, manifest.stored_sha256)
+    problems += coded("backup-not-stored", store_errors)
     home = cluster.source.parent.absolute()
     new_folders = [store.url for store in stores if store.made and not Path(store.url).is_relative_to(home)]
     return SavedBackup(manifest, stored, tuple(problems), tuple(new_folders))
 
 
 def _removed_recipients(session: Session) -> list[str]:
-    """List the keys in `backup.encrypt` that some folder has removed from `pki.shared`."""
+    """List the keys in `backup.encrypt` that the hosts' last record shows as removed from `pki.shared`."""
     last = session.records.last
     if last is None or not (last.recipients or session.cluster.pki.shared):
         return []
@@ -162,8 +162,8 @@ def _store(
 ) -> tuple[tuple[str, ...], tuple[str, ...]]:
     """Put the files into every store; return the stores that took them, and what went wrong with the others.
 
-    The first file is the snapshot, with this `sha256`. Only the last store may take it over: that drops it from the
-    cache, so after a bad disk the next store would get a damaged copy.
+    The first file is the snapshot, with this `sha256`. Only the last store may use `take_over`, which drops the file
+    from the page cache: a later store would then read it from the disk, and get a damaged copy if that disk is bad.
     """
     snapshot, *small_files = files
     total_size = sum(file.stat().st_size for file in files)

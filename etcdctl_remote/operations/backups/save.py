@@ -67,7 +67,7 @@ class BackupRequest:
     pki: bytes = b""
     """The encrypted certificate store to keep with the backup."""
     accept: bool = False
-    """Whether a fallen revision is no objection."""
+    """Whether the backup counts although the cluster's revision has fallen."""
     partial: bool = False
 
 
@@ -77,8 +77,8 @@ def backup(
     """Save, test-restore, compare and store. `folder` is a private folder that holds the snapshot meanwhile."""
     cluster = session.cluster
     # Before the observation, so that a backup which another run takes meanwhile does not look like a fall.
-    earlier = newest_backups(cluster, stores)
-    baselines = read_baselines(cluster, earlier)
+    earlier_backups = newest_backups(cluster, stores)
+    baselines = read_baselines(cluster, earlier_backups)
     state = observe_stable(session)
     optional_stages = (state.has_quorum, request.drill)  # the comparison, and the test restore
     reporter = StageReporter(session, 2 + sum(optional_stages))
@@ -102,7 +102,7 @@ def backup(
     return replace(
         saved,
         problems=(*_disagreement(manifest), *problems, *saved.problems),
-        warnings=tuple(_fewer_keys(saved.manifest, earlier)),
+        warnings=tuple(_fewer_keys(saved.manifest, earlier_backups)),
     )
 
 
@@ -113,8 +113,10 @@ def back_up_stopped_member(session: Session, state: ClusterState, node: str, tak
     with work_folder() as folder:
         path = folder / name_of(cluster.name, taken_at)
         with reporter.stage("save the data of another side", node):
-            taken = save_from_remains(session, state, path, SalvageRequest("backup", node), with_log=True)
-        manifest = replace(_manifest(session, taken, taken_at), counted=_count_keys(session, path))
+            downloaded = save_from_remains(
+                session, state, path, SalvageRequest("backup", node), with_log=True
+            )
+        manifest = replace(_manifest(session, downloaded, taken_at), counted=_count_keys(session, path))
         saved = publish(
             reporter, open_backup_stores(cluster, session.ui.password), manifest, SnapshotFile(session, path)
         )
@@ -125,7 +127,7 @@ def back_up_stopped_member(session: Session, state: ClusterState, node: str, tak
 
 
 def _count_keys(session: Session, snapshot: Path) -> KeyCount | None:
-    """Read what a snapshot holds, where no drill has shown that."""
+    """Count the keys in a snapshot file, for a backup without a drill. A damaged file gives a warning and None."""
     revisions = Revisions(snapshot)
     try:
         keys = revisions.count_keys()
@@ -135,14 +137,14 @@ def _count_keys(session: Session, snapshot: Path) -> KeyCount | None:
     return KeyCount(revisions.current, keys)
 
 
-def _fewer_keys(manifest: Manifest, earlier: Sequence[Manifest]) -> Iterator[Coded]:
+def _fewer_keys(manifest: Manifest, earlier_backups: Sequence[Manifest]) -> Iterator[Coded]:
     """Warn if most keys have gone since the backup before."""
-    if earlier and (fewer := describe_fewer_keys(earlier[-1], manifest)):
+    if earlier_backups and (fewer := describe_fewer_keys(earlier_backups[-1], manifest)):
         yield Coded("fewer-keys", f"{fewer}. `backup.prune` keeps that one for {LOSS_DAYS} days")
 
 
 def _mention_kubernetes(session: Session, state: ClusterState) -> None:
-    """Say which other keys a recovery of Kubernetes needs. They are the owner's, so we do not take them."""
+    """If the cluster serves Kubernetes, name the key files that its recovery needs and that no backup of ours has."""
     kubernetes = any(config.has_api_server for config in state.installed.values())
     if not kubernetes and (node := min(state.serving, default="")):
         with suppress(Problem):
@@ -190,7 +192,7 @@ def _clock_warning(offset: timedelta) -> str:
 def _drill(
     reporter: StageReporter, state: ClusterState, manifest: Manifest, path: Path
 ) -> tuple[Manifest, tuple[Coded, ...]]:
-    """Test-restore a snapshot, and say what is wrong. Even a bad one is stored: it may be the last ever."""
+    """Test-restore a snapshot, and say what is wrong. Even a bad snapshot is stored, because it may be the last one."""
     site = DrillSite(reporter.session, state, Version.leading(manifest.version))
     try:
         with reporter.stage("test restore and compare", site.place, manifest.size) as sent:
@@ -275,35 +277,35 @@ def _take_snapshot(
     path = folder / name_of(session.cluster.name, taken_at)
     began = time.monotonic()
     if state.has_quorum or state.denied:
-        taken = save_from_majority(reporter, state, path, request.node)
+        downloaded = save_from_majority(reporter, state, path, request.node)
     else:
         with reporter.stage("save a member's data without a quorum"):
-            remains = SalvageRequest("backup", request.node, request.partial)
-            taken = save_from_remains(
+            salvage_request = SalvageRequest("backup", request.node, request.partial)
+            downloaded = save_from_remains(
                 session,
                 session.observer.examine(state),
                 path,
-                remains,
+                salvage_request,
                 with_log=has_programs(session.cluster),
             )
-    return replace(_manifest(session, taken, taken_at), seconds=round(time.monotonic() - began, 3))
+    return replace(_manifest(session, downloaded, taken_at), seconds=round(time.monotonic() - began, 3))
 
 
-def _manifest(session: Session, taken: DownloadedSnapshot, taken_at: datetime) -> Manifest:
+def _manifest(session: Session, downloaded: DownloadedSnapshot, taken_at: datetime) -> Manifest:
     last_change = session.records.last
     return Manifest(
         name=name_of(session.cluster.name, taken_at),
         cluster=session.cluster.name,
-        cluster_id=taken.cluster_id,
-        node=taken.node,
-        member_id=taken.member_id,
-        version=str(taken.version),
+        cluster_id=downloaded.cluster_id,
+        node=downloaded.node,
+        member_id=downloaded.member_id,
+        version=str(downloaded.version),
         taken_at=taken_at.replace(microsecond=0),
-        size=taken.sums.size,
-        sha256=taken.sums.sha256,
-        stored_size=taken.sums.size,
-        stored_sha256=taken.sums.sha256,
-        agreement=taken.agreement,
+        size=downloaded.sums.size,
+        sha256=downloaded.sums.sha256,
+        stored_size=downloaded.sums.size,
+        stored_sha256=downloaded.sums.sha256,
+        agreement=downloaded.agreement,
         last_change=last_change.encode() if last_change else "",
     )
 

@@ -50,7 +50,7 @@ class ScheduleRequest:
     max_size: int | None = None
 
     def over(self, installed: Schedule) -> Schedule:
-        """Change what was asked for, and nothing else."""
+        """Return the installed schedule with the requested settings changed."""
         asked = {field.name: getattr(self, field.name) for field in fields(self)}
         return replace(installed, **{name: value for name, value in asked.items() if value is not None})
 
@@ -149,21 +149,21 @@ def plan(cluster: ClusterSpec, observed: ScheduleState, request: ScheduleRequest
         )
     _refuse_undeployed(cluster, member_hosts)
     desired = request.over(_installed_schedule(observed, member_hosts))
-    install = tuple(
+    install_steps = tuple(
         step
         for name, host in member_hosts.items()
         for step in _install_steps(cluster, desired, host, observed.kept[name])
     )
     # An unreachable node may have the newest backup, and it may be its turn. A removed node's backups do not count.
-    staying = {name: observed.kept[name] for name in member_hosts}
+    member_reports = {name: observed.kept[name] for name in member_hosts}
     all_reachable = observed.state.unreachable.keys().isdisjoint(desired.nodes)
-    late = is_late(staying, desired, observed.at) and all_reachable
+    late = is_late(member_reports, desired, observed.at) and all_reachable
     serving = [name for name, host in member_hosts.items() if host.health.serves_reads]
     due = late or any(observed.kept[name].failed for name in serving)
-    take = tuple(TakeBackup(name) for name in serving) if due else ()
+    backup_steps = tuple(TakeBackup(name) for name in serving) if due else ()
     stages = (
-        Stage("Install the schedule", install),
-        Stage("Take a backup on the node whose turn it is", take),
+        Stage("Install the schedule", install_steps),
+        Stage("Take a backup on the node whose turn it is", backup_steps),
     )
     left_out = tuple(node.name for node in cluster.nodes if node.name not in member_hosts)
     return Plan(
@@ -182,13 +182,13 @@ def _has_member(cluster: ClusterSpec, host: HostState, observed: ScheduleState) 
 def _refuse_undeployed(cluster: ClusterSpec, member_hosts: Mapping[str, HostState]) -> None:
     """Refuse until `deploy` has applied a new `user` or `paths.bin`: the schedule would fail."""
     wrapper = f"{cluster.paths.etcdctl}.sh"
-    behind = {}
+    undeployed = {}
     for name, host in member_hosts.items():
         settings = host.paths.get(cluster.paths.etcdctl_env)
         if wrapper not in host.paths or settings is None or settings.group != cluster.user:
-            behind[name] = f"the user {cluster.user} cannot use {wrapper} yet"
-    if behind:
-        raise Refused("not every host is deployed as the inventory says", "run `deploy` first", behind)
+            undeployed[name] = f"the user {cluster.user} cannot use {wrapper} yet"
+    if undeployed:
+        raise Refused("not every host is deployed as the inventory says", "run `deploy` first", undeployed)
 
 
 def _installed_schedule(observed: ScheduleState, member_hosts: Mapping[str, HostState]) -> Schedule:
@@ -242,8 +242,8 @@ def newest(reports: Mapping[str, OnNode]) -> datetime | None:
 
 def describe(desired: Schedule) -> str:
     """Describe the schedule in a few words."""
-    kept = f"{desired.keep}, for {desired.days} days, up to {size(desired.max_size)}"
-    return f"one every {duration(desired.every)}; each node keeps {kept}"
+    retention = f"{desired.keep}, for {desired.days} days, up to {size(desired.max_size)}"
+    return f"one every {duration(desired.every)}; each node keeps {retention}"
 
 
 def plan_removal(cluster: ClusterSpec, observed: ScheduleState) -> Plan:

@@ -41,26 +41,26 @@ def save_from_majority(
 
     The snapshot comes first, because the cluster may be failing.
     """
-    taken = save_from_member(reporter, state, choose_member(state, node), path)
+    downloaded = save_from_member(reporter, state, choose_member(state, node), path)
     with reporter.stage("compare the members"):
-        comparison = compare_for_backup(reporter.session, state, taken.node, path)
-    if comparison.majority and taken.node not in comparison.majority:
+        comparison = compare_for_backup(reporter.session, state, downloaded.node, path)
+    if comparison.majority and downloaded.node not in comparison.majority:
         path.unlink()
         reporter.total += 1
         followers = (name for name in comparison.majority if name != state.leader)
         source = next(followers, comparison.majority[0])
-        taken = save_from_member(reporter, state, source, path)
-    return replace(taken, agreement=agreement(comparison, taken.node))
+        downloaded = save_from_member(reporter, state, source, path)
+    return replace(downloaded, agreement=agreement(comparison, downloaded.node))
 
 
 def agreement(comparison: Comparison, node: str) -> Agreement:
     """Say how far a comparison confirms the data of one member."""
     agreeing = next((tuple(sorted(group)) for group in comparison.groups if node in group), (node,))
-    others = tuple(name for name in comparison.compared if comparison.differs and name not in agreeing)
+    differing = tuple(name for name in comparison.compared if comparison.differs and name not in agreeing)
     if node in comparison.majority and len(agreeing) > 1:
-        return Agreement(Confirmation.CONFIRMED, agreeing, others)
+        return Agreement(Confirmation.CONFIRMED, agreeing, differing)
     if comparison.differs:
-        return Agreement(Confirmation.DISPUTED, agreeing, others, comparison.summary)
+        return Agreement(Confirmation.DISPUTED, agreeing, differing, comparison.summary)
     return Agreement(
         Confirmation.NOT_COMPARED, agreeing, why=comparison.why_skipped or f"{node} is the only member"
     )
@@ -117,8 +117,8 @@ def save_from_member(
         except snapshot.Incomplete as error:
             if not (denial := DENIAL.search(error.why)):
                 raise
-            # The next backup may use another node.
-            nodes = dict.fromkeys((node, *(each.name for each in session.cluster.nodes)))
+            # The advice names all nodes, because the next backup may use another one.
+            nodes = dict.fromkeys((node, *(spec.name for spec in session.cluster.nodes)))
             denials = {node: f"{auth.user(node)} does not have that role ({denial[1]})"}
             raise _auth_refusal(tuple(nodes), denials, config.etcdctl) from error
     version = Version.leading(status.version) if status.version else session.cluster.version

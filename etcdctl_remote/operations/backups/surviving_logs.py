@@ -63,9 +63,9 @@ class Survivor:
 
 def read_logs(session: Session, state: ClusterState) -> Mapping[str, Survivor]:
     """Read on every host where its log ends."""
-    holding = [name for name, host in state.hosts.items() if host.data is Data.MEMBER and host.installed]
+    with_data = [name for name, host in state.hosts.items() if host.data is Data.MEMBER and host.installed]
     answers = session.fleet.spread(
-        {name: session.fleet.hosts[name] for name in holding},
+        {name: session.fleet.hosts[name] for name in with_data},
         lambda host: _read_log(host, state.hosts[host.name]),
     )
     for name, answer in answers.items():
@@ -77,7 +77,10 @@ def read_logs(session: Session, state: ClusterState) -> Mapping[str, Survivor]:
 def keep_agreeing_logs(
     session: Session, state: ClusterState, logs: Mapping[str, Survivor]
 ) -> Mapping[str, Survivor]:
-    """Keep the logs of a majority whose keys agree: they have every acknowledged write. Refused if keys are disputed."""
+    """Keep the logs of a majority whose keys agree: such a majority has every acknowledged write.
+
+    Without one, return all logs if no keys differ, and refuse otherwise.
+    """
     # A copy of a member's directory on another host gets no second vote.
     by_member = {log.tail.member: log.node for log in sorted(logs.values(), key=lambda log: log.rank)}
     comparison = compare_files(session, state, list(by_member.values()))
@@ -177,7 +180,7 @@ def refuse_mixed(cluster: ClusterSpec, logs: Mapping[str, Survivor]) -> None:
 
 
 class _EndOfLog(Exception):
-    """The rest of a file is empty."""
+    """Stops the transfer of a log file: the rest is empty, or the header is too long."""
 
 
 def _read_log(host: Host, state: HostState) -> Survivor:
@@ -191,50 +194,62 @@ def _read_log(host: Host, state: HostState) -> Survivor:
     return replace(last, tail=last.tail.after(before.tail)) if before else last
 
 
-def _read_log_file(host: Host, data_dir: str, wal_dir: str, back: int) -> Survivor | None:
-    """Read the log file that is `back` files before the last; None if there is no such file."""
-    log = Layout(data=data_dir, wal=wal_dir).log
-    head = bytearray()
-    reading = Reading()
-    errors = ErrorTail()
+class _LogReceiver:
+    """Takes the output of `restore/send_log`: two header lines, then the log file."""
 
-    def take(data: bytes) -> None:
-        if head.count(b"\n") < 2:
-            head.extend(data)
-            if head.count(b"\n") < 2:
-                if len(head) > HEAD:
+    def __init__(self) -> None:
+        self.head = bytearray()
+        self.reading = Reading()
+
+    def take(self, data: bytes) -> None:
+        """Take the next piece of the output; `_EndOfLog` if no more is needed."""
+        if not self._has_head():
+            self.head.extend(data)
+            if not self._has_head():
+                if len(self.head) > HEAD:
                     raise _EndOfLog
                 return
-            first, second, data = bytes(head).split(b"\n", 2)
-            head[:] = first + b"\n" + second + b"\n"
-        reading.take(data)
-        if reading.ended:
+            first, second, data = bytes(self.head).split(b"\n", 2)
+            self.head[:] = first + b"\n" + second + b"\n"
+        self.reading.take(data)
+        if self.reading.ended:
             raise _EndOfLog
 
+    def _has_head(self) -> bool:
+        return self.head.count(b"\n") >= 2
+
+
+def _read_log_file(host: Host, data_dir: str, wal_dir: str, back: int) -> Survivor | None:
+    """Read the log file that is `back` files before the last; None if there is no such file."""
+    log_dir = Layout(data=data_dir, wal=wal_dir).log
+    receiver = _LogReceiver()
+    errors = ErrorTail()
     command = Command(
         scripts.load("restore/send_log"),
         (data_dir, wal_dir, str(back)),
-        about=f"read the end of the log in {log}",
+        about=f"read the end of the log in {log_dir}",
         writes=False,
     )
     code = 0
     with suppress(_EndOfLog):
-        code = host.stream(command, None, take, errors.take)
+        code = host.stream(command, None, receiver.take, errors.take)
     if code:
-        raise Failed(f"{host.name}: the log in {log} cannot be read: {line(errors)}", "check that directory")
-    if not head:
+        raise Failed(
+            f"{host.name}: the log in {log_dir} cannot be read: {line(errors)}", "check that directory"
+        )
+    if not receiver.head:
         return None
     try:
-        time_and_size, name = head.decode("ascii").splitlines()
-        written, size = map(digits, time_and_size.split())
-        when = datetime.fromtimestamp(written, UTC)
+        time_and_size, name = receiver.head.decode("ascii").splitlines()
+        modified_seconds, size = map(digits, time_and_size.split())
+        when = datetime.fromtimestamp(modified_seconds, UTC)
     except (ValueError, OverflowError, OSError) as error:
         raise Failed(
-            f"{host.name}: the log in {log} cannot be read: unexpected output from the host",
+            f"{host.name}: the log in {log_dir} cannot be read: unexpected output from the host",
             "check that directory",
         ) from error
     if not FILE_NAME.fullmatch(name):
         raise Failed(
-            f"{host.name}: {line(name, 100)} in {log} is not an etcd log file", "check that directory"
+            f"{host.name}: {line(name, 100)} in {log_dir} is not an etcd log file", "check that directory"
         )
-    return Survivor(host.name, reading.tail, name, when, size)
+    return Survivor(host.name, receiver.reading.tail, last=name, written=when, size=size)

@@ -87,7 +87,7 @@ def verify(
 
 @dataclass(frozen=True)
 class _Run:
-    """What the verification of each backup works with."""
+    """One run of `backup.verify`: it chooses backups, test-restores each, and records the result."""
 
     session: Session
     state: ClusterState

@@ -27,29 +27,29 @@ def with_schedule(operation: Operation) -> Operation:
     """Return the operation, followed by an update of the schedule."""
 
     def run(session: Session, consent: Consent) -> Plan:
-        before: dict[str, OnNode] = {}
+        earlier_reports: dict[str, OnNode] = {}
 
         def forecast(task_plan: Plan) -> Plan:
             if not any(host.scheduled for host in session.contact.listening.values()):
                 return Plan("")
             try:
-                before.update(schedule.read_node_reports(session))
-                return Plan("", notes=(AFTERWARDS,)) if task_plan else _plan_update(session, before)
+                earlier_reports.update(schedule.read_node_reports(session))
+                return Plan("", notes=(AFTERWARDS,)) if task_plan else _plan_update(session, earlier_reports)
             except Problem as problem:
                 return _not_updated(problem)
 
         sequel = Sequel(consent, forecast)
         task_plan = operation(session, sequel.consent)
         whole_plan = sequel.after(task_plan)
-        if consent.dry_run or not (before and whole_plan):
+        if consent.dry_run or not (earlier_reports and whole_plan):
             return whole_plan
         confirmed_session = allow_announced(
             sequel.confirm(session, task_plan), WriteFiles, InstallTimer, TakeBackup
         )
         try:
-            if update := _plan_update(session, before):
+            if update := _plan_update(session, earlier_reports):
                 confirmed_session.execute(update)
-                schedule.refuse_unfinished(_plan_update(session, before))
+                schedule.refuse_unfinished(_plan_update(session, earlier_reports))
         except Problem as problem:
             return whole_plan.then(_not_updated(problem))
         return whole_plan
@@ -57,12 +57,12 @@ def with_schedule(operation: Operation) -> Operation:
     return run
 
 
-def _plan_update(session: Session, before: Mapping[str, OnNode]) -> Plan:
-    """Plan the schedule that the nodes had `before` the task, which may have removed those nodes.
+def _plan_update(session: Session, earlier_reports: Mapping[str, OnNode]) -> Plan:
+    """Plan to install the schedule that most nodes reported before the task. The task may have removed those nodes.
 
     The plan is empty if nothing but a backup is due.
     """
-    installed = schedule.most_common_schedule(before)
+    installed = schedule.most_common_schedule(earlier_reports)
     if installed is None:
         return Plan("")
     request = schedule.ScheduleRequest(installed.every, installed.keep, installed.days, installed.max_size)
@@ -73,7 +73,7 @@ def _plan_update(session: Session, before: Mapping[str, OnNode]) -> Plan:
 
 
 def _not_updated(problem: Problem) -> Plan:
-    hosts = (f"{name}: {what}" for name, what in problem.hosts.items())
+    hosts = (f"{name}: {message}" for name, message in problem.hosts.items())
     notes = (
         f"the backup schedule is not updated: {problem.what}",
         *hosts,

@@ -83,7 +83,7 @@ def save_from_best_member(
         state, hosts={name: state.hosts[name] for name in with_remains(state) if node in ("", name)}
     )
     logs = read_logs(session, state)
-    failed = dict(state.unreachable)
+    failures = dict(state.unreachable)
     _refuse_several_clusters(logs)
     comparison = compare_files(session, state, state.hosts)
 
@@ -98,19 +98,19 @@ def save_from_best_member(
                 session, state, name, log=logs.get(name), path=path, comparison=comparison, with_log=with_log
             )
         except (Failed, Unreachable) as problem:
-            failed[name] = bare(name, problem)
+            failures[name] = bare(name, problem)
             if isinstance(problem, Unreadable):
                 damaged.add(name)
         except Malformed as error:
             damaged.add(name)
-            failed[name] = f"its database is damaged: {error}"
-        session.ui.tell(f"the data of {name} could not be saved: {failed[name]}")
+            failures[name] = f"its database is damaged: {error}"
+        session.ui.tell(f"the data of {name} could not be saved: {failures[name]}")
     refusal = AllDamaged if damaged and damaged == state.hosts.keys() else Refused
     who_cannot = f"{node} cannot" if node else "no member can"
     raise refusal(
         f"{who_cannot} provide a snapshot; nothing was saved",
         "`status` shows why, and what to do",
-        failed,
+        failures,
     )
 
 
@@ -147,7 +147,8 @@ def _save(
 
 
 def _try_save_with_log(session: Session, state: ClusterState, log: Survivor, path: Path) -> bool:
-    # `backup` takes no lock, so its copy must not be where a restore works.
+    """Save a member's data with its log applied. False if that fails for another reason than damaged data."""
+    # `backup` takes no lock, so its copy must not be in the directory that a restore uses.
     step = replace(snapshot_step(session.cluster, state, log, path), copy="member/backup.new")
     try:
         step.run(session.fleet.hosts[log.node], ignore_progress)
