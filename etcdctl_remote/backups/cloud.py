@@ -201,9 +201,8 @@ class Bucket:
             # Some stores, such as Backblaze, lack conditional writes; the name was checked before.
             if wants_sums(error):
                 raise
-            obstore.put(
-                self._data_client, name, content, mode=None if "NotImplemented" in str(error) else "create"
-            )
+            lacks_conditional_writes = "NotImplemented" in str(error)
+            obstore.put(self._data_client, name, content, mode=None if lacks_conditional_writes else "create")
 
     def _holds(self, name: str, upload: Upload, *, just_uploaded: bool) -> bool:
         """Whether the stored object equals our file.
@@ -241,14 +240,14 @@ class Bucket:
             piece = partial(obstore.get_range, self._data_client, name, start=start, end=end)
             take(bytes(self._request(f"{name} cannot be fetched", piece)))
 
-    def _request(self, what: str, ask: Callable[[], T], fleet: Fleet | None = None) -> T:
-        """Send a request from a thread, because the library ignores Ctrl-C."""
+    def _request(self, failure: str, send: Callable[[], T], fleet: Fleet | None = None) -> T:
+        """Send a request from a thread, because the library ignores Ctrl-C. An error's message starts with `failure`."""
         from obstore.exceptions import BaseError
 
         fleet = fleet or Fleet({})
-        (answer,) = fleet.spread({"": ask}, lambda request: request()).values()
+        (answer,) = fleet.spread({"": send}, lambda request: request()).values()
         if isinstance(answer, BaseError | OSError):
-            raise describe(f"{self.url}: {what}", answer, self.place.kind) from answer
+            raise describe(f"{self.url}: {failure}", answer, self.place.kind) from answer
         if isinstance(answer, Exception):
             raise answer
         return answer
@@ -292,7 +291,7 @@ class Upload:
 
     @property
     def part(self) -> int:
-        """Bytes of a part."""
+        """The size of a part: `PART`, or as much more as keeps the upload within `PARTS` parts."""
         return max(PART, -(-self.size // PARTS))
 
     def read(self, size: int = -1) -> bytes:
@@ -302,10 +301,10 @@ class Upload:
         piece = self.file.read(size)
         if piece:
             self.sums.append(_md5(piece))
-            new = self.file.tell() - self.furthest
-            if new > 0:
-                self.sent(new)
-                self.furthest += new
+            new_bytes = self.file.tell() - self.furthest
+            if new_bytes > 0:
+                self.sent(new_bytes)
+                self.furthest += new_bytes
         return piece
 
     def again(self) -> None:
@@ -324,7 +323,7 @@ class Upload:
 
 
 def _read_ca_bundle() -> dict[str, Any]:
-    """Read the CAs that Amazon's own tools would trust as well."""
+    """Return the client option that trusts the CAs in `AWS_CA_BUNDLE`, as Amazon's own tools do."""
     name = os.environ.get("AWS_CA_BUNDLE")
     try:
         return {"root_certificate": read_bounded(Path(name).expanduser())} if name else {}

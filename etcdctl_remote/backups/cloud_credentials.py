@@ -1,7 +1,7 @@
 """Credentials for an object store. They come from the environment or from the cloud tools' files, never from us.
 
-As a last resort the library asks the cloud's metadata server, and waits for minutes if there is none. It does so also
-if credentials are incomplete. So we check them first, and a machine's own role is used only if the operator asks for it.
+If credentials are missing or incomplete, the library asks the cloud's metadata server, and waits for minutes if there is
+none. So we check them first, and a machine's own role is used only if the operator asks for it.
 """
 
 from __future__ import annotations
@@ -64,7 +64,7 @@ _GOOGLE_FILE = ".config/gcloud/application_default_credentials.json"
 
 
 def drop_empty_variables() -> None:
-    """Treat an empty variable as unset, as CI systems expect. The library reads the environment itself, and would use it."""
+    """Unset the cloud variables that are empty, as CI systems leave them. The library would use the empty values."""
     for name, value in list(os.environ.items()):
         if not value and name.startswith(("AWS_", "GOOGLE_", "AZURE_")):
             os.environ.pop(name, None)
@@ -101,10 +101,10 @@ def _check_google(place: StoreAddress, environ: Mapping[str, str], home: Path) -
 
 
 def _check_azure(place: StoreAddress, environ: Mapping[str, str]) -> None:
-    by_tool = environ.get("AZURE_USE_AZURE_CLI", "").lower() in ("1", "true", "on", "yes", "y")
-    usable = by_tool or _check_login_variables(place, _AZURE, environ)
-    if not usable and (other := _first_set(_UNUSABLE_AZURE, environ)):
-        raise _refusal(place, f"{other} is not supported")
+    uses_azure_cli = environ.get("AZURE_USE_AZURE_CLI", "").lower() in ("1", "true", "on", "yes", "y")
+    usable = uses_azure_cli or _check_login_variables(place, _AZURE, environ)
+    if not usable and (unsupported := _first_set(_UNUSABLE_AZURE, environ)):
+        raise _refusal(place, f"{unsupported} is not supported")
     if not environ.get("AZURE_STORAGE_ACCOUNT_NAME"):
         raise UsageError(
             f"az://{place.host}: the storage account is not set", "export AZURE_STORAGE_ACCOUNT_NAME"
@@ -139,7 +139,7 @@ def _read_amazon_options(place: StoreAddress, environ: Mapping[str, str], home: 
         settings[S3_ENDPOINT] = place.options["endpoint"]
     elif variable := _first_set(("AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL", "AWS_ENDPOINT"), environ):
         settings[S3_ENDPOINT] = _require_url(place, variable, environ[variable])
-    elif endpoint := _profile_endpoint(place, name, profile, config):
+    elif endpoint := _read_profile_endpoint(place, name, profile, config):
         settings[S3_ENDPOINT] = _require_url(place, f"endpoint_url of the profile {name}", endpoint)
     return settings
 
@@ -155,16 +155,19 @@ def _choose_amazon_keys(
         return {}
     if profile.get("aws_access_key_id") and profile.get("aws_secret_access_key"):
         names = ("access_key_id", "secret_access_key", "session_token")
-        return {each: profile[f"aws_{each}"] for each in names if profile.get(f"aws_{each}")}
-    if other := _first_set(_UNUSABLE_AMAZON, profile):
-        raise _refusal(place, f"the profile {name} uses {other}, which is not supported")
+        return {option: profile[f"aws_{option}"] for option in names if profile.get(f"aws_{option}")}
+    if unsupported := _first_set(_UNUSABLE_AMAZON, profile):
+        raise _refusal(place, f"the profile {name} uses {unsupported}, which is not supported")
     if not _check_login_variables(place, _CONTAINER, environ):
         raise _refusal(place)
     return {}
 
 
-def _profile_endpoint(place: StoreAddress, name: str, profile: Mapping[str, str], config: Path) -> str:
-    """Return a profile's `endpoint_url`. Refuse if it names another server in a subsection: its keys belong there."""
+def _read_profile_endpoint(place: StoreAddress, name: str, profile: Mapping[str, str], config: Path) -> str:
+    """Return a profile's `endpoint_url`.
+
+    UsageError if a subsection names another server: the profile's keys would be sent to the wrong one.
+    """
     endpoint = profile.get("endpoint_url", "")
     fix = "export AWS_ENDPOINT_URL_S3="
     services = _read_section(config, f"services {profile['services']}") if "services" in profile else {}

@@ -35,14 +35,14 @@ def wants_sums(error: Exception) -> bool:
     return _SUMS.search(str(error)) is not None
 
 
-def describe(what: str, error: Exception, kind: str) -> Problem:
+def describe(failure: str, error: Exception, kind: str) -> Problem:
     """Shorten the library's page-long error to one sentence."""
     from obstore.exceptions import PermissionDeniedError, UnauthenticatedError
 
     error_text = str(error)
     if rejection := _CERTIFICATE.search(error_text):
         code = rejection[1].removesuffix("Context")
-        message = f"{what}: its certificate is not accepted: {code}"
+        message = f"{failure}: its certificate is not accepted: {code}"
         if code != "UnknownIssuer":
             return Unreachable(message, _CERTIFICATE_RULES)
         variable = "AWS_CA_BUNDLE" if kind == "s3" else "SSL_CERT_FILE"
@@ -51,7 +51,7 @@ def describe(what: str, error: Exception, kind: str) -> Problem:
             f"run `export {variable}=FILE` with the CA certificate of the server, or of a proxy that inspects TLS; "
             "if the certificate is self-signed, with that certificate",
         )
-    message = f"{what}: {_reason(error_text)}"
+    message = f"{failure}: {_reason(error_text)}"
     if isinstance(error, FileNotFoundError):
         return Missing(message)
     if isinstance(error, UnauthenticatedError) or any(code in error_text for code in _BAD_CREDENTIALS):
@@ -66,7 +66,7 @@ def describe(what: str, error: Exception, kind: str) -> Problem:
 
 
 def _reason(error_text: str) -> str:
-    """Find the words of the store, or of the system, in what the library prints."""
+    """Extract the store's or the operating system's own message from the library's error text."""
     if answer := re.search(r"<Code>(.*?)</Code>.*?<Message>(.*?)[\n<]", error_text, re.S):
         return f"{answer[1]}: {answer[2]}"
     inner: list[str] = re.findall(r'(?:message|error): "([^"]+)"', error_text)

@@ -45,10 +45,10 @@ class History:
     @classmethod
     def read(cls, node: str, path: Path) -> History:
         """Read the whole file once. Raises Malformed if its structure is damaged."""
-        marks = (value for name, value, _ in _bucket(path, b"meta") if name in _COMPACTIONS)
+        marks = (value for name, value, _ in _read_bucket(path, b"meta") if name in _COMPACTIONS)
         compacted = max(map(_revision_number, marks), default=0)
         last = b""
-        for name, _, _ in _bucket(path, b"key"):
+        for name, _, _ in _read_bucket(path, b"key"):
             if name <= last:
                 raise Malformed("a revision is out of order")
             last = name
@@ -56,23 +56,26 @@ class History:
 
 
 def differences(first: History, second: History, reached: int = 0) -> Iterator[Difference]:
-    """List what differs up to the last revision of both, or up to one that both must have `reached`."""
+    """List the revisions that differ, up to the last one that both files have.
+
+    If both members must have `reached` a later revision, the comparison goes on to that one.
+    """
     end = max(reached, min(first.last, second.last))
-    # A compaction drops only what was overwritten or deleted before it. So a revision that one file lacks
-    # waits here, until a later revision of its key shows that a compaction has dropped it.
-    dropped: dict[bytes, Difference] = {}
+    # A compaction drops only revisions that were overwritten or deleted before it. So an old revision that one file
+    # lacks is suspect, until a later revision of its key shows that the compaction was right to drop it.
+    suspects: dict[bytes, Difference] = {}
     compacted = {history.node: history.compacted for history in (first, second)}
     for name, messages in _side_by_side(first, second):
         revision = _revision_number(name)
         if revision > max(end, first.compacted, second.compacted):
             break
         same = messages.get(first.node) == messages.get(second.node)
-        if same and not dropped:
+        if same and not suspects:
             continue
         # Take the shorter of the two keys: with a damaged length, a key would include a part of its value.
         key = min(filter(None, map(_key, messages.values())), key=len, default=b"")
-        if key in dropped and revision <= compacted[dropped[key].missing_on]:
-            del dropped[key]
+        if key in suspects and revision <= compacted[suspects[key].missing_on]:
+            del suspects[key]
         if same or revision > end:
             continue
         having = first if first.node in messages else second
@@ -82,8 +85,8 @@ def differences(first: History, second: History, reached: int = 0) -> Iterator[D
         elif revision > lacking.compacted:
             yield Difference(key, revision, lacking.node)
         elif key and len(name) == _PUT_NAME_BYTES and having.last >= lacking.compacted:
-            dropped[key] = Difference(key, revision, lacking.node)
-    yield from dropped.values()
+            suspects[key] = Difference(key, revision, lacking.node)
+    yield from suspects.values()
 
 
 def _side_by_side(*histories: History) -> Iterator[tuple[bytes, dict[str, bytes]]]:
@@ -94,10 +97,10 @@ def _side_by_side(*histories: History) -> Iterator[tuple[bytes, dict[str, bytes]
 
 
 def _revisions(history: History) -> Iterator[tuple[bytes, str, bytes]]:
-    return ((name, history.node, message) for name, message, _ in _bucket(history.path, b"key"))
+    return ((name, history.node, message) for name, message, _ in _read_bucket(history.path, b"key"))
 
 
-def _bucket(path: Path, name: bytes) -> Iterator[Entry]:
+def _read_bucket(path: Path, name: bytes) -> Iterator[Entry]:
     with path.open("rb") as file:
         entries = dict(Database(file).buckets()).get(name)
         if entries is None:

@@ -56,7 +56,7 @@ class NoRoom(Failed):
 
 @dataclass(frozen=True)
 class DrillResult:
-    """What a snapshot turned out to be."""
+    """What a test restore has found in a snapshot."""
 
     content: Content
     alarms: tuple[str, ...]
@@ -90,14 +90,14 @@ def _run(words: Sequence[str]) -> tuple[int, str, str]:
     """Run a command. On an interrupt, stop all its processes and wait until it has cleaned up."""
     pipe = subprocess.PIPE
     nothing = subprocess.DEVNULL
-    run = subprocess.Popen(words, stdin=nothing, stdout=pipe, stderr=pipe, start_new_session=True)  # noqa: S603
+    process = subprocess.Popen(words, stdin=nothing, stdout=pipe, stderr=pipe, start_new_session=True)  # noqa: S603
     try:
-        out, err = run.communicate()
+        out, err = process.communicate()
     except BaseException:
-        os.killpg(run.pid, signal.SIGTERM)
-        run.communicate()
+        os.killpg(process.pid, signal.SIGTERM)
+        process.communicate()
         raise
-    return run.returncode, out.decode("utf-8", "replace"), err.decode("utf-8", "replace")
+    return process.returncode, out.decode("utf-8", "replace"), err.decode("utf-8", "replace")
 
 
 def drill_on_node(
@@ -163,8 +163,10 @@ def _parse_output(text: str, where: str, seconds: float) -> DrillResult:
     The JSON lines may have a later revision than the snapshot, because leases expire in the temporary member too.
     """
     try:
-        revision, hashed, keys, *other_lines = text.splitlines()
-        content = replace(_parse_content(hashed, keys), revision=untrusted.digits(revision, SIGNED))
+        revision, hash_answer, count_answer, *other_lines = text.splitlines()
+        content = replace(
+            _parse_content(hash_answer, count_answer), revision=untrusted.digits(revision, SIGNED)
+        )
     except (ValueError, LookupError, TypeError, AttributeError, RecursionError) as error:
         output = untrusted.line(text, 200) or "no output"
         raise Failed(
@@ -176,10 +178,10 @@ def _parse_output(text: str, where: str, seconds: float) -> DrillResult:
     return DrillResult(content, alarms, auth=has_auth, where=where, seconds=round(seconds, 3))
 
 
-def _parse_content(hashed: str, keys: str) -> Content:
+def _parse_content(hash_answer: str, count_answer: str) -> Content:
     """Parse etcdctl's answers to `hashkv`, and to `get` at the newest revision."""
-    _, compacted, hash = etcdctl.hashed(hashed)
-    answer = json.loads(keys)
+    _, compacted, hash = etcdctl.hashed(hash_answer)
+    answer = json.loads(count_answer)
     revision = answer["header"]["revision"]
     count = answer.get("count", 0)
     return Content(untrusted.number(revision, SIGNED), compacted, untrusted.number(count, SIGNED), hash)

@@ -81,7 +81,10 @@ class Folder:
             self.put(source.name, source, sent)
 
     def _try_link(self, source: Path, sha256: str) -> bool:
-        """Read a file back from the disk, and link it: a rename could replace a backup. False if it must be copied."""
+        """Verify a file on the disk, and hard-link it into the folder. False if it must be copied instead.
+
+        A link is used because a rename could replace an existing backup.
+        """
         target = self.path / source.name
         try:
             self._make()
@@ -164,6 +167,5 @@ def local_names(cluster: ClusterSpec) -> list[str]:
     """Name the cluster's backups in the folders on this computer, newest first. Nothing is verified."""
     folders = (folder_of(text, cluster.source) for text in cluster.backup.to if not places.is_address(text))
     pattern = re.compile(rf"{re.escape(cluster.name)}-[0-9]{{8}}T[0-9]{{6}}Z\.db(\.age)?")
-    return sorted(
-        {name for folder in folders for name in folder.sizes() if pattern.fullmatch(name)}, reverse=True
-    )
+    names = {name for folder in folders for name in folder.sizes() if pattern.fullmatch(name)}
+    return sorted(names, reverse=True)

@@ -120,14 +120,14 @@ def read_best_manifest(
 
 
 def _names_to_try(backup: str, names: Sequence[str], provenance: Provenance) -> Sequence[str]:
-    """Return the manifests to read, the last first. Only the last one if there is no key or journal to prove another.
+    """Return the manifests to read, the highest number first. Without a key or a journal, return only that one.
 
-    The very first is always included: in a store that forbids deletion it survives, whatever is added later.
+    Otherwise the original manifest is always included: in a store that forbids deletion it survives, whatever is added.
     """
     if not (provenance.has_key or provenance.noted):
         return names[-1:]
-    first = [name for name in names[:-MANIFESTS_TRIED] if name == f"{backup}{SUFFIX}"]
-    return *reversed(names[-MANIFESTS_TRIED:]), *first
+    original = [name for name in names[:-MANIFESTS_TRIED] if name == f"{backup}{SUFFIX}"]
+    return *reversed(names[-MANIFESTS_TRIED:]), *original
 
 
 def store_manifest(store: BackupStore, manifest: Manifest) -> None:

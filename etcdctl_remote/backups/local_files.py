@@ -45,13 +45,13 @@ def open_new_file(path: Path) -> Iterator[BufferedRandom]:
 
 
 @contextmanager
-def explain_errors(what: str, fix: str = "") -> Iterator[None]:
+def explain_errors(failure: str, fix: str = "") -> Iterator[None]:
     """Turn an OSError into a message that says what was tried; Refused if permission is denied."""
     try:
         yield
     except OSError as error:
         kind = Refused if error.errno in FORBIDDEN else Failed
-        raise kind(f"{what}: {error.strerror or error}", fix) from error
+        raise kind(f"{failure}: {error.strerror or error}", fix) from error
 
 
 def piece_writer(

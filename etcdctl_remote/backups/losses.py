@@ -36,7 +36,7 @@ def is_recent(backup: Manifest, now: datetime) -> bool:
 
 
 def describe_fewer_keys(before: Manifest, after: Manifest) -> str:
-    """Say that a backup has less than half the keys of an earlier one; empty if it has more."""
+    """Say that a backup has less than half the keys of an earlier one. Empty if not, or below `LOSS_FLOOR` keys."""
     if not (before.key_count and after.key_count):
         return ""
     keys_before = before.key_count.keys

@@ -165,7 +165,7 @@ class Manifest:
 
     @property
     def objection(self) -> str:
-        """Why its data may not be the cluster's, whatever a drill says; empty if nothing speaks against it."""
+        """Why the backup may not hold the cluster's true data, even if its drill passed; empty if there is no reason."""
         if self.fell_from:
             return f"it was taken after the cluster's revision had fallen from {self.fell_from}"
         return self.agreement.objection if self.agreement else ""
@@ -177,8 +177,8 @@ class Manifest:
 
     def too_new_for(self, version: Version) -> bool:
         """Whether a later minor version of etcd saved the backup, so that `version` may not understand its data."""
-        saved = Version.leading(self.version)
-        return saved.line != version.line and saved > version
+        saved_by = Version.leading(self.version)
+        return saved_by.line != version.line and saved_by > version
 
     def ahead(self, now: datetime) -> str:
         """Say that the backup is dated in the future, so that its age is unknown; empty if it is not."""

@@ -1,4 +1,4 @@
-"""What the schedule on the nodes has done so far: one round trip each, reading only.
+"""Read what the backup schedule has done on each node. That takes one round trip for each, and changes nothing.
 
 A node's answer is untrusted. Invalid parts are left out and counted, and do not hide the other nodes.
 """
@@ -69,7 +69,7 @@ def read_node_schedule(cluster: ClusterSpec, host: Host) -> OnNode:
 
 
 def parse(cluster: ClusterSpec, node: str, text: str, now: datetime) -> OnNode:
-    """Turn the answer's sections into what is known; what cannot be read is unknown."""
+    """Parse the sections of a node's answer. A part that cannot be read is left empty."""
     answer = defaultdict[str, list[str]](list, sections(text))
     manifests, skipped = _parse_manifests(answer["backups"], now)
     last_line, last_line_at = _last_log_line(answer["said"])

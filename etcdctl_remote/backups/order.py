@@ -15,7 +15,7 @@ from datetime import datetime, timedelta
 from .manifest import Manifest
 
 _NEXT = timedelta(microseconds=1)
-"""Enough to date one backup after another without passing a third: manifests have whole seconds."""
+"""The step that dates one backup just after another. It passes no third backup, since manifests have whole seconds."""
 
 
 def newest_first(
@@ -43,13 +43,13 @@ def newest_first(
     return sorted(backups, key=sort_key, reverse=True)
 
 
-def _dates_in_order(in_order: Iterable[Manifest]) -> dict[str, datetime]:
-    """Return a date for each backup that is later than that of the backup before it."""
+def _dates_in_order(oldest_first: Iterable[Manifest]) -> dict[str, datetime]:
+    """Return each backup's date, moved forward where needed so that the dates follow the given order."""
     dates: dict[str, datetime] = {}
-    last: datetime | None = None
-    for backup in in_order:
-        last = max(backup.taken_at, last + _NEXT) if last else backup.taken_at
-        dates[backup.name] = last
+    previous_date: datetime | None = None
+    for backup in oldest_first:
+        previous_date = max(backup.taken_at, previous_date + _NEXT) if previous_date else backup.taken_at
+        dates[backup.name] = previous_date
     return dates
 
 

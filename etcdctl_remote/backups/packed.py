@@ -69,7 +69,7 @@ def unpack(path: Path, sent: Sent) -> None:
         is_gzip = _head(path).startswith(_GZIP)
         if is_gzip:
             with gzip.open(path) as content:
-                _replace(path, content, sent)
+                _replace_file(path, content, sent)
         head = _head(path)
         if has_magic(head):
             return
@@ -119,7 +119,7 @@ def _take_snapshot(path: Path, files: Sequence[_File], sent: Sent) -> None:
     if len(snapshots) > 1:
         raise _unreadable(path, f"holds {len(snapshots)} snapshots ({_first_names(snapshots)})")
     with snapshots[0].open() as content:
-        _replace(path, content, sent)
+        _replace_file(path, content, sent)
 
 
 def _is_snapshot(file: _File) -> bool:
@@ -127,8 +127,11 @@ def _is_snapshot(file: _File) -> bool:
         return has_magic(content.read(_HEAD))
 
 
-def _replace(path: Path, content: IO[bytes] | gzip.GzipFile, sent: Sent) -> None:
-    """Write the content under the name of the packed file, which is open. Sizes in its headers are not believed."""
+def _replace_file(path: Path, content: IO[bytes] | gzip.GzipFile, sent: Sent) -> None:
+    """Replace the packed file by `content`, which is read from that file while it is still open.
+
+    The limit applies to the bytes that are written, because the sizes in an archive's headers may be false.
+    """
     path.unlink()
     path.touch(0o600)
     with path.open("wb") as file:

@@ -1,7 +1,7 @@
 """What proves that a backup is ours: a signature by the key in `certs/<cluster>`, or a line in the laptop's journal.
 
 Anyone who can write to a store can put a backup there that looks like ours, and can encrypt it for our recipients. So a
-manifest counts as ours only with one of the two. Both cover all that it says, including the sums of its files.
+manifest counts as ours only with one of these proofs. Each covers the whole manifest, including its files' checksums.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from .manifest import Manifest
 
 @dataclass(frozen=True)
 class Provenance:
-    """What this computer can recognize its own backups by; by default nothing."""
+    """The signing key and the journal entries by which this computer recognizes its own backups."""
 
     signer: Signer = field(default_factory=Signer)
     noted: frozenset[str] = frozenset()
@@ -37,7 +37,7 @@ class Provenance:
         return bool(self.signer.keys)
 
     def unproven(self, doubted: Iterable[str]) -> frozenset[str]:
-        """Return the unproven backups that do not count: all if there is a key, and none without a key to check them."""
+        """Return those `doubted` backups that do not count: all of them if we have a key, and otherwise none."""
         return frozenset(doubted if self.has_key else ())
 
     def doubt(self, manifest: Manifest) -> str:
@@ -55,14 +55,14 @@ class Provenance:
 
 def read_provenance(cluster: ClusterSpec) -> Provenance:
     """Read the key and the journal. An unreadable file counts as absent, so that a restore is still possible."""
-    journal = Provenance()
+    from_journal = Provenance()
     with suppress(UsageError):
-        made, noted = recorded_backups(read_lines(beside(cluster.source)))
-        journal = Provenance(noted=noted, made=made)
+        backup_names, checksums = recorded_backups(read_lines(beside(cluster.source)))
+        from_journal = Provenance(noted=checksums, made=backup_names)
     try:
-        return replace(journal, signer=backup_key.read(root_of(cluster)))
+        return replace(from_journal, signer=backup_key.read(root_of(cluster)))
     except UsageError as problem:
-        return replace(journal, lack=problem.message)
+        return replace(from_journal, lack=problem.message)
 
 
 def signed(manifest: Manifest, signer: Signer) -> Manifest:

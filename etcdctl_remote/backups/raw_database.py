@@ -32,6 +32,6 @@ def is_database(path: Path) -> bool:
 def append_checksum(path: Path) -> None:
     """Turn a database file into a snapshot, by appending its SHA-256."""
     with path.open("r+b") as file:
-        total = hashlib.file_digest(file, "sha256").digest()
+        checksum = hashlib.file_digest(file, "sha256").digest()
         file.seek(0, 2)
-        file.write(total)
+        file.write(checksum)

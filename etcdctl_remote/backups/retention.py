@@ -26,7 +26,7 @@ from .manifest import Manifest
 from .order import newest_first
 
 PERIODS = {"hourly": "%Y-%m-%d %H", "daily": "%Y-%m-%d", "weekly": "%G-%V", "monthly": "%Y-%m"}
-"""What tells one period of each kind from another."""
+"""For each kind of period, a date format. Backups whose formatted dates are equal are in the same period."""
 NEWEST = "newest"
 DRILLED = "newest drilled"
 CERTIFICATES = "newest certificates"
@@ -59,12 +59,13 @@ def judge(
     made: Sequence[str] = (),
     version: Version | None = None,
 ) -> tuple[Decision, ...]:
-    """Judge the backups of one cluster in one store, newest first. `unproven` names those of unknown origin.
+    """Decide which backups of one cluster in one store stay. The decisions come newest first.
 
-    If dates and revisions disagree, a backup stays if either order keeps it, unless `made` gives the true order.
+    `unproven` names the backups of unknown origin, and `made` those in the local journal, oldest first. If dates and
+    revisions disagree and the journal does not settle it, a backup stays if either order keeps it.
 
-    Whatever the policy says, the newest stays, the newest that was drilled, and the newest with certificates beside it:
-    they may be the last copy of the CAs' keys.
+    Three backups stay whatever the policy says: the newest, the newest that counts, and the newest with certificates
+    beside it, which may be the last copy of the CAs' keys.
     """
     everything = sorted(manifests, key=lambda backup: (backup.taken_at, backup.name), reverse=True)
     in_future = [backup for backup in everything if backup.ahead(now)]
@@ -87,8 +88,8 @@ def judge(
 def _decide(backups: list[Manifest], passes: list[_Kept]) -> Iterator[Decision]:
     """Keep a backup for every reason that any pass gives."""
     names_by_reason: dict[str, set[str]] = {}
-    for kept in passes:
-        for reason, staying in kept.items():
+    for kept_by_reason in passes:
+        for reason, staying in kept_by_reason.items():
             names_by_reason.setdefault(reason, set()).update(backup.name for backup in staying)
     for backup in backups:
         reasons = (reason for reason, names in names_by_reason.items() if backup.name in names)
@@ -96,7 +97,7 @@ def _decide(backups: list[Manifest], passes: list[_Kept]) -> Iterator[Decision]:
 
 
 def _around_losses(newest_first: list[Manifest], now: datetime) -> _Kept:
-    """Keep the last backup before each loss, and the last one before it that counts.
+    """Keep the last backup before each loss and, if that one does not count, also the last earlier one that does.
 
     The first backup after a loss stays too, because it shows the loss to the next run.
     """
@@ -115,7 +116,7 @@ def _around_losses(newest_first: list[Manifest], now: datetime) -> _Kept:
 def _policy_passes(
     newest_first: list[Manifest], keep: KeepSpec, unproven: Collection[str]
 ) -> Iterator[_Kept]:
-    """List what stays of all backups, of the proven ones, and of the proven ones without an objection."""
+    """Apply the policy three times: to all backups, to the proven ones, and to the proven ones without an objection."""
     yield _apply_policy(newest_first, keep)
     proven = [backup for backup in newest_first if backup.name not in unproven]
     kept_of_proven = _apply_policy(proven, keep)

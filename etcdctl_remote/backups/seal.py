@@ -61,7 +61,7 @@ def unseal(source: Path, into: Path, identity: Path | None, sent: Sent, check: C
 
 @dataclass
 class _Streams:
-    """The input and output of pyrage. Keeps their exception, because pyrage passes on only its text."""
+    """The input and output of pyrage. A read or write error is kept in `error`, because pyrage passes on only its text."""
 
     source: BinaryIO
     file: BufferedIOBase

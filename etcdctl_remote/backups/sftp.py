@@ -140,7 +140,7 @@ class SftpFolder:
     def _run_with_retries(self, action: Callable[[Sftp], T], progress: Callable[[], int] = lambda: 0) -> T:
         """Do something over SFTP. If the connection is lost, retry over a new one."""
         waits = iter(self.pauses)
-        before = progress()
+        last_progress = progress()
         while True:
             try:
                 with self._connect().sftp() as server:
@@ -148,9 +148,9 @@ class SftpFolder:
             except (HostKeyRefused, LoginFailed):
                 raise
             except Unreachable:
-                if progress() > before:
+                if progress() > last_progress:
                     waits = iter(self.pauses)
-                    before = progress()
+                    last_progress = progress()
                 wait = next(waits, None)
                 if self._link is None or wait is None:
                     raise
@@ -168,10 +168,10 @@ class SftpFolder:
                 self._link = open_route(ssh_route, self.place.host, gateways, gateways.patience)
             return self._link
 
-    def _reporting(self, what: str) -> AbstractContextManager[None]:
+    def _reporting(self, failure: str) -> AbstractContextManager[None]:
         """Report a server's error together with what was tried."""
         return explain_errors(
-            f"{self.url}: {what}",
+            f"{self.url}: {failure}",
             "check that you can write to the folder on the server, and that its disk has free space",
         )
 
@@ -196,11 +196,11 @@ class SftpUpload:
     def read(self, size: int) -> bytes:
         """Read the next piece. Hash and report only the bytes that were not read before."""
         piece = self.file.read(size)
-        new = self.file.tell() - self.furthest
-        if new > 0:
-            self.total.update(piece[-new:])
-            self.sent(new)
-            self.furthest += new
+        new_bytes = self.file.tell() - self.furthest
+        if new_bytes > 0:
+            self.total.update(piece[-new_bytes:])
+            self.sent(new_bytes)
+            self.furthest += new_bytes
         return piece
 
     def sum(self) -> str:

@@ -42,6 +42,7 @@ def spool(place: Path) -> Iterator[Path]:
 
 
 def _sweep(place: Path) -> None:
+    """Remove the folders whose lock file no run holds any more."""
     for folder in place.glob(f"{PREFIX}*"):
         try:
             with (folder / _HELD).open("r+") as lock_file:

@@ -1,4 +1,4 @@
-"""Where backups are stored: a folder, an SFTP server or an object store. A file that has its name is complete."""
+"""Where backups are stored: a folder, an SFTP server or an object store. A file gets its name only once it is complete."""
 
 from __future__ import annotations
 

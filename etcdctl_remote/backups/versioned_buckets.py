@@ -1,6 +1,6 @@
 """Buckets with versioning or object lock. A delete there only adds a marker: the data stays, and can be brought back.
 
-Only S3 is asked for such backups, and only if the credentials may list versions. Otherwise nothing is known.
+Deleted backups are found only in S3, and only if the credentials may list versions.
 """
 
 from __future__ import annotations
@@ -47,7 +47,7 @@ class _File:
 
 
 def keeps_deleted(store: BackupStore, name: str) -> bool:
-    """Whether a file's data stays after a delete. Google does not tell: all its objects have a version."""
+    """Whether a file's data stays after a delete. False for Google, where every object has a version anyway."""
     if not isinstance(store, Bucket) or store.place.kind == "gs":
         return False
     answer = store.query({"versioning": ""})
@@ -110,15 +110,15 @@ def _list_files(store: Bucket, prefix: str) -> dict[str, _File]:
 
 
 def _fetch_pages(store: Bucket, prefix: str) -> Iterator[Element]:
-    after: dict[str, str] = {}
+    page_markers: dict[str, str] = {}
     for _ in range(PAGES):
-        page = store.query({"versions": "", "prefix": _key(store, prefix), **after})
+        page = store.query({"versions": "", "prefix": _key(store, prefix), **page_markers})
         if page is None or not page.tag.endswith("ListVersionsResult"):
             break
         yield page
         if page.findtext("{*}IsTruncated") != "true":
             return
-        after = {
+        page_markers = {
             "key-marker": page.findtext("{*}NextKeyMarker", ""),
             "version-id-marker": page.findtext("{*}NextVersionIdMarker", ""),
         }
@@ -130,7 +130,9 @@ def _undelete_command(store: Bucket, files: dict[str, _File]) -> str:
         {"Key": _key(store, name), "VersionId": marker} for name in files for marker in files[name].markers
     ]
     flags = {"endpoint": "--endpoint-url", "region": "--region"}
-    options = [word for option, value in store.place.options.items() for word in (flags[option], value)]
+    options: list[str] = []
+    for option, value in store.place.options.items():
+        options += [flags[option], value]
     objects = json.dumps({"Objects": markers}, separators=(",", ":"))
     return shlex.join(
         ("aws", "s3api", "delete-objects", "--bucket", store.place.host, *options, "--delete", objects)
