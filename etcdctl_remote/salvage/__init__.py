@@ -1,5 +1,5 @@
 """Get the data back from a copy of a damaged member's files.
 
-`files` finds them, `findings` says what is sound, `method` decides, `replay` has etcd apply the log, and
-`salvage` joins these steps.
+`files` finds the files, `findings` says what is sound in them, `method` chooses how to salvage, `replay` has etcd apply
+the log, and `salvage` joins these steps.
 """

@@ -85,9 +85,10 @@ def find_member_files(data: Path, wal: Path | None = None) -> MemberFiles:
 def unpack_member_files(
     archive: Path, into: Path, sent: Callable[[int], None], folders: Collection[str] = ("snap", "wal")
 ) -> MemberFiles:
-    """Unpack etcd's files from these `folders`, and choose the outermost data directory.
+    """Unpack etcd's files from an archive, and return those of its outermost data directory.
 
-    So copies such as `snap.bak` stay out. No folder's name becomes a path.
+    Only files directly in a folder named in `folders` are unpacked, so copies such as `snap.bak` stay out. The archive's
+    folder names are never used in a path on this computer.
     """
     directories: dict[PurePosixPath, dict[str, Path]] = {}
     try:

@@ -109,6 +109,7 @@ def add_backup(findings: Examination, backup: Path, sent: Sent) -> None:
 
 
 def _extent(files: MemberFiles, log: MemberLog) -> LogExtent:
+    """Return how far the log reaches. A `.snap` file with a higher index shows that the log has lost its end."""
     extent = log.extent
     if files.snapshot_index > extent.reached:
         return replace(extent, reached=files.snapshot_index, ends_cleanly=False)
@@ -117,28 +118,27 @@ def _extent(files: MemberFiles, log: MemberLog) -> LogExtent:
 
 def _add_bases(findings: Examination, path: Path, title: str, sent: Sent) -> None:
     """Add the newest sound state of a file, if it belongs to the log."""
-    is_own = path == findings.files.database
+    is_members_database = path == findings.files.database
     try:
         with path.open("rb") as file:
             states = read_states(file)
     except Malformed as damage:
         findings.lines.append(f"{title} is damaged ({damage if path.stat().st_size else 'it is empty'})")
         return
-    titles = _STATE_TITLES if is_own and len(states) > 1 else (title,)
+    titles = _STATE_TITLES if is_members_database and len(states) > 1 else (title,)
     for state_title, state in zip(titles, states, strict=False):
         try:
             applied = check_state(path, state, sent)
         except Malformed as damage:
             findings.lines.append(f"{state_title} is damaged ({damage})")
             continue
-        must_be_in_log = not is_own or _may_precede_restore(applied, findings.extent)
-        if _is_foreign(applied, findings.log) or (
-            must_be_in_log and not _last_write_fits(applied, findings.log)
-        ):
+        must_be_in_log = not is_members_database or _may_precede_restore(applied, findings.extent)
+        log = findings.log
+        if _is_foreign(applied, log) or (must_be_in_log and not _last_write_fits(applied, log)):
             findings.lines.append(
                 f"{state_title} is from another cluster than the log, or from before its restore"
             )
-            if is_own:  # then nothing shows whether the database or the log is right
+            if is_members_database:  # then nothing shows whether the database or the log is right
                 findings.extent = replace(findings.extent, began_empty=False)
         else:
             findings.lines.append(f"{state_title} is sound, and ends at entry {applied.index}")
@@ -148,9 +148,9 @@ def _add_bases(findings: Examination, path: Path, title: str, sent: Sent) -> Non
 
 def _is_foreign(applied: AppliedPosition, log: MemberLog) -> bool:
     """Whether a state is from another cluster than the log, or from before a restore, which begins the indexes anew."""
-    other_members = bool(log.member_id and applied.members) and log.member_id not in applied.members
+    lacks_this_member = bool(log.member_id and applied.members) and log.member_id not in applied.members
     terms = {applied.term, log.term_at(applied.index)} - {0}
-    return other_members or len(terms) > 1
+    return lacks_this_member or len(terms) > 1
 
 
 def _may_precede_restore(applied: AppliedPosition, extent: LogExtent) -> bool:
@@ -159,7 +159,10 @@ def _may_precede_restore(applied: AppliedPosition, extent: LogExtent) -> bool:
 
 
 def _last_write_fits(applied: AppliedPosition, log: MemberLog) -> bool:
-    """Whether the log has the value that was put last. After a restore by hand, even the member's ID may be the same."""
+    """Whether the log has the state's last put, or has no write at all up to that state.
+
+    IDs cannot show that a state belongs to a log: after a restore by hand, even the member's ID may be the same.
+    """
     key, value = applied.last_put
     has_writes = False
     for request in log.requests(after=0, last=applied.index):

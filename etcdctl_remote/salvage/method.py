@@ -45,8 +45,8 @@ class SalvageMethod:
 def choose_method(bases: Sequence[Base], log: LogExtent, *, partial: bool = False) -> SalvageMethod:
     """Take the base from which the log leads furthest; among equals, the first.
 
-    An empty database is a base only if the log proves that the cluster began with one. etcd would replay the log of a
-    restored cluster just as well, and serve a part of its keys.
+    An empty database is a base only if the log proves that the cluster began with one. etcd would also replay the log of
+    a restored cluster onto an empty database, and would then serve only a part of the keys.
     """
     candidates = [*bases, EMPTY] if log.began_empty else bases
     if not candidates:

@@ -44,7 +44,7 @@ _REMOVE = 1
 
 
 def write_base(base: Base, folder: Path) -> None:
-    """Copy the base, so that only its own state is left in the file."""
+    """Write the base's database into `folder`. Both meta pages of the copy then describe the chosen state."""
     if base.place is None:
         write_database(folder / BASE, {b"key": (), b"meta": ()})
         return
@@ -85,10 +85,10 @@ def replay_here(programs: Path, folder: Path) -> None:
     seconds = restore_timeout((folder / BASE).stat().st_size + (folder / LOG).stat().st_size)
     command = Command(scripts.load("salvage/replay"), words, "replay the log", timeout=seconds)
     try:
-        done = ThisComputer("this computer", folder).run(command)
+        answer = ThisComputer("this computer", folder).run(command)
     except CommandFailed as error:
         raise _failure(error.host, main_error_line(error.stderr)) from error
-    _finish(folder / RESULT, done.stderr.decode(errors="replace"))
+    _finish(folder / RESULT, answer.stderr.decode(errors="replace"))
 
 
 def replay_on_host(host: Host, programs: str, folder: Path) -> None:

@@ -3,7 +3,8 @@
 Dangers, and what is done about them:
 
 - The files may be the last copy. They are only read; etcd runs on copies in a private folder.
-- A part of the keys may pass for all. Only `choose_method` calls a result complete or true.
+- A result with only some keys may look complete. Only `choose_method` can declare a result complete, or a state that the
+  cluster really had.
 - The result may serve reads, but take no writes. A temporary member is restored from it, and takes a write.
 """
 
@@ -35,7 +36,7 @@ NAMED_KEYS = 20
 
 @dataclass(frozen=True)
 class TemporaryEtcd:
-    """Where the member's version of etcd runs for us."""
+    """Runs the member's version of etcd, on this computer or on a host: to replay a log, and to test the result."""
 
     replay: Callable[[Path], None]
     prove: Callable[[Path], DrillResult]
@@ -108,8 +109,9 @@ class Salvaged:
 def describe(findings: Examination) -> Iterator[str]:
     """Say what is sound, in one sentence for each state and one for the log."""
     yield from findings.lines
-    yield _describe_log(findings, findings.method())
-    if findings.method().outcome is Outcome.EARLIER_STATE and findings.method().base is EMPTY:
+    method = findings.method()
+    yield _describe_log(findings, method)
+    if method.outcome is Outcome.EARLIER_STATE and method.base is EMPTY:
         yield "compare the results with and without `--partial`: either the pages or the log may have more keys"
 
 
