@@ -29,19 +29,21 @@ PARTS = 4
 
 def check(session: Session) -> tuple[Finding, ...]:
     """Run every check on every node and client. An unreachable host is a finding, and the others are still checked."""
-    unreachable = tuple(
-        Finding(name, "owner" if isinstance(problem, NotOurs) else "ssh", Grade.FAIL, _line(name, problem))
-        for name, problem in session.unreachable.items()
-    )
-    local_warnings = tuple(
-        Finding(LAPTOP, "inventory", Grade.WARN, line) for line in session.cluster.warnings
-    )
+    unreachable = tuple(_unreachable_finding(name, problem) for name, problem in session.unreachable.items())
+    local_warnings = tuple(_local_warnings(session))
+    on_nodes = _check_nodes(session) if session.fleet.hosts else ()
+    return (*local_warnings, *unreachable, *on_nodes, *client_findings(session))
+
+
+def _local_warnings(session: Session) -> Iterator[Finding]:
+    for line in session.cluster.warnings:
+        yield Finding(LAPTOP, "inventory", Grade.WARN, line)
     if session.access.behind:
-        local_warnings += (
-            Finding(LAPTOP, "store", Grade.WARN, "the certificate store is an old copy: see `status`"),
-        )
-    if not session.fleet.hosts:
-        return (*local_warnings, *unreachable, *client_findings(session))
+        yield Finding(LAPTOP, "store", Grade.WARN, "the certificate store is an old copy: see `status`")
+
+
+def _check_nodes(session: Session) -> tuple[Finding, ...]:
+    """Check the nodes whose address is known: their hosts, their certificates, and the members that are installed."""
     addressed = tuple(node for node in session.cluster.nodes if node.address)
     narrowed = replace(session, cluster=replace(session.cluster, nodes=addressed))
     fleet = beside(narrowed.fleet, f"a check by {operator()}")
@@ -60,26 +62,20 @@ def check(session: Session) -> tuple[Finding, ...]:
     )
     if certificate_faults or session.access.behind:
         findings = tuple(finding for finding in findings if not finding.tls)
-    return (
-        *local_warnings,
-        *unreachable,
-        *certificate_faults,
-        *findings,
-        *_members(narrowed.cluster, state),
-        *client_findings(session),
-    )
+    return (*certificate_faults, *findings, *_member_findings(narrowed.cluster, state))
 
 
-def _members(cluster: ClusterSpec, state: ClusterState) -> Iterator[Finding]:
+def _member_findings(cluster: ClusterSpec, state: ClusterState) -> Iterator[Finding]:
     """Report what `status` finds on the host of an installed member. A failure that a deploy prevents is a warning."""
     for name in state.hosts:
-        if copy := describe_clone(state, name) or describe_other_data(state, state.hosts[name]):
-            yield Finding(name, "member", Grade.FAIL, f"this host {copy}")
+        if wrong_data := describe_clone(state, name) or describe_other_data(state, state.hosts[name]):
+            yield Finding(name, "member", Grade.FAIL, f"this host {wrong_data}")
         elif cause := find_cause(cluster, state, name):
             grade = Grade.WARN if cause.by_deploy and not state.hosts[name].overrides else Grade.FAIL
             yield Finding(name, "member", grade, f"{name} {describe_cause(cluster, state, name)}")
 
 
-def _line(host: str, problem: Problem) -> str:
+def _unreachable_finding(host: str, problem: Problem) -> Finding:
     kind = "" if isinstance(problem, Unreachable | NotOurs) else f"{type(problem).__name__}: "
-    return f"{kind}{bare(host, problem)}" + (f" → {problem.hint}" if problem.hint else "")
+    line = f"{kind}{bare(host, problem)}" + (f" → {problem.hint}" if problem.hint else "")
+    return Finding(host, "owner" if isinstance(problem, NotOurs) else "ssh", Grade.FAIL, line)

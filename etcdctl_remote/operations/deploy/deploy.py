@@ -45,19 +45,20 @@ def deploy(session: Session, consent: Consent) -> Plan:
     if consent.dry_run:
         return plan
     if not plan:
-        # The run that started the cluster may have been killed before it recorded that.
+        # The run that started the cluster may have been killed before it recorded the cluster's ID.
         session.certs.remember(desired.generation, state)
         return plan
 
     def run(session: Session) -> None:
         signed = apply.sign_certificates(session, desired)  # the CA's key is decrypted only after a yes
         first = enable_tls.first_state(signed, state)
-        as_shown = first is signed and not desired.generation.pending
-        steps = plan if as_shown else planner.plan(first, state)
-        if desired.generation.pending:  # the plan had placeholders
-            apply.check_leaves(session, first, state, steps)
-        apply.execute_and_verify(session, first, state, steps)
-        if first is not signed:
+        restarts_twice = first is not signed
+        plan_again = restarts_twice or desired.generation.pending
+        first_plan = planner.plan(first, state) if plan_again else plan
+        if desired.generation.pending:  # the plan that was shown had placeholders for certificates
+            apply.check_leaves(session, first, state, first_plan)
+        apply.execute_and_verify(session, first, state, first_plan)
+        if restarts_twice:
             enable_tls.run_second_restart(session, replace(signed, generation=session.certs.prepare()))
 
     apply.check(session, enable_tls.first_state(desired, state), state, plan)
@@ -67,18 +68,18 @@ def deploy(session: Session, consent: Consent) -> Plan:
     return plan
 
 
-def _former_cluster(session: Session, desired: DesiredState, state: ClusterState) -> str:
-    """Say how the data of an earlier cluster comes back. If the CAs are new, no cluster can have been destroyed."""
+def _former_cluster_note(session: Session, desired: DesiredState, state: ClusterState) -> str:
+    """Say how to bring back the data of an earlier cluster. If the CAs are new, no cluster can have been destroyed."""
     destroyed = "" if desired.generation.new_authorities else destroyed_note(session, state)
     return destroyed or backups_note(desired.cluster)
 
 
-def _plan(session: Session, desired: DesiredState, state: ClusterState, packages: Iterable[str]) -> Plan:
+def _plan(session: Session, desired: DesiredState, state: ClusterState, package_notes: Iterable[str]) -> Plan:
     """Plan, with notes on distribution packages, unsigned certificates, backups of a former cluster, and http."""
     first = enable_tls.first_state(desired, state)
     plan = enable_tls.with_second_restart(planner.plan(first, state), first, desired, state)
-    plan = with_unsigned(plan.with_notes(packages), desired)
+    plan = with_unsigned(plan.with_notes(package_notes), desired)
     plan = plan.with_notes(open_metrics(desired, state))
-    if plan and not state.formed and (former := _former_cluster(session, desired, state)):
-        return plan.with_notes([former])
+    if plan and not state.formed and (note := _former_cluster_note(session, desired, state)):
+        return plan.with_notes([note])
     return enable_tls.with_notes(plan, desired, state)

@@ -130,10 +130,9 @@ def plan(
 
 
 def _refuse_moved(cluster: ClusterSpec, our_hosts: Mapping[str, HostState]) -> None:
-    """Refuse paths that differ from the inventory: private keys and the member's marker would be left behind."""
-    if elsewhere := {
-        name: what for name, host in our_hosts.items() if (what := moved(cluster, host, links=True))
-    }:
+    """Refuse if a host uses other paths than the inventory: its private keys and its marker would be left behind."""
+    differences = {name: moved(cluster, host, links=True) for name, host in our_hosts.items()}
+    if elsewhere := {name: difference for name, difference in differences.items() if difference}:
         raise Refused(
             f"destroy would miss some files of {cluster.name}; nothing was changed",
             "follow the advice for each host above. If only some hosts have the new paths yet, run `deploy` first",
@@ -142,7 +141,7 @@ def _refuse_moved(cluster: ClusterSpec, our_hosts: Mapping[str, HostState]) -> N
 
 
 def _data_notes(cluster: ClusterSpec, host: HostState) -> list[str]:
-    """Name the directories that stay because they may not be ours, and the data that cannot be kept."""
+    """Name the directories that stay because they may not be this cluster's, and the data that cannot be kept."""
     notes = [
         f"{host.node}: {path} is kept: it holds {NOT_ETCD.get(data, data)}"
         for path, data in data_paths(cluster, host)

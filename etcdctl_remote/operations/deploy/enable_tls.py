@@ -4,7 +4,7 @@ Dangers, and what is done about them:
 
 - A member that listens on https is cut off from members that have no peer certificate. So a first rolling restart gives
   all members their files. Only the second changes each peer URL, one member at a time.
-- Ending http locks out the clients that still use it. They are looked for first, and only `--confirm` overrules that.
+- Ending http locks out the clients that still use it. They are looked for first, and only `--confirm` locks them out.
 """
 
 from __future__ import annotations
@@ -48,7 +48,7 @@ def with_second_restart(plan: Plan, first: DesiredState, desired: DesiredState, 
 
 
 def run_second_restart(session: Session, desired: DesiredState) -> None:
-    """Move the peers to https, by a fresh plan."""
+    """Move the peers to https, with a plan from a new observation."""
     state = apply.observe(session, desired)
     apply.execute_and_verify(session, desired, state, planner.plan(desired, state))
 
@@ -103,11 +103,11 @@ def refuse_plain_clients(session: Session, desired: DesiredState, state: Cluster
 
     session.ui.tell(f"watching for clients without TLS, for {SECONDS} s")
     by_node = plain_clients(session.fleet.each(watch_host, names, doing="watch for clients without TLS"))
-    if using := {name: f"http from {', '.join(clients)}" for name, clients in by_node.items()}:
+    if clients_by_member := {name: f"http from {', '.join(clients)}" for name, clients in by_node.items()}:
         raise Refused(
             Coded("plain-clients", f"clients still use {cluster.name} without TLS; nothing was changed"),
             "while the cluster runs with `tls.clients: both`, give each client a certificate and https. Patroni follows "
             "the advertised URLs, so it leaves http only after a deploy with `tls.clients: preferred`, within ten times its "
             f"ttl. To lock these clients out, run `deploy --confirm {cluster.name}`",
-            using,
+            clients_by_member,
         )

@@ -13,7 +13,11 @@ from ..rollout.restore_state import advise_rerun, mixed
 
 
 def refuse_half_swapped(installation: Installation, state: ClusterState) -> None:
-    """Refuse a mix of old and new data without a quorum, where the larger group would silently win, and empty members."""
+    """Refuse to end an unfinished run if that would keep the wrong data.
+
+    If the hosts have a mix of old and new data and no quorum, the larger group would silently win. If etcd has started
+    without data on some hosts and no other member serves, the cluster would stay empty.
+    """
     note = installation.unfinished(state)
     if note is None:
         return
@@ -40,22 +44,22 @@ def with_restore_ended(installation: Installation, state: ClusterState, start: P
     note = installation.unfinished(state)
     if note is None:
         return start
-    began = note.without_undo()
+    original_run = note.without_undo()
     swapped = installation.moved_aside(note, state)
-    in_use = {host.marker.cluster_id for host in (state.serving or state.hosts).values() if host.marker}
-    with_old_data = {note.undone, *(old.cluster_id for old in swapped.values())}
-    if swapped and in_use.isdisjoint(with_old_data):
-        end = installation.mark_done(began)
-        origin = f"the data on {', '.join(swapped)} is from {began}"
+    ids_in_use = {host.marker.cluster_id for host in (state.serving or state.hosts).values() if host.marker}
+    ids_of_old_data = {note.undone, *(old.cluster_id for old in swapped.values())}
+    if swapped and ids_in_use.isdisjoint(ids_of_old_data):
+        end = installation.mark_done(original_run)
+        origin = f"the data on {', '.join(swapped)} is from {original_run}"
     else:
-        end = installation.delete_note(note, f"Delete the record of {began}")
-        origin = f"the data is from before {began}"
-    joining = [
+        end = installation.delete_note(note, f"Delete the record of {original_run}")
+        origin = f"the data is from before {original_run}"
+    outsider_notes = [
         f"{name} is not in the running cluster: {runner_of(state.hosts[name]).advise_stop(name)}, then "
         f"`replace-node --name {name}`"
         for name, id in mixed(installation.cluster, state).items()
-        if id not in in_use
+        if id not in ids_in_use
     ]
-    # With a quorum the note goes first: a member that fails to start must not keep `replace-node` refused.
+    # With a quorum the run is ended first. Otherwise `replace-node` would stay refused if a member fails to start.
     stages = (end, *start.stages) if state.has_quorum else (*start.stages, end)
-    return replace(start, stages=stages, notes=(*start.notes, origin, *joining))
+    return replace(start, stages=stages, notes=(*start.notes, origin, *outsider_notes))

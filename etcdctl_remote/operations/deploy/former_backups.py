@@ -19,7 +19,7 @@ def backups_note(cluster: ClusterSpec) -> str:
         except Problem:
             continue
         if manifests:
-            name = "latest" if any(each.counts for each in manifests) else manifests[0].name
+            name = "latest" if any(manifest.counts for manifest in manifests) else manifests[0].name
             return (
                 f"{place} has backups of {cluster.name}, the newest from {manifests[0].taken_at:%Y-%m-%d %H:%M} UTC: "
                 f"`restore --from {name}` restores one (`backup.list` shows them), while `deploy` creates an empty "

@@ -27,7 +27,7 @@ def init(path: str, *, cluster: str, nodes: Sequence[str], version: str, login: 
 
 
 def anchored(login: SshFlags, target: Path) -> SshFlags:
-    """Make the paths absolute if the inventory lies elsewhere, because its paths start at its folder."""
+    """Make the SSH paths absolute if the inventory is in another folder, because its paths are relative to that folder."""
 
     def path(text: str) -> str:
         if not text or text.startswith("~") or target.parent == Path():
@@ -38,7 +38,7 @@ def anchored(login: SshFlags, target: Path) -> SshFlags:
 
 
 def refuse_existing(target: Path) -> None:
-    """Refuse to write an inventory where a file is."""
+    """Refuse to overwrite a file with a new inventory."""
     if os.path.lexists(target):
         raise UsageError(
             f"{target} already exists; nothing was written", "choose another path with --inventory"

@@ -14,7 +14,7 @@ from ..session.ownership import identity_of
 from ..session.session import Session
 
 Moved = Mapping[str, Mapping[str, Identity]]
-"""By node and date: whose data lies aside."""
+"""The identity of the member whose data was moved aside, by node and then by date."""
 
 
 @dataclass(frozen=True)
@@ -24,7 +24,7 @@ class PastDestroy:
     date: str
     cluster_id: int
     aside: Mapping[str, tuple[str, Identity]]
-    """By node, the date and the owner of the data aside. The date is later where a second run finished the destroy."""
+    """By node, the date and the owner of the moved data. The date is later where a second run finished the destroy."""
     in_place: tuple[str, ...] = ()
     """Nodes with their data in place: an interrupted destroy has not moved it, or an undo has moved it back."""
 
@@ -41,14 +41,17 @@ def read_moved_data(session: Session) -> Moved:
 
 
 def half_moved(session: Session, state: ClusterState) -> dict[str, str]:
-    """Return, by node, the date of data that lies aside while its log is in place. The undo needs both under one date."""
-    split = [
+    """Return, by node, the date of data that was moved aside while its log stayed in place.
+
+    The log has to be moved under the same date, or an undo would not find it.
+    """
+    with_log_only = [
         host for host in state.hosts.values() if host.wal is Data.MEMBER and host.data is not Data.MEMBER
     ]
-    moved = read_moved_data(session) if split else {}
+    moved = read_moved_data(session) if with_log_only else {}
     return {
         host.node: date
-        for host in split
+        for host in with_log_only
         for date, identity in sorted(moved.get(host.node, {}).items())
         if identity == identity_of(session.cluster, host)
     }
@@ -57,19 +60,22 @@ def half_moved(session: Session, state: ClusterState) -> dict[str, str]:
 def destroys(cluster: ClusterSpec, state: ClusterState, moved: Moved) -> Iterator[PastDestroy]:
     """List the destroys that have left data for a quorum, newest first.
 
-    Data aside may also be that of a replaced member. So it counts only with the date of a majority, or if the host is
-    marked as that member: after an interrupted run, the data in place no longer shows its date.
+    Data that lies aside may also be that of a replaced member. So it counts only if a majority of the hosts has data of
+    that date, or if the host's marker names that member. The marker is needed after an interrupted run, because data in
+    place has no date.
     """
     markers = {name: host.marker for name, host in state.hosts.items() if host.marker}
     majority = quorum(len(cluster.nodes))
-    dated = {(date, identity.cluster_id) for by_date in moved.values() for date, identity in by_date.items()}
-    for date, cluster_id in sorted(dated, reverse=True):
-        marked = {
+    dates_and_ids = {
+        (date, identity.cluster_id) for by_date in moved.values() for date, identity in by_date.items()
+    }
+    for date, cluster_id in sorted(dates_and_ids, reverse=True):
+        marked_member_ids = {
             name: f"{marker.member_id:x}"
             for name, marker in markers.items()
             if marker.cluster_id == int(cluster_id, 16)
         }
-        in_place = tuple(name for name in marked if state.hosts[name].data is Data.MEMBER)
+        in_place = tuple(name for name in marked_member_ids if state.hosts[name].data is Data.MEMBER)
         majority_has_date = sum(date in by_date for by_date in moved.values()) >= majority
         aside = {}
         for name, by_date in moved.items():
@@ -77,14 +83,14 @@ def destroys(cluster: ClusterSpec, state: ClusterState, moved: Moved) -> Iterato
                 continue
             for moved_on, identity in sorted(by_date.items()):
                 fits = moved_on >= date and identity.cluster_id == cluster_id
-                if fits and (majority_has_date or marked.get(name) == identity.member_id):
+                if fits and (majority_has_date or marked_member_ids.get(name) == identity.member_id):
                     aside[name] = (moved_on, identity)
         if len(in_place) + len(aside) >= majority:
             yield PastDestroy(date, int(cluster_id, 16), aside, in_place)
 
 
 def destroyed_note(session: Session, state: ClusterState) -> str:
-    """Name the undo if blank hosts have the data of a destroyed cluster; else empty."""
+    """Point to `destroy --undo` if the hosts have the data of a destroyed cluster; empty if they have none."""
     last = next(destroys(session.cluster, state, read_moved_data(session)), None)
     if last is None:
         return ""

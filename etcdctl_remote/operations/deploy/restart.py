@@ -86,16 +86,16 @@ def _restarted(before: HostState) -> Gate:
 
 
 def _notes(state: ClusterState) -> Iterable[str]:
-    if waiting := [
+    if not_reloaded := [
         name for name, host in state.hosts.items() if host.unit.running and host.unit.needs_reload
     ]:
-        yield f"{', '.join(waiting)}: systemd has not reloaded the changed unit; `plan` shows the pending changes"
+        yield f"{', '.join(not_reloaded)}: systemd has not reloaded the changed unit; `plan` shows the pending changes"
 
 
 def refuse_unfit(
     cluster: ClusterSpec, state: ClusterState, nodes: Collection[str], *, stopped: bool = False
 ) -> None:
-    """Refuse members that would not come back, and those that do not run unless they may be `stopped`."""
+    """Refuse members that would not start again. A member that is not running is refused too, unless `stopped` is true."""
     reasons = {name: why for name in nodes if (why := _why_unfit(cluster, state.hosts[name], stopped))}
     if reasons:
         raise Refused(
@@ -116,12 +116,12 @@ def refuse_too_few(cluster: ClusterSpec, state: ClusterState) -> None:
         )
 
 
-def _why_unfit(cluster: ClusterSpec, host: HostState, stopped: bool) -> str:
+def _why_unfit(cluster: ClusterSpec, host: HostState, may_be_stopped: bool) -> str:
     if (missing := describe_missing(cluster, host)) or host.data is not Data.MEMBER:
         return f"{missing or 'its data cannot be read'}, so it would not start again: see `status`"
     if host.missing:
         return str(missing_files(host))
-    return "" if host.unit.running or stopped else "etcd is not running: run `start`"
+    return "" if host.unit.running or may_be_stopped else "etcd is not running: run `start`"
 
 
 def _verify(plan: Plan, before: ClusterState, state: ClusterState) -> None:

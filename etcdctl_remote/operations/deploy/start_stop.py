@@ -37,7 +37,7 @@ from ..session.session import Session
 from .end_restore import refuse_half_swapped, with_restore_ended
 from .unlisted_members import refuse_unlisted, unlisted_members, with_unlisted
 
-UP = ("active", "activating")
+UP_STATES = ("active", "activating")
 """systemd's states for a unit that is running, or that keeps being restarted."""
 BY_HAND = "To stop anyway, run `sudo systemctl stop etcd` on each host"
 DEADLINE = 300.0
@@ -56,10 +56,10 @@ def start(session: Session, consent: Consent) -> Plan:
 
 
 def plan_whole_start(installation: Installation, state: ClusterState, generation: Generation | None) -> Plan:
-    """Start the members, and whatever an interrupted outage has left stopped with them."""
-    members = plan_start(installation.cluster, state, generation)
-    stage = members.stages[0] if members else Stage("Wait for the members", ())
-    return replace(members, stages=tuple(installation.start_stages(stage, after_outage=False)))
+    """Plan to start the members, and whatever an interrupted outage has left stopped with them, such as API servers."""
+    members_plan = plan_start(installation.cluster, state, generation)
+    stage = members_plan.stages[0] if members_plan else Stage("Wait for the members", ())
+    return replace(members_plan, stages=tuple(installation.start_stages(stage, after_outage=False)))
 
 
 def stop(session: Session, consent: Consent) -> Plan:
@@ -104,27 +104,30 @@ def plan_start(cluster: ClusterSpec, state: ClusterState, generation: Generation
     }
     startable = sorted(state.hosts.keys() - unsafe.keys())
     left_out = {**unsafe, **state.unreachable}
-    voting = {name for name in unsafe if _still_votes(cluster, state.hosts[name], token)}
-    _refuse_too_few(cluster, state, len(startable) + len(voting), left_out)
+    still_voting = {name for name in unsafe if _still_votes(cluster, state.hosts[name], token)}
+    _refuse_too_few(cluster, state, len(startable) + len(still_voting), left_out)
     _refuse_moved(cluster, state)
     down = [name for name in startable if not state.hosts[name].unit.running]
     steps = start_steps(cluster, state, down, generation)
-    missing = tuple(sorted(left_out.keys() - voting))
+    absent = tuple(sorted(left_out.keys() - still_voting))
     stage = Stage("Start all members", steps, until=conditions.all_serve(startable), deadline=DEADLINE)
-    notes = [_left_out_note(name, why, state, runs=name in voting) for name, why in sorted(left_out.items())]
+    notes = [
+        _left_out_note(name, why, state, runs=name in still_voting) for name, why in sorted(left_out.items())
+    ]
     notes += [f"{name} {why}" for name in down if (why := describe_cause(cluster, state, name))]
     unhealthy = (
         [] if down else [why for name, why in unhealthy_notes(cluster, state).items() if name in startable]
     )
-    incomplete = bool(unhealthy) or any(
-        name in (*unsafe, *state.theirs) or _busy(left_out[name]) for name in missing
-    )
+    # A host that is merely unreachable does not make the start incomplete: its member may be running.
+    blocked = any(name in unsafe or name in state.theirs or _is_busy(left_out[name]) for name in absent)
+    incomplete = bool(unhealthy) or blocked
     title = f"start {cluster.name}"
     stages = (stage,) if down else ()
-    return Plan(title, stages, (*notes, *unhealthy), left_out=missing, incomplete=incomplete)
+    return Plan(title, stages, (*notes, *unhealthy), left_out=absent, incomplete=incomplete)
 
 
 def _still_votes(cluster: ClusterSpec, host: HostState, token: str | None) -> bool:
+    """Whether a member of this cluster has lost its data but keeps running, so that it counts for the quorum."""
     return data_loss.runs_without_data(cluster, host) and may_change(cluster, host, token)
 
 
@@ -153,7 +156,9 @@ def _refuse_too_few(cluster: ClusterSpec, state: ClusterState, count: int, left_
 def _refuse_moved(cluster: ClusterSpec, state: ClusterState) -> None:
     """Refuse if members run without a quorum at addresses that are no longer in the inventory."""
     moved = {name: state.hosts[name] for name in data_loss.moved(cluster, state)}
-    if data_loss.majority_readdressed(cluster, state) and all(h.unit.active in UP for h in moved.values()):
+    if data_loss.majority_readdressed(cluster, state) and all(
+        h.unit.active in UP_STATES for h in moved.values()
+    ):
         raise Refused(
             f"the members of {cluster.name} still use their old addresses and have no quorum; nothing was changed",
             data_loss.advise_start(cluster, state),
@@ -161,8 +166,8 @@ def _refuse_moved(cluster: ClusterSpec, state: ClusterState) -> None:
         )
 
 
-def _busy(why: str) -> bool:
-    """Whether a host was reached, but could not be locked: a command of an earlier run is at work there."""
+def _is_busy(why: str) -> bool:
+    """Whether the reason for leaving a host out is its lock: a command of an earlier run is still at work there."""
     return code_of(why) == Refused.code
 
 
@@ -170,7 +175,7 @@ def _left_out_note(name: str, why: str, state: ClusterState, *, runs: bool) -> s
     """Say why a node is not started, and what to do."""
     if runs:
         return f"{name} is running, but {why}; it will not come back after a restart"
-    if _busy(why):
+    if _is_busy(why):
         why += "; run `start` again when that has ended"
     elif name in state.unreachable and name not in state.theirs:
         why += "; it may or may not be running. Make the host reachable, then run `start` again"
@@ -178,8 +183,10 @@ def _left_out_note(name: str, why: str, state: ClusterState, *, runs: bool) -> s
 
 
 def _why_unsafe(cluster: ClusterSpec, state: ClusterState, host: HostState, token: str | None) -> str:
-    """Say why a member must not be started. Other obstacles do not count: an attempt is harmless, and explains them."""
-    listed = any(member.name == host.node and member.started for member in state.members)
+    """Say why a member must not be started; empty if it may be.
+
+    An obstacle that only makes the start fail does not count: the attempt is harmless, and its error explains the cause.
+    """
     if clone := describe_clone(state, host.node):
         return clone
     if host.unit.enabled == "masked":
@@ -189,14 +196,7 @@ def _why_unsafe(cluster: ClusterSpec, state: ClusterState, host: HostState, toke
     if fix := hidden_data(host):
         return fix
     if missing := data_loss.describe_missing(cluster, host):
-        if host.marker is None and listed:
-            fix = wording_of(cluster, state).say(Remedy.REPLACE, host.node)
-            return f"{missing}, but it is in the member list: run {fix}"
-        if host.marker is None and allows(cluster, "deploy"):
-            return f"etcd {'was never ready' if host.installed else 'is not installed'} there, and {missing}: run `deploy`"
-        if state.size(len(cluster.nodes)) == 1:
-            return f"{missing}. {data_loss.NEVER_START} {data_loss.advise_recovery(cluster, state)}"
-        return f"{missing}: a member without its data must be replaced, never started ({data_loss.GUIDE})"
+        return _advise_without_data(cluster, state, host, missing)
     if host.data is not Data.MEMBER:
         return f"its data directory {data_loss.HOLDS[host.data]}: check the directory, then run `start` again"
     if damaged_database(host) and not host.health.serves_reads:
@@ -208,6 +208,19 @@ def _why_unsafe(cluster: ClusterSpec, state: ClusterState, host: HostState, toke
     if not may_change(cluster, host, token):
         return f"the etcd installed there does not belong to {cluster.name}"
     return describe_other_data(state, host)
+
+
+def _advise_without_data(cluster: ClusterSpec, state: ClusterState, host: HostState, missing: str) -> str:
+    """Complete the description of the `missing` data with what to do instead of starting the member."""
+    in_member_list = any(member.name == host.node and member.started for member in state.members)
+    if host.marker is None and in_member_list:
+        fix = wording_of(cluster, state).say(Remedy.REPLACE, host.node)
+        return f"{missing}, but it is in the member list: run {fix}"
+    if host.marker is None and allows(cluster, "deploy"):
+        return f"etcd {'was never ready' if host.installed else 'is not installed'} there, and {missing}: run `deploy`"
+    if state.size(len(cluster.nodes)) == 1:
+        return f"{missing}. {data_loss.NEVER_START} {data_loss.advise_recovery(cluster, state)}"
+    return f"{missing}: a member without its data must be replaced, never started ({data_loss.GUIDE})"
 
 
 def plan_stop(cluster: ClusterSpec, state: ClusterState, generation: Generation | None = None) -> Plan:
@@ -222,7 +235,7 @@ def plan_stop(cluster: ClusterSpec, state: ClusterState, generation: Generation 
     }
     refuse_foreign(foreign)
     unlisted = unlisted_members(cluster, state)
-    if state.has_quorum:  # without one, a lost member cannot be removed
+    if state.has_quorum:  # without a quorum, a lost member cannot be removed
         refuse_unlisted(unlisted, "If a host is lost for good, run `remove-node --name NAME` first")
     _refuse_without_data(cluster, state)
     refuse_obstacles(state, (name for name, host in up.items() if obstacles_to_stop(host)), anyway=BY_HAND)
@@ -255,5 +268,5 @@ def _refuse_without_data(cluster: ClusterSpec, state: ClusterState) -> None:
     raise Refused(
         f"{', '.join(sorted(without_data))} would not start again after a stop{consequence}; nothing was changed",
         f"run {data_loss.rescue_commands(cluster, state, min(without_data))}. {BY_HAND}",
-        {name: f"is running, but {what}" for name, what in without_data.items()},
+        {name: f"is running, but {missing}" for name, missing in without_data.items()},
     )

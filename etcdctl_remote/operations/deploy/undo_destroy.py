@@ -2,7 +2,7 @@
 
 Dangers, and what is done about them:
 
-- A host may also have older data, of a member that was replaced. Only the date that a majority has counts.
+- A host may also have older data, of a member that was replaced. Data counts only if a majority has its date.
 - Another cluster may have been deployed since. Any data in place that is not this cluster's is refused.
 - A member without its data must never start. It is left out, and replaced afterwards.
 - The run may be killed. All markers are written before any data moves back, so the next run knows what is in place.
@@ -49,7 +49,7 @@ def undo_destroy(session: Session, consent: Consent, date: str = "") -> Plan:
     if not chosen.aside:
         return _with_lost(cluster, chosen, _deploy(session, consent, chosen.nodes))
     former = session.certs.store().before_destroy(generation, chosen.cluster_id)
-    notes = (*_store_notes(generation, former), *_other_dates(candidates, chosen))
+    notes = (*_store_notes(generation, former), *_other_cluster_notes(candidates, chosen))
     undo_plan = _with_lost(cluster, chosen, plan(cluster, state, chosen).with_notes(notes))
     undo_plan = undo_plan.then(_check_old_keys(session, candidates, chosen))
     apply.acquire_archives(session, cluster.version, state, consent.dry_run)
@@ -74,20 +74,23 @@ def _choose_destroy(
 ) -> PastDestroy:
     """Choose the destroy to undo, by the markers on the hosts. A marker without a unit is from an interrupted undo."""
     marked = [host for host in state.hosts.values() if host.marker]
-    ids = {host.marker.cluster_id for host in marked if host.marker}
-    other_date = next((destroyed.date for destroyed in candidates if destroyed.cluster_id not in ids), "")
-    if state.has_quorum or (other_date and marked and all(host.installed for host in marked)):
+    marked_ids = {host.marker.cluster_id for host in marked if host.marker}
+    other_date = next(
+        (destroyed.date for destroyed in candidates if destroyed.cluster_id not in marked_ids), ""
+    )
+    deployed_since = other_date and marked and all(host.installed for host in marked)
+    if state.has_quorum or deployed_since:
         hint = "see `status`"
         if other_date:
             hint += f"; for the cluster from before, run `backup` and `destroy`, then `destroy --undo --date {other_date}`"
         raise unchanged(Refused(f"{cluster.name} is installed", hint))
     for destroyed in candidates:
-        if date in ("", destroyed.date) and ids <= {destroyed.cluster_id}:
+        if date in ("", destroyed.date) and marked_ids <= {destroyed.cluster_id}:
             return destroyed
     in_place = tuple(host.node for host in marked if host.data is Data.MEMBER)
-    if len(ids) == 1 and len(in_place) >= quorum(len(cluster.nodes)):
-        return PastDestroy(date, ids.pop(), {}, in_place)
-    raise unchanged(_nothing_found(cluster, [each.date for each in candidates], date))
+    if len(marked_ids) == 1 and len(in_place) >= quorum(len(cluster.nodes)):
+        return PastDestroy(date, marked_ids.pop(), {}, in_place)
+    raise unchanged(_nothing_found(cluster, [destroyed.date for destroyed in candidates], date))
 
 
 def _nothing_found(cluster: ClusterSpec, dates: list[str], date: str) -> Refused:
@@ -98,14 +101,14 @@ def _nothing_found(cluster: ClusterSpec, dates: list[str], date: str) -> Refused
 
 
 def plan(cluster: ClusterSpec, state: ClusterState, destroyed: PastDestroy) -> Plan:
-    """Move the data back. The deploy that follows can only be planned then."""
+    """Plan to move the data back. The deploy that follows can be planned only once the data is in place."""
     hosts = (state.hosts[name] for name in destroyed.aside)
-    if taken := [host.node for host in hosts if not (host.unit.idle and host.data.blank)]:
+    if occupied := [host.node for host in hosts if not (host.unit.idle and host.data.blank)]:
         raise unchanged(
-            NotOurs(f"another etcd uses {cluster.paths.data} on {', '.join(taken)}", "see `status`")
+            NotOurs(f"another etcd uses {cluster.paths.data} on {', '.join(occupied)}", "see `status`")
         )
-    marks = (_mark(cluster, name, identity) for name, (_, identity) in destroyed.aside.items())
-    # The log goes first: a data directory that is in place is then complete.
+    marks = (_mark_step(cluster, name, identity) for name, (_, identity) in destroyed.aside.items())
+    # The log is moved first, so that a data directory in place always has its log.
     paths = cluster.paths.directories[::-1]
     moves = (MoveBack(name, path, date) for name, (date, _) in destroyed.aside.items() for path in paths)
     stages = (
@@ -127,12 +130,12 @@ def _check_old_keys(session: Session, candidates: list[PastDestroy], chosen: Pas
     places = _directories(data, chosen)[node]
     old = old_keys.newest(session, _directories(data, chosen))
     warnings = Plan("").with_notes(old.notes(with_patroni=True))
-    later = [
+    later_clusters = [
         other for other in candidates if other.date > chosen.date and other.cluster_id != chosen.cluster_id
     ]
-    if not (later and old.scopes):
+    if not (later_clusters and old.scopes):
         return warnings.with_notes(stale_leaders(old))
-    later_keys = (old_keys.newest(session, _directories(data, other)) for other in later)
+    later_keys = (old_keys.newest(session, _directories(data, other)) for other in later_clusters)
     if harm := "; ".join(line for keys in later_keys for line in changed_leaders(old, keys)):
         raise Refused(
             f"if the data of {chosen.date} is moved back as it is, {harm}; nothing was changed",
@@ -148,6 +151,7 @@ def _directories(data: str, destroyed: PastDestroy) -> dict[str, tuple[str, ...]
 
 
 def _with_lost(cluster: ClusterSpec, destroyed: PastDestroy, plan: Plan) -> Plan:
+    """Name the nodes that have no data from this destroy as left out, so that the task exits 1."""
     lost = tuple(node.name for node in cluster.nodes if node.name not in destroyed.nodes)
     notes = (
         f"{name} has no data of that date: afterwards, run `replace-node --name {name}`" for name in lost
@@ -161,23 +165,23 @@ def _store_notes(generation: Generation, former: Generation) -> Iterator[str]:
         yield "that brings back the CA of that time: clients need their certificates from then"
 
 
-def _mark(cluster: ClusterSpec, name: str, whose: Identity) -> WriteFiles:
+def _mark_step(cluster: ClusterSpec, name: str, member: Identity) -> WriteFiles:
     paths = cluster.paths
-    identity = FileSpec(paths.identity, whose.encode())
+    identity = FileSpec(paths.identity, member.encode())
     marker = LinkSpec(paths.marker, "identity")
     return WriteFiles(
         name, "mark the host as a member again", (identity,), (DirSpec(paths.config, 0o750),), (marker,)
     )
 
 
-def _other_dates(candidates: list[PastDestroy], chosen: PastDestroy) -> Iterator[str]:
+def _other_cluster_notes(candidates: list[PastDestroy], chosen: PastDestroy) -> Iterator[str]:
     for other in candidates:
         if other.cluster_id != chosen.cluster_id:
             yield f"the hosts also have the data of another cluster: for that, add `--date {other.date}`"
 
 
 def _deploy(session: Session, consent: Consent, nodes: set[str]) -> Plan:
-    """Deploy to the nodes that have their data. With one missing, the cluster cannot be verified against the inventory."""
+    """Deploy to the nodes that have their data. If a node is missing, the result is not verified against the inventory."""
     cluster = require_addresses(session.cluster)
     generation = session.certs.prepare(moving=True)
     execute = apply.execute_and_verify if len(nodes) == len(cluster.nodes) else apply.execute

@@ -15,12 +15,12 @@ from ...values.codes import Coded
 
 
 def unlisted_members(cluster: ClusterSpec, state: ClusterState) -> dict[str, str]:
-    """Return the peer URL of each member that the inventory lacks. If no member answers, read the units' lists."""
-    others = _in_member_list(state) if state.last_members else _in_units(state)
+    """Return the peer URL of each member that the inventory lacks. Without a member list, use the members in the units."""
+    peer_urls = _in_member_list(state) if state.last_members else _in_units(state)
     addresses = {_address(peer_url(cluster, node)) for node in cluster.nodes}
     return {
         untrusted.line(name): untrusted.line(url)
-        for name, url in sorted(others.items())
+        for name, url in sorted(peer_urls.items())
         if _address(url) not in addresses
     }
 
@@ -29,8 +29,8 @@ def _in_member_list(state: ClusterState) -> dict[str, str]:
     """List the members that none of the hosts runs, or has run."""
     ids = {host.member_id for host in state.hosts.values()}
     ids |= {host.marker.member_id for host in state.hosts.values() if host.marker}
-    others = (member for member in state.last_members if member.id not in ids)
-    return {member.name or f"{member.id:x}": url for member in others for url in member.peer_urls}
+    without_host = (member for member in state.last_members if member.id not in ids)
+    return {member.name or f"{member.id:x}": url for member in without_host for url in member.peer_urls}
 
 
 def _in_units(state: ClusterState) -> dict[str, str]:
