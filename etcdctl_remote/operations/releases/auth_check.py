@@ -1,4 +1,4 @@
-"""What another version means for etcd's auth: it may hide the members' status from us, or fail with a client."""
+"""What another version means for etcd's auth: it may deny us the members' status, or not work with a client."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ def client_warnings(session: Session, target: Version) -> Plan:
 
 
 def refuse_status_denied(session: Session, state: ClusterState, stops: Collection[Version]) -> None:
-    """Refuse a version on the path that would deny us the status: we could not observe its first member."""
+    """Refuse a version among `stops` that would deny us the status: a member that runs it could not be observed."""
     hiding = [version for version in stops if advisories.hides_status(version)]
     configs = state.installed
     if not hiding or not configs:
@@ -39,10 +39,10 @@ def refuse_status_denied(session: Session, state: ClusterState, stops: Collectio
         doing="checking permissions in etcd",
     )
     if denied := {name: why for name, why in sorted(errors.items()) if why}:
-        better = versions.newest(hiding[0].line)
+        newest_patch = versions.newest(hiding[0].line)
         alternative = ""
-        if not advisories.hides_status(better):
-            alternative = f"; or choose etcd {better}, which does not have this problem"
+        if not advisories.hides_status(newest_patch):
+            alternative = f"; or choose etcd {newest_patch}, which does not have this problem"
         raise Refused(
             f"etcd's authentication is enabled, and etcd {hiding[0]} denies `endpoint status` to users without the root "
             f"role ({advisory_table.HIDDEN}), so the health of its members could not be checked; nothing was changed",

@@ -23,7 +23,7 @@ from .release_change import RERUN, ReleaseChange, newest_etcdctl
 
 
 def check_if_needed(release: Version, running: Collection[Version]) -> bool:
-    """Whether a checkpoint comes before `release`; Refused if it does, but members run two minor versions."""
+    """Whether `release` needs a checkpoint first. Raises Refused if it does while the members run two minor versions."""
     if not advisories.has(advisory_table.OLD_LOG, release):
         return False
     if any(advisories.has(advisory_table.OLD_LOG, version) for version in running):
@@ -38,28 +38,28 @@ def check_if_needed(release: Version, running: Collection[Version]) -> bool:
     return True
 
 
-def plan(change: ReleaseChange, state: ClusterState, runs: Version) -> Plan:
-    """Plan to start a downgrade from the version that `runs`, wait for the snapshots, and cancel the downgrade."""
-    below = f"{runs.major}.{runs.minor - 1}"
+def plan(change: ReleaseChange, state: ClusterState, running: Version) -> Plan:
+    """Plan to start a downgrade from the `running` version, wait for the snapshots, and cancel the downgrade."""
+    previous_line = f"{running.major}.{running.minor - 1}"
     cluster = change.cluster
     nodes = change.nodes
     node, etcdctl = newest_etcdctl(cluster, state)
-    title = f"start a downgrade to {below}, only to make every member write a snapshot"
-    begin = EnableDowngrade(node, below, etcdctl, title)
+    title = f"start a downgrade to {previous_line}, only to make every member write a snapshot"
+    begin = EnableDowngrade(node, previous_line, etcdctl, title)
     wait = tuple(AwaitSnapshot(name, cluster.paths.data, state.furthest) for name in nodes)
     end = CancelDowngrade(node, etcdctl, "cancel the downgrade: no member is downgraded")
     stages = (
-        Stage("Start a checkpoint", (begin,), until=agreed_on(below, nodes), dials=nodes),
+        Stage("Start a checkpoint", (begin,), until=agreed_on(previous_line, nodes), dials=nodes),
         Stage("Wait for the snapshots", wait),
-        Stage("Finish the checkpoint", (end,), until=agreed_on(runs.line, nodes), dials=nodes),
+        Stage("Finish the checkpoint", (end,), until=agreed_on(running.line, nodes), dials=nodes),
     )
-    return Plan(f"checkpoint {cluster.name} on {runs.line}", stages)
+    return Plan(f"checkpoint {cluster.name} on {running.line}", stages)
 
 
 def execute(session: Session, checkpoint: Plan) -> None:
     """Run a checkpoint. If it fails, cancel the downgrade that it started.
 
-    A run that was interrupted or has lost its lock does not cancel: the next run does that first.
+    A run that was interrupted or has lost its lock does not cancel the downgrade. The next run begins by cancelling it.
     """
     try:
         session.execute(checkpoint)
@@ -68,11 +68,11 @@ def execute(session: Session, checkpoint: Plan) -> None:
     except Problem as problem:
         try:
             session.execute(Plan("cancel the downgrade", (replace(checkpoint.stages[-1], until=None),)))
-        except Problem as second:
+        except Problem as cancel_problem:
             kind = Unreachable if isinstance(problem, Unreachable) else Failed
             raise kind(
                 f"{problem.message}; the downgrade, started only to make the members write snapshots, "
-                f"could not be cancelled: {second.message}",
+                f"could not be cancelled: {cancel_problem.message}",
                 f"{RERUN}, and cancels the downgrade first. `status` shows whether the downgrade is still in progress",
                 problem.hosts,
                 rerun=True,

@@ -89,7 +89,7 @@ def plan(change: ReleaseChange, preparation: Plan, state: ClusterState) -> Plan:
     (target,) = change.releases
     restarts = plan_rolling(change.desired(target), release_change.as_installed(state, change.releases))
     highest = max(release_change.running_releases(change.cluster, state).values())
-    undo = (
+    undo_note = (
         "until the last member runs the older version, you can undo this with "
         f"`upgrade --to {highest}`, which cancels the downgrade first"
     )
@@ -97,7 +97,7 @@ def plan(change: ReleaseChange, preparation: Plan, state: ClusterState) -> Plan:
         f"downgrade {change.cluster.name}: {highest} → {target}",
         (*preparation.stages, *restarts.stages),
         (
-            undo,
+            undo_note,
             LossNote(f"etcd {target.line} cannot restore backups of {highest.line}: run `backup` afterwards"),
             *advisories.known(target),
             *preparation.notes,

@@ -1,9 +1,9 @@
-"""Clear the members of the v2 API while all run etcd 3.5.
+"""Remove all traces of the v2 API from the members, while all of them still run etcd 3.5.
 
 etcd 3.6 exits if its last raft snapshot has a v2 key, or if any later entry of the log is a v2 request, even a read. So
 the keys are removed, the API is turned off on all members, and only then each writes a snapshot. 3.5 cannot be asked for
-one, so the members run with a low `snapshot-count` until they restart with 3.6. The saved keys come from such a snapshot
-too, because the API does not list all of them.
+a snapshot, so the members run with a low `snapshot-count` until they restart with 3.6. The keys that are saved are read
+from such a snapshot too, because the API does not list all of them.
 """
 
 from __future__ import annotations
@@ -29,19 +29,19 @@ from .restarts import observe_serving, restart_members
 from .v2_usage import V2Usage, named, read_v2_files
 
 
-def plan(change: ReleaseChange, usage: V2Usage, state: ClusterState, runs: Version) -> Plan:
-    """Plan the longest way. The run leaves out the removal, and its restarts, if the snapshot shows no key."""
+def plan(change: ReleaseChange, usage: V2Usage, state: ClusterState, running: Version) -> Plan:
+    """Plan every step that may be needed. The run skips the removal and its restarts if the first snapshot has no key."""
 
     def restarts(*, enabled: bool) -> Iterator[Stage]:
         nonlocal state
-        desired = _with_v2(change, enabled=enabled).desired(runs)
+        desired = _with_v2(change, enabled=enabled).desired(running)
         for stage in plan_rolling(desired, state).stages:
             yield replace(stage, title=f"v2 API {'on' if enabled else 'off'}: {stage.title}")
         state = as_deployed(desired, state)
 
-    stages = [*restarts(enabled=usage.enabled), *_snapshots(change, state)]
-    stages += (*restarts(enabled=True), _removal(usage, ()))
-    stages += (*restarts(enabled=False), *_snapshots(change, state), _check(change, runs))
+    stages = [*restarts(enabled=usage.enabled), *_snapshot_stages(change, state)]
+    stages += (*restarts(enabled=True), _removal_stage(usage, ()))
+    stages += (*restarts(enabled=False), *_snapshot_stages(change, state), _check_stage(change, running))
     danger = Coded("v2-keys", f"all keys of the v2 API are removed; only {usage.into} will have them")
     notes = [
         *usage.notes,
@@ -52,10 +52,10 @@ def plan(change: ReleaseChange, usage: V2Usage, state: ClusterState, runs: Versi
     return Plan("leave the v2 API", tuple(stages), (*notes, danger), dangers=(danger,))
 
 
-def execute(session: Session, change: ReleaseChange, usage: V2Usage, runs: Version) -> None:
+def execute(session: Session, change: ReleaseChange, usage: V2Usage, running: Version) -> None:
     """Do what `plan` has announced. An error says which settings it leaves behind."""
     try:
-        _clear(session, change, usage, runs)
+        _remove_keys_and_turn_off(session, change, usage, running)
     except (Failed, Refused) as problem:
         if isinstance(problem, Locked):
             raise
@@ -67,30 +67,34 @@ def execute(session: Session, change: ReleaseChange, usage: V2Usage, runs: Versi
         ) from problem
 
 
-def _clear(session: Session, change: ReleaseChange, usage: V2Usage, runs: Version) -> None:
-    def stored_keys(nodes: Iterable[str], *, enabled: bool) -> tuple[V2Key, ...]:
-        restart_members(session, _with_v2(change, enabled=enabled), runs)
-        session.execute(Plan("write snapshots", _snapshots(change, observe_serving(session, change, runs))))
+def _remove_keys_and_turn_off(
+    session: Session, change: ReleaseChange, usage: V2Usage, running: Version
+) -> None:
+    def restart_and_read_keys(nodes: Iterable[str], *, enabled: bool) -> tuple[V2Key, ...]:
+        restart_members(session, _with_v2(change, enabled=enabled), running)
+        session.execute(
+            Plan("write snapshots", _snapshot_stages(change, observe_serving(session, change, running)))
+        )
         files = read_v2_files(session, nodes)
-        if any(each.accounts for each in files):
+        if any(member.accounts for member in files):
             raise Refused(
                 "etcd 3.6 does not start with the users and roles of the v2 API", REMOVE_V2_ACCOUNTS
             )
-        return tuple(dict.fromkeys(key for each in files for key in each.keys))
+        return tuple(dict.fromkeys(key for member in files for key in member.keys))
 
-    if keys := stored_keys([usage.api.node], enabled=usage.enabled):
-        restart_members(session, _with_v2(change, enabled=True), runs)
+    if keys := restart_and_read_keys([usage.api.node], enabled=usage.enabled):
+        restart_members(session, _with_v2(change, enabled=True), running)
         if usage.enabled:
             refuse_written(usage.keys, usage.api.listed())
-        session.execute(Plan("remove the v2 keys", (_removal(usage, keys),)))
+        session.execute(Plan("remove the v2 keys", (_removal_stage(usage, keys),)))
         session.ui.tell(f"{usage.into} has the removed keys: {named(keys)}")
     record_v2_off(session)
-    if left := stored_keys(change.nodes, enabled=False):
+    if remaining_keys := restart_and_read_keys(change.nodes, enabled=False):
         raise Refused(
-            f"a client has written {named(left)} just before the v2 API was turned off",
+            f"a client has written {named(remaining_keys)} just before the v2 API was turned off",
             "move it to the v3 API. If it needs the v2 API until then, set `enable-v2: true` and run `deploy`",
         )
-    session.execute(Plan("check for v2 data", (_check(change, runs),)))
+    session.execute(Plan("check for v2 data", (_check_stage(change, running),)))
 
 
 def _with_v2(change: ReleaseChange, *, enabled: bool) -> ReleaseChange:
@@ -99,7 +103,7 @@ def _with_v2(change: ReleaseChange, *, enabled: bool) -> ReleaseChange:
     return replace(change, temporary=temporary, pause=False)
 
 
-def _snapshots(change: ReleaseChange, state: ClusterState) -> tuple[Stage, ...]:
+def _snapshot_stages(change: ReleaseChange, state: ClusterState) -> tuple[Stage, ...]:
     node, etcdctl = membership.choose_voter(state)
     wait = tuple(AwaitSnapshot(name, change.cluster.paths.data, state.furthest) for name in change.nodes)
     return (
@@ -108,9 +112,11 @@ def _snapshots(change: ReleaseChange, state: ClusterState) -> tuple[Stage, ...]:
     )
 
 
-def _removal(usage: V2Usage, keys: tuple[V2Key, ...]) -> Stage:
+def _removal_stage(usage: V2Usage, keys: tuple[V2Key, ...]) -> Stage:
     return Stage("Remove the v2 keys", (RemoveV2Keys(usage.api.node, usage.into, usage.api, keys),))
 
 
-def _check(change: ReleaseChange, runs: Version) -> Stage:
-    return Stage("Check that no v2 data is left", tuple(v2_checks(change, dict.fromkeys(change.nodes, runs))))
+def _check_stage(change: ReleaseChange, running: Version) -> Stage:
+    return Stage(
+        "Check that no v2 data is left", tuple(v2_checks(change, dict.fromkeys(change.nodes, running)))
+    )

@@ -1,6 +1,6 @@
 """Roll a member back to its previous version when it does not start with the new one.
 
-The run that restarted the member does this, once. If that run was killed, `replace-node` fixes the member. A later
+The run that restarted the member tries the rollback, once. If that run was killed, `replace-node` fixes the member. A later
 run rolls the member back only if `replace-node` cannot help: without a quorum, during a downgrade, and for the last
 member on the old minor version.
 
@@ -39,7 +39,7 @@ from .release_change import RERUN, ReleaseChange, installed_versions, replaceabl
 
 @dataclass(frozen=True)
 class Fallback:
-    """A member that goes from release `old` to `new`, and what its host gets if it does not start."""
+    """A member that changes from release `old` to `new`, and the files that its host gets if `new` does not start."""
 
     new: Version
     old: Version
@@ -54,27 +54,27 @@ class Fallback:
 def fallback(change: ReleaseChange, new: Version, state: ClusterState, node: str) -> Fallback:
     """Record the files that a member runs with, before they are overwritten."""
     old = installed_versions(change.cluster, state)[node]
-    proven = _files_in_use(change.spec(new, state, node), state.hosts[node], old)
-    return Fallback(new, old, proven or change.spec(old, state, node))
+    in_use = _files_in_use(change.spec(new, state, node), state.hosts[node], old)
+    return Fallback(new, old, in_use or change.spec(old, state, node))
 
 
-def put_back(session: Session, change: ReleaseChange, back: Fallback, problem: Problem) -> NoReturn:
+def put_back(session: Session, change: ReleaseChange, way_back: Fallback, problem: Problem) -> NoReturn:
     """End a run whose restart failed with `problem`. If the new version is the cause, roll the member back first."""
-    state = _observe(session, change, back)
-    host = state.hosts.get(back.node)
+    state = _observe(session, change, way_back)
+    host = state.hosts.get(way_back.node)
     if host is None or host.halting or host.health.serves_reads:
         raise problem
-    if not _tried(host, back.new, change.spec(back.new, state, back.node)):
+    if not _tried(host, way_back.new, change.spec(way_back.new, state, way_back.node)):
         raise problem
     refuse_partitioned(session, change.generation, state)
-    if why := _too_late(state, back):
+    if why := _why_too_late(state, way_back):
         raise Failed(
-            f"{back.node} did not come back with etcd {back.new}, and cannot be rolled back to {back.old}: {why}; "
-            f"{problem.message}",
-            _advice(change, state, back.node),
+            f"{way_back.node} did not come back with etcd {way_back.new}, and cannot be rolled back to {way_back.old}: "
+            f"{why}; {problem.message}",
+            _advice(change, state, way_back.node),
             rerun=True,
         ) from problem
-    _start_old(session, change, back, state, problem)
+    _start_old(session, change, way_back, state, problem)
 
 
 def find_stranded(
@@ -82,23 +82,23 @@ def find_stranded(
 ) -> Fallback | None:
     """Find a member that a killed run left on a version that fails, if `replace-node` cannot help.
 
-    It cannot help the last member on the old minor version: removing that member would raise the cluster version
+    `replace-node` cannot help the last member on the old minor version: removing that member would raise the cluster version
     permanently, and the host would have to join with the version that fails there.
     """
-    back = _left_down(change, state, target)
-    if back is None or not replaceable(change.cluster, state):
-        return back
+    way_back = _find_failing_member(change, state, target)
+    if way_back is None or not replaceable(change.cluster, state):
+        return way_back
     is_last = all(
-        version.line != back.old.line for version in installed_versions(change.cluster, state).values()
+        version.line != way_back.old.line for version in installed_versions(change.cluster, state).values()
     )
-    return back if is_last and not _too_late(_observe(session, change, back), back) else None
+    return way_back if is_last and not _why_too_late(_observe(session, change, way_back), way_back) else None
 
 
-def _left_down(change: ReleaseChange, state: ClusterState, target: Version) -> Fallback | None:
+def _find_failing_member(change: ReleaseChange, state: ClusterState, target: Version) -> Fallback | None:
     """Find a member that fails with a version other than the inventory's.
 
-    It goes back to the inventory's version, the last one that all members ran. That version may be newer only in a
-    downgrade. Otherwise the operator wrote it there in advance, and only a full upgrade may go to it.
+    The member goes back to the inventory's version, the last one that all members ran. Only in a downgrade may that be
+    newer than the member's. Otherwise the operator has raised `version` in advance, and only a full upgrade may install it.
     """
     old = change.cluster.version
     for node, version in installed_versions(change.cluster, state).items():
@@ -112,54 +112,58 @@ def _left_down(change: ReleaseChange, state: ClusterState, target: Version) -> F
     return None
 
 
-def put_back_stranded(session: Session, consent: Consent, change: ReleaseChange, back: Fallback) -> Plan:
+def put_back_stranded(session: Session, consent: Consent, change: ReleaseChange, way_back: Fallback) -> Plan:
     """Show the rollback plan for a stranded member and ask. Unless it is a dry run, the run ends with the result."""
-    state = _observe(session, change, back)
+    state = _observe(session, change, way_back)
     refuse_unreachable(state)
-    note = f"{back.node} does not start with etcd {back.new} and will be rolled back. Afterwards, {RERUN}"
-    rollback = replace(plan(change, back, state), notes=(note,))
+    note = f"{way_back.node} does not start with etcd {way_back.new} and will be rolled back. Afterwards, {RERUN}"
+    rollback = replace(plan(change, way_back, state), notes=(note,))
     change = replace(change, agreed=risks(rollback))
-    problem = Failed(f"`logs --node {back.node}` shows why")
+    problem = Failed(f"`logs --node {way_back.node}` shows why")
     carry_out(
         session,
         consent,
         rollback,
         state,
-        lambda ready: _start_old(ready, change, back, state, problem),
+        lambda ready: _start_old(ready, change, way_back, state, problem),
         canary=False,
     )
     return rollback
 
 
-def plan(change: ReleaseChange, back: Fallback, state: ClusterState) -> Plan:
+def plan(change: ReleaseChange, way_back: Fallback, state: ClusterState) -> Plan:
     """Plan to write a member's former files and to restart it."""
-    node = back.node
-    stayed = data_stayed(change.desired(back.old), state, [node])
-    restarted = conditions.restarted(node, lambda unit: unit.digest != back.spec.digest)
+    node = way_back.node
+    stayed = data_stayed(change.desired(way_back.old), state, [node])
+    restarted = conditions.restarted(node, lambda unit: unit.digest != way_back.spec.digest)
     stages = restart_stages(
-        node, state, files(back.spec, state.hosts[node], ["the former version of etcd"]), stayed, restarted
+        node,
+        state,
+        files(way_back.spec, state.hosts[node], ["the former version of etcd"]),
+        stayed,
+        restarted,
     )
-    return Plan(f"roll {node} back to etcd {back.old}", tuple(stage for stage in stages if stage.steps))
+    return Plan(f"roll {node} back to etcd {way_back.old}", tuple(stage for stage in stages if stage.steps))
 
 
 def _start_old(
-    session: Session, change: ReleaseChange, back: Fallback, state: ClusterState, problem: Problem
+    session: Session, change: ReleaseChange, way_back: Fallback, state: ClusterState, problem: Problem
 ) -> NoReturn:
     """Restart the member with its former release, and end the run with both results."""
-    node = back.node
-    new = back.new
-    old = back.old
+    node = way_back.node
+    new = way_back.new
+    old = way_back.old
     session.ui.tell(f"{node} did not come back with etcd {new}; rolling it back to {old}")
     try:
-        take_back(session, limit_risks(plan(change, back, state), change.agreed))
+        take_back(session, limit_risks(plan(change, way_back, state), change.agreed))
     except Interrupted:
         raise
-    except Problem as second:
-        recovered = not replaceable(change.cluster, state) and _start_new(session, change, back)
+    except Problem as rollback_problem:
+        recovered = not replaceable(change.cluster, state) and _start_new(session, change, way_back)
         serves = f"; it is now healthy on {new}" if recovered else ""
         raise Failed(
             f"{node} did not come back with etcd {new}: {problem.message}; the rollback to {old} failed too: "
-            f"{second.message}{serves}",
+            f"{rollback_problem.message}{serves}",
             RERUN if serves else _advice(change, state, node),
             rerun=True,
         ) from problem
@@ -170,18 +174,20 @@ def _start_old(
     ) from problem
 
 
-def _start_new(session: Session, change: ReleaseChange, back: Fallback) -> bool:
+def _start_new(session: Session, change: ReleaseChange, way_back: Fallback) -> bool:
     """Give a member the new version again after the old one failed too; return whether it is healthy.
 
     If the cluster version has risen unnoticed, the old version never starts again, but the new one starts as soon
     as the cause is fixed. With the new version the member also counts as stranded, so the next run tries again.
     """
-    session.ui.tell(f"{back.node} did not come back with etcd {back.old} either; trying {back.new} again")
+    session.ui.tell(
+        f"{way_back.node} did not come back with etcd {way_back.old} either; trying {way_back.new} again"
+    )
     try:
-        state = _observe(session, change, back)
-        if back.node not in state.hosts:
+        state = _observe(session, change, way_back)
+        if way_back.node not in state.hosts:
             return False
-        forward = Fallback(back.old, back.new, change.spec(back.new, state, back.node))
+        forward = Fallback(way_back.old, way_back.new, change.spec(way_back.new, state, way_back.node))
         take_back(session, plan(change, forward, state))
     except Interrupted:
         raise
@@ -190,31 +196,35 @@ def _start_new(session: Session, change: ReleaseChange, back: Fallback) -> bool:
     return True
 
 
-def _observe(session: Session, change: ReleaseChange, back: Fallback) -> ClusterState:
-    return observe_stable(session, paths(change.desired(back.new)), tuple(session.fleet.hosts))
+def _observe(session: Session, change: ReleaseChange, way_back: Fallback) -> ClusterState:
+    return observe_stable(session, paths(change.desired(way_back.new)), tuple(session.fleet.hosts))
 
 
 def _advice(change: ReleaseChange, state: ClusterState, node: str) -> str:
     """Say what to do about a member that stays down."""
-    other = f"run `replace-node --name {node}`" if replaceable(change.cluster, state) else "fix the inventory"
-    return f"`logs --node {node}` shows why. Fix the host and run `start`, or {other}. Then {RERUN}"
+    alternative = (
+        f"run `replace-node --name {node}`" if replaceable(change.cluster, state) else "fix the inventory"
+    )
+    return f"`logs --node {node}` shows why. Fix the host and run `start`, or {alternative}. Then {RERUN}"
 
 
 def _tried(host: HostState, new: Version, wanted: HostSpec) -> bool:
-    """Whether the new version was started there: it runs, nothing runs, or the process exited while it was observed."""
+    """Whether a start with the new version was tried on this host: that version runs, or no process is left."""
     ended = host.unit.program is None or host.unit.digest is None
     return ended or f"/v{new}/" in (host.unit.program or "") or not stale(wanted, host.unit)
 
 
-def _too_late(state: ClusterState, back: Fallback) -> str:
+def _why_too_late(state: ClusterState, way_back: Fallback) -> str:
     """Say why the old release would not start any more; empty if it would."""
-    others = [version_conditions.agreed(state, name) for name in state.hosts if name != back.node]
-    if back.old.line == back.new.line or not others:
+    cluster_versions = [
+        version_conditions.agreed(state, name) for name in state.hosts if name != way_back.node
+    ]
+    if way_back.old.line == way_back.new.line or not cluster_versions:
         return ""
-    if not any(others):
+    if not any(cluster_versions):
         return "the other members do not report the cluster version"
-    highest = max(Version.parse(version) for version in others if version)
-    raised = highest.line != back.old.line and highest > back.old
+    highest = max(Version.parse(version) for version in cluster_versions if version)
+    raised = highest.line != way_back.old.line and highest > way_back.old
     return f"the cluster version is already {highest}" if raised else ""
 
 
@@ -244,10 +254,12 @@ def _files_in_use(spec: HostSpec, host: HostState, version: Version) -> HostSpec
             dirs.append(DirSpec(wanted_dir.path, present.mode, present.owner, present.group))
     digest = host.unit.digest
     unit = observed.get(Layout.UNIT)
-    started = digest and unit and digest in (unit.text or "") and _has_flags_of(unit.text or "", host.unit)
-    linked = f"{Layout.release(version)}/etcd" in [link.target for link in links]
-    whole = all(file.sha256 == observed[file.path].sha256 for file in files)
-    if not (digest and started and linked and whole):
+    started_from_unit = (
+        digest and unit and digest in (unit.text or "") and _has_flags_of(unit.text or "", host.unit)
+    )
+    links_to_version = f"{Layout.release(version)}/etcd" in [link.target for link in links]
+    read_completely = all(file.sha256 == observed[file.path].sha256 for file in files)
+    if not (digest and started_from_unit and links_to_version and read_completely):
         return None
     return HostSpec(spec.node, tuple(dirs), tuple(files), tuple(links), digest)
 

@@ -68,15 +68,15 @@ class ReleaseChange:
         return DesiredState(replace(cluster, nodes=nodes), self.generation, archives)
 
     def spec(self, version: Version, state: ClusterState, node: str) -> HostSpec:
-        """Say what the host of a member holds at a release."""
+        """Return the files that the host of a member must have at a release."""
         desired = self.desired(version)
         return desired.spec(desired.cluster.node(node), state.hosts[node], formed=True)
 
 
 def require_current_certificates(session: Session) -> Generation:
-    """Return the certificates in use; Refused where some have to be issued first.
+    """Return the certificates in use; Refused if new ones have to be issued first.
 
-    `deploy` would issue them too, but it refuses while the members' versions differ.
+    The advice is `rotate-certs`, because `deploy` refuses while the members' versions differ.
     """
     generation = session.certs.prepare()
     if generation.issued or generation.pending:
@@ -132,13 +132,13 @@ def replaceable(cluster: ClusterSpec, state: ClusterState) -> bool:
     During a downgrade etcd accepts no new member ("incompatible with current running cluster": seen with 3.6.14).
     3.5 members do not report a downgrade, so a minor version below the inventory's counts as one.
     """
-    below = any(
+    below_inventory = any(
         version.minor < cluster.version.minor for version in installed_versions(cluster, state).values()
     )
     return (
         state.has_quorum
         and len(cluster.nodes) > 2
-        and not (below or version_conditions.downgrade_target(state))
+        and not (below_inventory or version_conditions.downgrade_target(state))
     )
 
 
@@ -177,7 +177,7 @@ def refuse_different_data(session: Session, state: ClusterState) -> None:
         refuse_different(session, state)
 
 
-def preparation(change: ReleaseChange, state: ClusterState, clock: datetime, *, has_v2: bool = False) -> Plan:
+def preparation(change: ReleaseChange, state: ClusterState, now: datetime, *, has_v2: bool = False) -> Plan:
     """Plan all that comes before the first restart: install and try the releases, save a snapshot."""
     running = running_releases(change.cluster, state)
     trials = [
@@ -190,11 +190,11 @@ def preparation(change: ReleaseChange, state: ClusterState, clock: datetime, *, 
         Stage("Install etcd on all hosts", tuple(_installs(change, state))),
         Stage("Test the new binaries while the old ones keep running", (*trials, *checks)),
     ]
-    if earlier := _earlier_snapshot(change.cluster, running, clock):
+    if earlier := _earlier_snapshot(change.cluster, running, now):
         note = f"version change in progress: keeping the snapshot taken at its start ({earlier}); no new one is saved"
     else:
         _refuse_alarmed(state)
-        stages.append(Stage("Save a snapshot", (plan_snapshot(change.cluster, state, clock),)))
+        stages.append(Stage("Save a snapshot", (plan_snapshot(change.cluster, state, now),)))
         note = ""
     return Plan(
         "prepare the version change", tuple(stage for stage in stages if stage.steps), (note,) if note else ()
@@ -213,22 +213,21 @@ def v2_checks(change: ReleaseChange, running: Mapping[str, Version]) -> Iterator
     if not any(release.line == "3.6" for release in change.releases):
         return
     cluster = change.cluster
-    tool = next((release for release in change.releases if release.line == "3.5"), None)
+    release_3_5 = next((release for release in change.releases if release.line == "3.5"), None)
     for name, version in running.items():
         if version.line in ("3.4", "3.5"):
-            etcdutl = f"{Layout.release(tool or version)}/etcdutl"
+            etcdutl = f"{Layout.release(release_3_5 or version)}/etcdutl"
             wal = cluster.paths.log if cluster.paths.wal else ""
             yield CheckV2Store(name, cluster.user, etcdutl, cluster.paths.data, wal)
 
 
-def plan_snapshot(cluster: ClusterSpec, state: ClusterState, clock: datetime) -> SaveSnapshot:
+def plan_snapshot(cluster: ClusterSpec, state: ClusterState, now: datetime) -> SaveSnapshot:
     """Save a snapshot through the leader, or else the member that has applied most; Refused if none can."""
     for node in sorted(state.hosts, key=lambda name: (name != state.leader, state.apart(name))):
         host = state.hosts[node]
         if host.installed and host.endpoint and host.health.serves_reads:
             path = (
-                snapshot_folder(cluster)
-                / f"{clock:{STAMP}}-etcd-{installed_versions(cluster, state)[node]}.db"
+                snapshot_folder(cluster) / f"{now:{STAMP}}-etcd-{installed_versions(cluster, state)[node]}.db"
             )
             return SaveSnapshot(node, host.installed.argv, path, size=host.endpoint.db_size)
     raise Refused(
@@ -237,19 +236,19 @@ def plan_snapshot(cluster: ClusterSpec, state: ClusterState, clock: datetime) ->
     )
 
 
-def _earlier_snapshot(cluster: ClusterSpec, running: Mapping[str, Version], clock: datetime) -> Path | None:
+def _earlier_snapshot(cluster: ClusterSpec, running: Mapping[str, Version], now: datetime) -> Path | None:
     """Find the snapshot from the start of a half-done change: the newest, if it is recent and of a running version."""
     releases = set(map(str, running.values()))
     newest = max(snapshot_folder(cluster).glob("[0-9]*Z-etcd-*.db"), default=None)
     if len(releases) == 1 or newest is None:
         return None
     stamp, _, release = newest.stem.partition("-etcd-")
-    recent = f"{clock - RECENT:{STAMP}}" < stamp <= f"{clock:{STAMP}}"
+    recent = f"{now - RECENT:{STAMP}}" < stamp <= f"{now:{STAMP}}"
     return newest if recent and release in releases else None
 
 
 def snapshot_folder(cluster: ClusterSpec) -> Path:
-    """Name the folder for what a change of version saves."""
+    """Return the folder for the snapshots and v2 keys that an upgrade or downgrade saves."""
     return cluster.source.absolute().parent / SNAPSHOTS / cluster.name
 
 

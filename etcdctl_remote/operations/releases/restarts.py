@@ -40,18 +40,18 @@ def restart_members(session: Session, change: ReleaseChange, version: Version) -
             session.ui.tell(f"paused after {_restarted_node(previous)}")
             return False
         _refuse_repeated(plan, previous)
-        back = fallback(change, version, state, _restarted_node(plan))
+        way_back = fallback(change, version, state, _restarted_node(plan))
         try:
             session.execute(plan, state)
         except Interrupted:
             raise
         except Problem as problem:
-            put_back(session, change, back, problem)
+            put_back(session, change, way_back, problem)
         previous = plan
 
 
 def _restarted_node(plan: Plan) -> str:
-    """Name the node of the last stage, with which a plan from `_next_restart` restarts its member."""
+    """Name the node that a plan from `_next_restart` restarts. The restart is its last stage."""
     return plan.stages[-1].hosts[0]
 
 
@@ -81,12 +81,12 @@ def verify(session: Session, change: ReleaseChange, version: Version) -> None:
 def _next_restart(change: ReleaseChange, version: Version, state: ClusterState) -> Plan:
     """Plan up to the end of the next restart, with no risks but those that were agreed to."""
     plan = limit_risks(plan_rolling(change.desired(version), state), change.agreed)
-    kept: list[Stage] = []
+    stages: list[Stage] = []
     for stage in plan.stages:
-        kept.append(stage)
+        stages.append(stage)
         if any(isinstance(step, RestartEtcd) for step in stage.steps):
             break
-    return replace(plan, title=f"bring {change.cluster.name} to etcd {version}", stages=tuple(kept))
+    return replace(plan, title=f"bring {change.cluster.name} to etcd {version}", stages=tuple(stages))
 
 
 @contextmanager
@@ -104,12 +104,11 @@ def add_versions_to_errors(session: Session, cluster: ClusterSpec, before: Clust
         old = _releases(cluster, before)
         new = _releases(cluster, state)
         downgrade_target = version_conditions.downgrade_target(state)
-        if all(
-            old[name] == new[name] for name in new
-        ) and downgrade_target == version_conditions.downgrade_target(before):
+        same_releases = all(old[name] == new[name] for name in new)
+        if same_releases and downgrade_target == version_conditions.downgrade_target(before):
             raise
         kind = Unreachable if isinstance(problem, Unreachable) else Failed
-        # Where an error claims that nothing was changed, that is true only of its own step.
+        # A refusal says that nothing was changed. That is true only of the refused step, so those words are dropped.
         refused = isinstance(problem, Refused | UsageError)
         message = f"a later step was refused ({problem.what})" if refused else problem.what
         message += f"; current state: {_by_release(installed_versions(cluster, state), state.unreachable)}"
@@ -125,18 +124,18 @@ def add_versions_to_errors(session: Session, cluster: ClusterSpec, before: Clust
 
 def _releases(cluster: ClusterSpec, state: ClusterState) -> dict[str, tuple[Version | None, str | None]]:
     """Return the version that each observed host runs, and the binary that it would start next."""
-    runs = installed_versions(cluster, state)
+    versions = installed_versions(cluster, state)
     links = {name: host.paths.get(cluster.paths.etcd) for name, host in state.hosts.items()}
-    return {name: (runs.get(name), link.target if link else None) for name, link in links.items()}
+    return {name: (versions.get(name), link.target if link else None) for name, link in links.items()}
 
 
-def _by_release(runs: Mapping[str, Version], unseen: Collection[str]) -> str:
+def _by_release(versions: Mapping[str, Version], unreachable: Collection[str]) -> str:
     """Say which member has which release, the oldest first."""
     parts = []
-    for version in sorted(set(runs.values())):
-        names = sorted(name for name in runs if runs[name] == version)
+    for version in sorted(set(versions.values())):
+        names = sorted(name for name in versions if versions[name] == version)
         parts.append(f"etcd {version} on {' '.join(names)}")
-    return ", ".join([*parts, *(f"{name} is unreachable" for name in sorted(unseen))])
+    return ", ".join([*parts, *(f"{name} is unreachable" for name in sorted(unreachable))])
 
 
 def _refuse_repeated(plan: Plan, previous: Plan | None) -> None:

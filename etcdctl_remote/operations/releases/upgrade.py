@@ -96,7 +96,7 @@ def upgrade(session: Session, consent: Consent, request: UpgradeRequest) -> Plan
         with add_versions_to_errors(session, cluster, state):
             release_change.refuse_different_data(session, state)  # as late as possible: it compares live data
             session.execute(preparation)
-            finished = _through_releases(session, change, usage)
+            finished = _run_releases(session, change, usage)
 
     if whole_plan:
         carry_out(session, consent, whole_plan, state, run)
@@ -132,10 +132,10 @@ def _tell_paused_patroni(session: Session) -> None:
             session.ui.tell(f"→ {scope} is paused, so it does not fail over: run `patronictl resume`")
 
 
-def _through_releases(session: Session, change: ReleaseChange, usage: V2Usage | None) -> bool:
+def _run_releases(session: Session, change: ReleaseChange, usage: V2Usage | None) -> bool:
     """Bring all members to each release in turn; False if the run paused."""
     for release in change.releases:
-        _enter_line(session, change, release, usage)
+        _prepare_minor_version(session, change, release, usage)
         if not restart_members(session, change, release):
             return False
         verify(session, change, release)
@@ -153,25 +153,25 @@ def plan(change: ReleaseChange, preparation: Plan, state: ClusterState, usage: V
     running = sorted(set(release_change.running_releases(change.cluster, state).values()))
     stages = [*preparation.stages]
     expected = release_change.as_installed(state, releases)
-    before = running
-    v2 = Plan("no v2 API")
+    running_before = running
+    v2_plan = Plan("no v2 API")
     for release in releases:
         desired = change.desired(release)
-        if _enters_3_6(release, before):
+        if _enters_3_6(release, running_before):
             if usage:
-                v2 = leave_v2.plan(change, usage, expected, max(before))
-            stages += (*v2.stages, *_rewrite_members(expected).stages)
-        if checkpoint.check_if_needed(release, before):
-            stages += checkpoint.plan(change, expected, max(before)).stages
+                v2_plan = leave_v2.plan(change, usage, expected, max(running_before))
+            stages += (*v2_plan.stages, *_rewrite_members(expected).stages)
+        if checkpoint.check_if_needed(release, running_before):
+            stages += checkpoint.plan(change, expected, max(running_before)).stages
         restarts = plan_rolling(desired, expected).stages
         stages += [replace(stage, title=f"etcd {release}: {stage.title}") for stage in restarts]
         expected = as_deployed(desired, expected)
-        before = [release]
+        running_before = [release]
     verb = "downgrade" if releases[-1] < running[-1] else "upgrade"
     via = " → ".join(dict.fromkeys(map(str, (*running, *releases))))
     dangers = tuple(coded("known-bugs", filter(None, [advisories.why_avoid(releases[-1])])))
-    notes = (*_notes(change, state), *preparation.notes, *v2.notes)
-    return Plan(f"{verb} {name}: {via}", tuple(stages), notes, dangers=(*dangers, *v2.dangers))
+    notes = (*_notes(change, state), *preparation.notes, *v2_plan.notes)
+    return Plan(f"{verb} {name}: {via}", tuple(stages), notes, dangers=(*dangers, *v2_plan.dangers))
 
 
 def _preparation(change: ReleaseChange, state: ClusterState, usage: V2Usage | None) -> Plan:
@@ -199,25 +199,28 @@ def _notes(change: ReleaseChange, state: ClusterState) -> Iterator[str]:
     for release, why in upgrade_path.intermediates(running, change.releases).items():
         yield f"intermediate version {release}, because {why}"
     if not versions.listed(target):
-        known = versions.newest(target.line)
-        yield f"etcd {target} is newer than etcdctl-remote knows ({known}), so its known issues cannot be listed"
+        newest_known = versions.newest(target.line)
+        yield f"etcd {target} is newer than etcdctl-remote knows ({newest_known}), so its known issues cannot be listed"
     yield from filter(None, (advisories.why_avoid(target), *advisories.known(target)))
     yield "the leader restarts last; the order changes if another member becomes the leader"
     edited = [
         name
-        for name, runs in running.items()
-        if stale(change.spec(runs, state, name), state.hosts[name].unit)
+        for name, version in running.items()
+        if stale(change.spec(version, state, name), state.hosts[name].unit)
     ]
     if edited and not leaving_v2(change.cluster, state):
         yield f"these restarts also apply the inventory changes made since the last `deploy` ({', '.join(edited)})"
 
 
-def _enter_line(session: Session, change: ReleaseChange, release: Version, usage: V2Usage | None) -> None:
+def _prepare_minor_version(
+    session: Session, change: ReleaseChange, release: Version, usage: V2Usage | None
+) -> None:
     """Do what the minor version of `release` needs before a member starts with it."""
     state = observe_serving(session, change, release)
     running = release_change.running_releases(change.cluster, state).values()
     if len({version.line for version in running}) == 1:
-        # A killed run may not have waited for it. Until then etcd refuses the next minor version and any downgrade.
+        # A killed run may not have waited for the cluster version to rise. Until it has risen, etcd refuses the next minor
+        # version and any downgrade.
         await_cluster_version(session, change, max(running))
     if _enters_3_6(release, running):
         if usage:
@@ -233,7 +236,7 @@ def _enters_3_6(release: Version, running: Collection[Version]) -> bool:
 
 
 def _rewrite_members(state: ClusterState) -> Plan:
-    """Make the 3.5 members write their member list where 3.6 reads it."""
+    """Plan to make the 3.5 members write their member list where 3.6 reads it."""
     step = RewriteMembers(*membership.choose_voter(state))
     return Plan("rewrite the member list", (Stage("Rewrite the member list for etcd 3.6", (step,)),))
 

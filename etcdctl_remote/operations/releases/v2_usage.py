@@ -35,18 +35,18 @@ PATRONI = (
 
 @dataclass(frozen=True)
 class V2Usage:
-    """What was seen before the plan."""
+    """The cluster's use of the v2 API, as it was seen before the upgrade was planned."""
 
     api: V2Api
     into: Path
-    """The file for the keys."""
+    """The file in which the removed keys are saved."""
     enabled: bool
     keys: tuple[V2Key, ...]
     """The present keys if the API is enabled; otherwise those of the last raft snapshots."""
 
     @property
     def notes(self) -> Iterator[str]:
-        """Say what was seen."""
+        """Describe the state of the v2 API and its keys, for the plan."""
         if self.enabled:
             yield f"the v2 API is on, and no client wrote through it in {WATCH} s. Clients that only read are not seen"
             yield "that API does not list keys whose name begins with an underscore; they are saved and removed too"
@@ -56,7 +56,7 @@ class V2Usage:
             yield f"keys of the v2 API{'' if self.enabled else ', as of the last raft snapshot'}: {named(self.keys)}"
         if earlier := sorted(path.name for path in self.into.parent.glob(f"*{SUFFIX}")):
             yield f"keys that an earlier run removed are only in {', '.join(earlier)}: keep that too"
-        if expiring := [each for each in self.keys if each.expires and self.enabled]:
+        if expiring := [key for key in self.keys if key.expires and self.enabled]:
             yield f"these keys have a time to live, so a client may still renew them: {named(expiring)}"
 
 
@@ -69,15 +69,15 @@ def find_usage(session: Session, state: ClusterState, into: Path) -> V2Usage | N
         session.ui.tell(f"watching the v2 API for {WATCH} s")
         return V2Usage(api, into, enabled=True, keys=_read_unused_keys(api))
     files = read_v2_files(session, state.hosts)
-    keys = {key.key: key for each in files for key in each.keys}
-    wanted = any(each.settings.get("enable-v2") == "true" for each in session.cluster.nodes)
-    if keys or wanted or any(member.logged or member.accounts for member in files):
+    keys = {key.key: key for member in files for key in member.keys}
+    on_in_inventory = any(node.settings.get("enable-v2") == "true" for node in session.cluster.nodes)
+    if keys or on_in_inventory or any(member.logged or member.accounts for member in files):
         return V2Usage(api, into, enabled=False, keys=tuple(keys.values()))
     return None
 
 
 def read_v2_files(session: Session, nodes: Iterable[str]) -> list[V2Files]:
-    """Read the files of these members."""
+    """Read what the files of these members hold of the v2 API."""
     read = partial(read_files, paths=session.cluster.paths)
     return list(session.fleet.each(read, tuple(nodes), doing="look for v2 data").values())
 
@@ -106,16 +106,14 @@ def _read_unused_keys(api: V2Api) -> tuple[V2Key, ...]:
 
 def _patroni_members(keys: Iterable[V2Key]) -> list[V2Key]:
     """Find the keys of Patroni's members. They expire unless a Patroni still runs."""
-    members = (each for each in keys if each.expires and re.search("/members/[^/]+$", each.key))
-    return [each for each in members if "api_url" in str(each.value)]
+    members = (key for key in keys if key.expires and re.search("/members/[^/]+$", key.key))
+    return [key for key in members if "api_url" in str(key.value)]
 
 
 def named(keys: Collection[V2Key]) -> str:
     """Name the keys and the empty directories. If they are many, count them by their top directory."""
-    parents = {each.key.rpartition("/")[0] for each in keys}
-    names = sorted(
-        untrusted.line(each.key, 100).replace("`", "'") for each in keys if each.key not in parents
-    )
+    parents = {key.key.rpartition("/")[0] for key in keys}
+    names = sorted(untrusted.line(key.key, 100).replace("`", "'") for key in keys if key.key not in parents)
     if len(names) > SHOWN:
         tops = Counter(name.lstrip("/").partition("/")[0] for name in names)
         names = [f"/{top} ({counted(count, 'key')})" for top, count in tops.items()]
