@@ -31,7 +31,7 @@ from ..session.laptop_clock import disagreeing_clocks, refuse_wrong_clock
 from ..session.session import Session
 from . import revision_times
 
-KUBERNETES = "compact_rev_key"
+COMPACTION_KEY = "compact_rev_key"
 """The key through which kube-apiservers coordinate their compactions."""
 REGISTRY = "/registry/"
 """The prefix of all Kubernetes objects. It is in use from the start; `compact_rev_key` appears minutes later."""
@@ -60,27 +60,27 @@ def compact(session: Session, consent: Consent, wanted: CompactRequest) -> Plan:
     return plan
 
 
-def _choose_revision(session: Session, state: ClusterState, wanted: CompactRequest) -> tuple[int, int, str]:
+def _choose_revision(session: Session, state: ClusterState, request: CompactRequest) -> tuple[int, int, str]:
     """Record the current revision for later runs. Return that revision, the target, and the source of the target."""
     current, cluster_id = require_revision(state)
-    if wanted.older_than is not None:
+    if request.older_than is not None:
         refuse_wrong_clock(state, "this clock decides which history is old enough; nothing was discarded")
     if not disagreeing_clocks(state):
         session.announce(AtRevision(cluster_id, current))
-    if wanted.older_than is not None:
+    if request.older_than is not None:
         marks = revision_times.read_marks(session.cluster, cluster_id, session.past(), current)
-        mark = revision_times.choose_mark(marks, wanted.older_than, datetime.now(UTC))
+        mark = revision_times.choose_mark(marks, request.older_than, datetime.now(UTC))
         return current, mark.revision, f", reached by {mark.at:%Y-%m-%d %H:%M} UTC according to {mark.by}"
-    if wanted.revision > current:
+    if request.revision > current:
         raise UsageError(
-            f"--revision {wanted.revision}: the cluster is only at revision {current}; nothing was discarded",
+            f"--revision {request.revision}: the cluster is only at revision {current}; nothing was discarded",
             "a revision is not a raft index: `endpoint status -w json` shows the revision in its `header`",
         )
-    return current, wanted.revision, ""
+    return current, request.revision, ""
 
 
 def require_revision(state: ClusterState) -> tuple[int, int]:
-    """Return the cluster's revision and id. The revision is the median, because one member could report anything."""
+    """Return the cluster's revision and ID. The revision is the median, so that one faulty member cannot decide it."""
     endpoints = [host.endpoint for host in state.serving.values() if host.endpoint]
     if not endpoints:
         raise Refused("no member reports its revision; nothing was discarded", "see `status`")
@@ -88,7 +88,7 @@ def require_revision(state: ClusterState) -> tuple[int, int]:
 
 
 def stage(state: ClusterState, revision: int) -> Stage:
-    """Compact through every voter. The first request starts it everywhere; each returns when its member is done."""
+    """Plan a compaction through every voter. The first request starts it on all; each returns when its member is done."""
     steps = tuple(
         Compact(name, host.installed.client, revision)
         for name, host in sorted(state.serving.items())
@@ -116,13 +116,13 @@ def _unchecked_notes(state: ClusterState) -> Iterator[str]:
         yield f"{', '.join(sorted(unchecked))}: not checked (no response, or a learner), but will compact automatically"
 
 
-# -- what members tell ---------------------------------------------------------------------------
+# -- questions to the members --------------------------------------------------------------------
 
 
 def find_apiserver(session: Session, state: ClusterState) -> tuple[Coded, ...]:
     """Warn that a kube-apiserver compacts this cluster, or will; empty if there are no Kubernetes keys."""
-    for key in (KUBERNETES, REGISTRY):
-        if _voter(session, state, key).count(key, prefix=key == REGISTRY):
+    for key in (COMPACTION_KEY, REGISTRY):
+        if _requests_to_voter(session, state, key).count(key, prefix=key == REGISTRY):
             warning = f"a kube-apiserver uses this cluster ({key} exists) and compacts it, by default every five minutes"
             return (Coded("apiserver", warning),)
     return ()
@@ -133,7 +133,7 @@ def is_compacted(session: Session, state: ClusterState, revision: int) -> bool:
     if revision == 1:
         return True
     try:
-        _voter(session, state, KUBERNETES).count(KUBERNETES, revision=revision - 1)
+        _requests_to_voter(session, state, COMPACTION_KEY).count(COMPACTION_KEY, revision=revision - 1)
     except CommandFailed as error:
         if COMPACTED in error.stderr:
             return True
@@ -141,6 +141,6 @@ def is_compacted(session: Session, state: ClusterState, revision: int) -> bool:
     return False
 
 
-def _voter(session: Session, state: ClusterState, key: str) -> Requests:
+def _requests_to_voter(session: Session, state: ClusterState, key: str) -> Requests:
     node, _ = membership.choose_voter(state)
     return member_on(session.fleet.hosts[node], state.installed[node].client, f"read {key}")

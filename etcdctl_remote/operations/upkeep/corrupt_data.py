@@ -28,7 +28,9 @@ from ..session.session import Session
 
 def refuse_different(session: Session, consent: Consent, state: ClusterState) -> str:
     """Compare the members' data; raises Refused if it differs. Return a warning about members not compared."""
-    replacing = partial(wording_of(session.cluster, state).say, Remedy.REPLACE, confirm=session.cluster.name)
+    replace_command = partial(
+        wording_of(session.cluster, state).say, Remedy.REPLACE, confirm=session.cluster.name
+    )
     silent = {
         membership.gate_name(state, member): member.id
         for member in state.members
@@ -38,11 +40,11 @@ def refuse_different(session: Session, consent: Consent, state: ClusterState) ->
         if CORRUPT in raised(state).get(id, ()):
             raise Refused(
                 f"{name} raised the alarm {CORRUPT} and does not respond, so its data cannot be checked",
-                _then_rerun(f"run {replacing(name)} to copy the data from the other members"),
+                _then_rerun(f"run {replace_command(name)} to copy the data from the other members"),
             )
     comparison = compare_hashes(session, state) if consent.dry_run else compare_serving(session, state)
     if comparison.differs:
-        _refuse(session, consent, state, comparison)
+        _report_and_refuse(session, consent, state, comparison)
     if not comparison.serving.isdisjoint(comparison.skipped):
         raise Refused(
             "not all members could be compared; no alarm was disarmed", "see `compare`", comparison.skipped
@@ -52,11 +54,13 @@ def refuse_different(session: Session, consent: Consent, state: ClusterState) ->
         return ""
     return (
         f"{', '.join(silent)} did not respond and could not be compared, so the wrong data may be there. Replace it "
-        f"right after this task, before it runs again: {replacing(next(iter(silent)))}"
+        f"right after this task, before it runs again: {replace_command(next(iter(silent)))}"
     )
 
 
-def _refuse(session: Session, consent: Consent, state: ClusterState, comparison: Comparison) -> None:
+def _report_and_refuse(
+    session: Session, consent: Consent, state: ClusterState, comparison: Comparison
+) -> None:
     """Raise an alarm for the first member that differs, if needed, and refuse."""
     if not comparison.majority:
         raise refusal(comparison)
@@ -74,7 +78,7 @@ def _refuse(session: Session, consent: Consent, state: ClusterState, comparison:
 
 
 def plan_named_alarm(session: Session, state: ClusterState, name: str) -> Plan:
-    """Plan an alarm for a member if the only alarm names none. Another member gets the request."""
+    """Plan an alarm for a member that has none, if an active alarm names no member. Another member gets the request."""
     id = state.hosts[name].member_id or NO_ID
     alarms = raised(state)
     via, _ = membership.choose_voter(state, but=[name])

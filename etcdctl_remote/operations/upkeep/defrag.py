@@ -49,15 +49,15 @@ class Thresholds:
         """Whether this member's database reaches both thresholds."""
         if host.endpoint is None:
             return False
-        whole = host.endpoint.db_size
-        free = host.endpoint.db_size - host.endpoint.db_in_use
-        return whole >= self.size << 20 and 100 * free >= self.free * whole
+        file_bytes = host.endpoint.db_size
+        free_bytes = file_bytes - host.endpoint.db_in_use
+        return file_bytes >= self.size << 20 and 100 * free_bytes >= self.free * file_bytes
 
 
 def defrag(
     session: Session, consent: Consent, worth: Thresholds, budget: float, nodes: Collection[str] = ()
 ) -> Plan:
-    """Defragment the members that are worth it, among all or those named; return what was planned."""
+    """Defragment the members that reach the thresholds, among all or those named; return what was planned."""
     state = observe_members(session)
     asked = nodes or [node.name for node in session.cluster.nodes]
     databases = defrag_steps.observe_databases(session, state, asked, DefragLimits.of(session, budget))
@@ -69,8 +69,8 @@ def defrag(
         defrag_steps.refuse_long(due, databases.limits)
 
     def run(session: Session) -> None:
-        if tidy := Plan(defrag_plan.title, tuple(defrag_steps.remove_leftover_copies(databases))):
-            session.execute(tidy)
+        if cleanup := Plan(defrag_plan.title, tuple(defrag_steps.remove_leftover_copies(databases))):
+            session.execute(cleanup)
         names = [step.host for step in due]
         defrag_steps.run_turns(
             session, lambda: observe_members(session), names, databases.limits, risks(defrag_plan)
@@ -84,7 +84,7 @@ def defrag(
 def plan(
     cluster: ClusterSpec, databases: DefragState, thresholds: Thresholds, asked: Collection[str]
 ) -> Plan:
-    """Plan a turn for each member that is worth it, and explain why the others are skipped."""
+    """Plan a turn for each member that is due, and explain why the others are skipped."""
     due = _due(cluster, databases, thresholds)
     bases = dict.fromkeys(defrag_time.estimate(name, 0, databases.limits.measurements).by for name in due)
     unavailable = {name: why for name in asked if (why := _why_unavailable(databases.state, name))}
@@ -129,7 +129,8 @@ def _due(cluster: ClusterSpec, databases: DefragState, thresholds: Thresholds) -
 def _not_worth_notes(databases: DefragState, nodes: Iterable[str], thresholds: Thresholds) -> Iterator[str]:
     for name in nodes:
         if endpoint := databases.state.hosts[name].endpoint:
-            free = 100 * (endpoint.db_size - endpoint.db_in_use) // max(endpoint.db_size, 1)
+            free_percent = 100 * (endpoint.db_size - endpoint.db_in_use) // max(endpoint.db_size, 1)
             yield Fact(
-                f"{name}: {size(endpoint.db_size)}, {free} % of it free: not worth defragmenting (needs {thresholds})"
+                f"{name}: {size(endpoint.db_size)}, {free_percent} % of it free: "
+                f"not worth defragmenting (needs {thresholds})"
             )

@@ -82,13 +82,15 @@ def observe_databases(
     copies = session.fleet.each(
         lambda host: look(host, state.installed[host.name].data), healthy, doing="checking free space"
     )
-    if not allows(cluster, "deploy"):  # a copy may be that of the owner's own job, at work
+    if not allows(
+        cluster, "deploy"
+    ):  # the owner of an attached cluster may be defragmenting with such a copy
         copies = {name: replace(on_host, left=0) for name, on_host in copies.items()}
     return DefragState(state, copies, limits)
 
 
 def remove_leftover_copies(databases: DefragState) -> Iterator[Stage]:
-    """Remove leftover copies of the database. etcd 3.7 never does."""
+    """Plan to remove the copies of the database that interrupted runs have left. etcd 3.7 never removes them itself."""
     steps = tuple(
         RemoveCopies(name, config.data, copies.left)
         for name, copies in sorted(databases.copies.items())
@@ -108,13 +110,13 @@ def turn(name: str, state: ClusterState, limits: DefragLimits) -> Iterator[Stage
     """Transfer leadership, defragment, and wait until the member has caught up and has its links."""
     if name == state.leader:
         yield from hand_over_stages(name, state, "is defragmented")
-    follows = [membership.not_leading(name, state.hosts[name].member_id)] if len(state.voters) > 1 else []
+    not_leading = [membership.not_leading(name, state.hosts[name].member_id)] if len(state.voters) > 1 else []
     caught_up = conditions.caught_up([name])
     yield Stage(
         f"Defragment {name}",
         (step(state.hosts[name], limits),),
         gate=planned_permit(
-            Intent(Act.DEFRAGMENT, name), state=state, also=conditions.all_gates(caught_up, *follows)
+            Intent(Act.DEFRAGMENT, name), state=state, also=conditions.all_gates(caught_up, *not_leading)
         ),
         until=conditions.all_gates(caught_up, conditions.linked(name)),
         deadline=CAUGHT_UP,
@@ -128,7 +130,7 @@ def step(host: HostState, limits: DefragLimits) -> Defragment:
         raise Failed(f"{host.node} does not report the size of its database", "see `status`")
     size = host.endpoint.db_size
     used = host.endpoint.db_in_use
-    stalls = defrag_time.estimate(host.node, used, limits.measurements).seconds
+    stall = defrag_time.estimate(host.node, used, limits.measurements).seconds
     version = host.endpoint.version
     sync = not version or advisories.has(advisory_table.UNSYNCED, Version.leading(version))
     return Defragment(
@@ -137,7 +139,7 @@ def step(host: HostState, limits: DefragLimits) -> Defragment:
         data=host.installed.data,
         size=size,
         used=used,
-        stall=stalls,
+        stall=stall,
         sync=sync,
     )
 
@@ -161,14 +163,14 @@ def refuse_no_room(databases: DefragState, plan: Plan) -> None:
 
 def refuse_risky_release(state: ClusterState) -> None:
     """Refuse versions whose data can diverge if they are killed during a defragmentation."""
-    versions = {name: end.version for name, end in state.endpoints.items()}
+    versions = {name: endpoint.version for name, endpoint in state.endpoints.items()}
     running = {name: Version.leading(version) for name, version in versions.items() if version}
-    if bad := [name for name, version in running.items() if advisories.diverges_when_killed(version)]:
+    if affected := [name for name, version in running.items() if advisories.diverges_when_killed(version)]:
         raise Refused(
             "in this etcd version, a member that is killed during a defragmentation may end up with wrong data "
             f"({advisory_table.KILLED}); nothing was changed",
             wording_on(*state.hosts.values()).say(Remedy.UPGRADE_TO_DEFRAG),
-            {name: f"etcd {versions[name]}" for name in bad},
+            {name: f"etcd {versions[name]}" for name in affected},
         )
 
 

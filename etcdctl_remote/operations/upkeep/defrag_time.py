@@ -57,7 +57,7 @@ def estimate(node: str, used: int, measurements: Sequence[Measurement]) -> Estim
     if not last:
         basis = f"{MIN_BYTES_PER_SECOND / 1e6:.0f} MB a second, the slowest speed seen with any etcd"
         return Estimate(START + used / MIN_BYTES_PER_SECOND, basis)
-    measurement = last.get(node) or min(last.values(), key=lambda one: one.speed)
+    measurement = last.get(node) or min(last.values(), key=lambda other: other.speed)
     took = f"{seconds(measurement.seconds)} for {size(measurement.copied)}"
     basis = f"the last run on {measurement.node} ({took}), times {MARGIN:g}"
     return Estimate(START + MARGIN * used / measurement.speed, basis)

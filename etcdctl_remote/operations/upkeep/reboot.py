@@ -6,9 +6,9 @@ Dangers, and what is done about them:
 - A second unavailable member costs the quorum: the gate is asked before each stop, and again before each reboot.
 - The run may end while a member is stopped. Its host then starts it again, without this computer.
 - A host may not return. Its member must be healthy again before the next host is touched.
-- A reboot ends the host's lock. The other hosts keep theirs, and it is taken again before anything else is done there.
+- A reboot ends the host's lock. The other hosts stay locked, and the rebooted host is locked again before its next step.
 
-Nothing is remembered: after an interrupted run, the next one takes every host again.
+Nothing is remembered: after an interrupted run, the next one reboots every host again.
 """
 
 from __future__ import annotations
@@ -82,7 +82,7 @@ def reboot(session: Session, consent: Consent, request: RebootRequest) -> Plan:
 
 
 def _keep_stopped(session: Session) -> str:
-    """If the operator's command has left an override, keep its host from starting the member, and say so."""
+    """Keep a member stopped if the operator's command has left a setting that forbids its start. Return the advice."""
     with suppress(Problem):
         for name, host in session.observe().hosts.items():
             if host.overrides and host.unit.stopped:
@@ -145,8 +145,8 @@ def _plan_turn(
     needs_reboot = cache(lambda: read_boot(host, directories).needs_reboot)
     only_if = needs_reboot if request.if_needed and request.command else None
     step = Reboot(name, request.within, session.fleet.reconnect, session.guards.lock_again, only_if)
-    also = conditions.all_gates(stayed, _has_quorum) if len(state.voters) > 2 else stayed
-    gate = planned_permit(Intent(Act.RESTART, name), state=state, repaired=due, also=also)
+    precondition = conditions.all_gates(stayed, _has_quorum) if len(state.voters) > 2 else stayed
+    gate = planned_permit(Intent(Act.RESTART, name), state=state, repaired=due, also=precondition)
     yield replace(restart, title=f"Reboot {name}", steps=(step, StartEtcd(name)), gate=gate)
 
 
@@ -156,8 +156,10 @@ def _has_quorum(state: ClusterState) -> str | None:
 
 
 def _refuse_unknown_need(boots: Mapping[str, Boot]) -> None:
-    if silent := [name for name, boot in boots.items() if boot.cannot_tell]:
-        message = f"{', '.join(silent)} cannot tell whether a reboot is needed: `needs-restarting` is missing"
+    if unknown := [name for name, boot in boots.items() if boot.cannot_tell]:
+        message = (
+            f"{', '.join(unknown)} cannot tell whether a reboot is needed: `needs-restarting` is missing"
+        )
         raise unchanged(Refused(message, "install the package dnf-utils there, or leave out `--if-needed`"))
 
 

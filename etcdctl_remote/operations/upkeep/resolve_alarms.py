@@ -67,7 +67,9 @@ def resolve(session: Session, consent: Consent) -> Plan:
             notes=(Fact("no alarm is active; to check that the members hold the same data, run `compare`"),),
         )
     not_compared = refuse_different(session, consent, state) if CORRUPT in case.kinds else ""
-    databases = defrag_steps.observe_databases(session, _disarmed(state), case.full, DefragLimits.of(session))
+    databases = defrag_steps.observe_databases(
+        session, _without_alarms(state), case.full, DefragLimits.of(session)
+    )
     apiserver_dangers = compact.find_apiserver(session, state) if case.full else ()
     resolve_plan = plan(
         session.cluster,
@@ -99,7 +101,7 @@ def resolve(session: Session, consent: Consent) -> Plan:
 
 def find_alarm_case(cluster: ClusterSpec, state: ClusterState) -> Case:
     """Find the active alarms, and the members whose databases must shrink."""
-    kinds = frozenset(kind for each in raised(state).values() for kind in each)
+    kinds = frozenset(kind for alarms in raised(state).values() for kind in alarms)
     full = [
         node.name
         for node in cluster.nodes
@@ -108,7 +110,7 @@ def find_alarm_case(cluster: ClusterSpec, state: ClusterState) -> Case:
     return Case(kinds, tuple(full) if NOSPACE in kinds else ())
 
 
-def _disarmed(state: ClusterState) -> ClusterState:
+def _without_alarms(state: ClusterState) -> ClusterState:
     """Return the state without alarms. Under a CORRUPT alarm, a gate allows nothing but a replacement."""
     hosts = {
         name: replace(host, endpoint=replace(host.endpoint, errors=())) if host.endpoint else host
@@ -139,7 +141,7 @@ def _title(cluster: ClusterSpec, case: Case) -> str:
 def _preparing_stages(databases: DefragState, case: Case) -> Iterator[Stage]:
     """Plan the steps before the defragmentation. etcd does not compact under a CORRUPT alarm."""
     if case.full and CORRUPT in case.kinds:
-        yield _disarming(databases.state, agreed=True)
+        yield _disarm_only_stage(databases.state, agreed=True)
     yield from defrag_steps.remove_leftover_copies(databases)
     if case.full:
         current, _ = compact.require_revision(databases.state)
@@ -148,7 +150,7 @@ def _preparing_stages(databases: DefragState, case: Case) -> Iterator[Stage]:
 
 def disarm_stage(state: ClusterState, case: Case) -> Iterator[Stage]:
     """Disarm, and check that every voter accepts writes. One that is still too big would raise the alarm again."""
-    yield _disarming(state, agreed=CORRUPT in case.kinds and not case.full)
+    yield _disarm_only_stage(state, agreed=CORRUPT in case.kinds and not case.full)
     steps = tuple(
         ProveWrites(name, host.installed.client)
         for name, host in sorted(state.serving.items())
@@ -157,18 +159,18 @@ def disarm_stage(state: ClusterState, case: Case) -> Iterator[Stage]:
     yield Stage("Check that every member accepts writes", steps, until=_no_alarm, deadline=DISARM_DEADLINE)
 
 
-def _disarming(state: ClusterState, *, agreed: bool) -> Stage:
+def _disarm_only_stage(state: ClusterState, *, agreed: bool) -> Stage:
     node, _ = membership.choose_voter(state)
     return Stage("Disarm the alarms", (DisarmAlarms(node, state.installed[node].client, agreed),))
 
 
 def _no_alarm(state: ClusterState) -> str | None:
-    left = sorted({kind for each in raised(state).values() for kind in each})
-    return f"the alarm {' and '.join(left)} is still active" if left else None
+    active = sorted({kind for alarms in raised(state).values() for kind in alarms})
+    return f"the alarm {' and '.join(active)} is still active" if active else None
 
 
 def refuse_missing_voters(cluster: ClusterSpec, state: ClusterState, plan: Plan) -> None:
-    """Refuse if a voter is down, so that no other can be defragmented. Advise bringing it back or removing it."""
+    """Refuse if the gate forbids a defragmentation because a voter is down. Advise bringing it back or removing it."""
     gate_closed = any(isinstance(stage.gate, Permit) and stage.gate.lasting_refusals for stage in plan.stages)
     away = [voter.name for voter in quorum_view(state).voters if not voter.live]
     if not gate_closed or not away:
@@ -189,7 +191,7 @@ def refuse_missing_voters(cluster: ClusterSpec, state: ClusterState, plan: Plan)
 
 def refuse_full(cluster: ClusterSpec, state: ClusterState, nodes: Collection[str]) -> None:
     """Refuse to disarm while a database is at its quota: the next write would raise the alarm again."""
-    over = {
+    at_quota = {
         node.name: f"{size(host.endpoint.db_size)} of {size(running_quota(node, host) or 0)}"
         for node in cluster.nodes
         if node.name in nodes
@@ -197,12 +199,12 @@ def refuse_full(cluster: ClusterSpec, state: ClusterState, nodes: Collection[str
         and host.endpoint
         and is_full(node, host)
     }
-    if over:
+    if at_quota:
         how = wording_of(cluster).say(Remedy.DELETE_KEYS)
-        raising = dict.fromkeys(advise_raising(state.hosts[name]) for name in over)
+        raising = dict.fromkeys(advise_raising(state.hosts[name]) for name in at_quota)
         fix = f"delete keys ({how}), or {'; '.join(raising)}"
         raise Failed(
             "the keys fill the whole quota even after compaction and defragmentation, so the alarm stays active",
             f"{fix}; then run `alarms.resolve` again",
-            over,
+            at_quota,
         )

@@ -1,7 +1,7 @@
 """Find which revision was current at a given time. etcd does not keep that, so we need our own records.
 
 Backups record it in their manifests, and each run of `compact` in the journal. These records decide what is discarded.
-So once we have a signing key, a backup that it has not signed does not count.
+So once a signing key exists, a backup that was not signed with that key does not count.
 """
 
 from __future__ import annotations
@@ -39,8 +39,8 @@ def read_marks(
 ) -> tuple[Mark, ...]:
     """List the marks of a cluster id, oldest first. Marks of another id are ignored, even with this cluster's name.
 
-    A higher revision cannot be older than a lower one: such a mark came from a slow clock. A mark above the `current`
-    revision is from before a manual restore, so it is dropped with all earlier marks.
+    A higher revision cannot be older than a lower one. Such a mark came from a slow clock, and gets the later time. A mark
+    above the `current` revision is from before a manual restore, so it is dropped with all earlier marks.
     """
     folders = [
         open_backup_store(place, cluster.source) for place in cluster.backup.to if not is_address(place)
@@ -52,8 +52,8 @@ def read_marks(
     valid = sorted(
         (mark for mark in marks if mark.at > dropped_until), key=lambda mark: (mark.revision, mark.at)
     )
-    latest = accumulate((mark.at for mark in valid), max)
-    return tuple(replace(mark, at=at) for mark, at in zip(valid, latest, strict=True))
+    corrected_times = accumulate((mark.at for mark in valid), max)
+    return tuple(replace(mark, at=at) for mark, at in zip(valid, corrected_times, strict=True))
 
 
 def _backup_marks(cluster: ClusterSpec, folders: Iterable[BackupStore], cluster_id: int) -> Iterator[Mark]:
@@ -62,7 +62,9 @@ def _backup_marks(cluster: ClusterSpec, folders: Iterable[BackupStore], cluster_
         with suppress(Problem):
             listing = read_listing(folder, cluster.name, provenance)
             trusted = [
-                each for each in listing.manifests if each.name not in provenance.unproven(listing.doubts)
+                candidate
+                for candidate in listing.manifests
+                if candidate.name not in provenance.unproven(listing.doubts)
             ]
             for manifest in trusted:
                 if manifest.content and manifest.cluster_id == cluster_id:
