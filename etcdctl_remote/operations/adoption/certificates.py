@@ -1,6 +1,6 @@
 """The certificate store of an adopted cluster: the members' own certificates, and no key of a CA unless it is imported.
 
-A port without TLS gets a CA of our own. Its certificates lie unused on the hosts until `tls` is turned on.
+A port without TLS gets a CA of our own. The certificates of that CA lie unused on the hosts until `tls` is turned on.
 """
 
 from __future__ import annotations
@@ -35,29 +35,28 @@ TAKEN = ("the certificates of the adopted members",)
 def build_generation(
     session: Session, state: ClusterState, running: RunningMembers, imports: Imports
 ) -> Generation:
-    """Build the store in memory. Once all hosts have our files, it is read from those, so any computer can continue."""
+    """Build the store in memory. Once all hosts have our files, it is read from them, so any computer can continue."""
     cluster = session.cluster
     current = session.certs.held()
-    clock = datetime.now(UTC)
-    if (
-        current
-        and current.formed
-        and current.formed.cluster_id not in state.cluster_ids
-        and state.cluster_ids
-    ):
+    now = datetime.now(UTC)
+    formed = current.formed if current else None
+    if formed and state.cluster_ids and formed.cluster_id not in state.cluster_ids:
         raise Refused(
-            f"certs/{cluster.name} belongs to another {current.formed}; nothing was changed",
+            f"certs/{cluster.name} belongs to another {formed}; nothing was changed",
             "use another `cluster:` name, or put this inventory into its own folder. If this cluster was "
             f"restored or recovered during an adoption, run `adopt --undo`, move certs/{cluster.name} aside, and run "
             "`adopt` again",
         )
-    keys = read_imports(cluster, imports, clock)[0]
+    imported, _ = read_imports(cluster, imports, now)
     if not all(host.token for host in state.hosts.values()):
         stored = current.authorities.by_port if current else {}
-        return _build_from_installations(session, running, known={**stored, **keys}, given=keys)
+        return _build_from_installations(session, running, known={**stored, **imported}, imported=imported)
     if current is None or any(host.token != current.token for host in state.hosts.values()):
         current = from_hosts.read_generation(session, state.hosts)
-    cas = {port: _with_key(port, ca, keys, keys) for port, ca in current.authorities.distinct.items()}
+    cas = {
+        port: _with_key(port, ca, known=imported, imported=imported)
+        for port, ca in current.authorities.distinct.items()
+    }
     if cas == current.authorities.distinct:
         return current
     return replace(
@@ -69,23 +68,25 @@ def _build_from_installations(
     session: Session,
     running: RunningMembers,
     known: Mapping[Port, Authority],
-    given: Mapping[Port, Authority],
+    imported: Mapping[Port, Authority],
 ) -> Generation:
     """Build the store from the certificates of the old installations.
 
-    `known` are the CAs whose keys may be here: those of an earlier run, and those `given` with --import.
+    `known` are the CAs whose keys may be on this computer: those of an earlier run, and those `imported` with --import.
     """
     cluster = session.cluster
-    clock = datetime.now(UTC)
+    now = datetime.now(UTC)
     trusted = next(iter(running.values())).certificates.trusted
     with refuse_unadoptable(
         "issue new certificates with the tool that installed the cluster, then run the task again"
     ):
-        read = session.fleet.each(
+        by_node = session.fleet.each(
             lambda host: _read_credentials(host, running[host.name]), doing="read the members' keys"
         )
         credentials = {
-            (node, kind): credential for node, own in read.items() for kind, credential in own.items()
+            (node, kind): credential
+            for node, of_node in by_node.items()
+            for kind, credential in of_node.items()
         }
         leaves = {
             slot: read_leaf(credential.certificate_pem, credential.key_pem)
@@ -94,26 +95,30 @@ def _build_from_installations(
         cas: dict[Port, Authority] = {}
         for port, kind in PORTS.items():
             if port in trusted:
-                signed = [
+                signed_leaves = [
                     leaf
                     for (_, leaf_kind), leaf in leaves.items()
                     if leaf_kind is kind or cluster.pki.peer_ca == "same"
                 ]
-                cas[port] = _with_key(port, from_nodes.authority_of(signed, trusted[port]), known, given)
+                cas[port] = _with_key(
+                    port, from_nodes.authority_of(signed_leaves, trusted[port]), known, imported
+                )
             else:
                 name = f"{cluster.name} etcd peer CA" if port == "peer" else f"{cluster.name} etcd CA"
-                cas[port] = given.get(port) or Authority.create(
-                    name, cluster.pki.key, cluster.pki.ca_days, clock
+                cas[port] = imported.get(port) or Authority.create(
+                    name, cluster.pki.key, cluster.pki.ca_days, now
                 )
-    begun = from_cas(Authorities(cas["client"], None if cluster.pki.peer_ca == "same" else cas["peer"]))
-    taken = replace(
-        begun,
-        ca_bundle=trusted.get("client", begun.ca_bundle),
-        peer_ca_bundle=trusted.get("peer", begun.peer_ca_bundle),
+    with_cas_only = from_cas(
+        Authorities(cas["client"], None if cluster.pki.peer_ca == "same" else cas["peer"])
+    )
+    adopted = replace(
+        with_cas_only,
+        ca_bundle=trusted.get("client", with_cas_only.ca_bundle),
+        peer_ca_bundle=trusted.get("peer", with_cas_only.peer_ca_bundle),
         credentials=credentials,
         leaves=leaves,
     )
-    return renew_leaves(replace(taken, issued=TAKEN, seen=("-",)), cluster, clock)
+    return renew_leaves(replace(adopted, issued=TAKEN, seen=("-",)), cluster, now)
 
 
 def _read_credentials(host: Host, etcd: RunningEtcd) -> dict[Kind, Credential]:
@@ -125,27 +130,27 @@ def _read_credentials(host: Host, etcd: RunningEtcd) -> dict[Kind, Credential]:
         keys = read_files(host, etcd.pid, [file.key_path for file in files.values()])
     try:
         pems = [key_pem(load_key(Secret(key))) for key in keys]
-    except (ValueError, TypeError):  # its text could contain a key
+    except (ValueError, TypeError):  # the error's text could contain a key
         raise Refused(f"{host.name}: a key of the member is encrypted, or is neither RSA nor ECDSA") from None
     return {kind: Credential(file.pem, pem) for (kind, file), pem in zip(files.items(), pems, strict=True)}
 
 
 def _with_key(
-    port: Port, ca: Authority, known: Mapping[Port, Authority], given: Mapping[Port, Authority]
+    port: Port, ca: Authority, known: Mapping[Port, Authority], imported: Mapping[Port, Authority]
 ) -> Authority:
     """Add the CA's key if it is known. UsageError if another CA was given to be imported."""
     if port in known and known[port].parsed == ca.parsed:
         return replace(ca, key=known[port].key)
-    if port in given:
+    if port in imported:
         raise UsageError(
-            f"{given[port].common_name!r} did not sign the members' {port} certificates; nothing was changed",
+            f"{imported[port].common_name!r} did not sign the members' {port} certificates; nothing was changed",
             f"import {ca.common_name!r} instead, or leave the flag out",
         )
     return ca
 
 
 def save(session: Session, generation: Generation) -> None:
-    """Make these the certificates on this computer. A store with other ones is moved aside."""
+    """Save this generation as the certificate store. A store with another token is moved aside."""
     store = session.certs.store()
     current = session.certs.held()
     if current and current.token == generation.token:

@@ -65,7 +65,7 @@ def describe(etcd: RunningEtcd) -> Data:
 
 
 def own_entry(etcd: RunningEtcd) -> Member:
-    """Return the member's entry in the member list, which counts: its `initial-*` settings may be stale."""
+    """Return the member's entry in the member list. That entry decides, because the `initial-*` settings may be stale."""
     members = etcd.member.members or ()
     entry = next((member for member in members if member.id == etcd.member.member_id), None)
     if entry is None or entry.name != etcd.flags["name"]:
@@ -89,31 +89,31 @@ def _urls(etcd: RunningEtcd, kind: str) -> list[SplitResult]:
 def _address(etcd: RunningEtcd, advertised: str) -> str:
     """Return the address that the member binds. If it listens everywhere, the advertised address or name will do."""
     bound = [url.hostname or "" for kind in ("peer", "client") for url in _urls(etcd, kind)]
-    own = [host for host in bound if host not in (*LOCAL, *_EVERYWHERE)]
+    specific = [host for host in bound if host not in (*LOCAL, *_EVERYWHERE)]
     if advertised == "localhost":
         return "127.0.0.1"
-    return advertised if advertised in own or not own else own[0]
+    return advertised if advertised in specific or not specific else specific[0]
 
 
 def _listen(etcd: RunningEtcd, address: str, client: SplitResult, peer: SplitResult) -> Data:
-    """Write the listeners that differ from our defaults, the node's own first."""
+    """Return the section `listen`: the listeners that differ from our defaults, with the node's own address first."""
     local = "[::1]" if ":" in address else "127.0.0.1"
     defaults = {"client": {words.OWN_ADDRESS} | ({local} - {address}), "peer": {words.OWN_ADDRESS}}
-    first = (words.OWN_ADDRESS, *words.EVERYWHERE)
+    main_entries = (words.OWN_ADDRESS, *words.EVERYWHERE)
     section = {"metrics": [_entry(url, address, None) for url in _urls(etcd, "metrics")]}
     for kind, main in (("client", client), ("peer", peer)):
         entries = sorted(
             {_entry(url, address, main) for url in _urls(etcd, kind)},
-            key=lambda each: (each not in first, each),
+            key=lambda entry: (entry not in main_entries, entry),
         )
-        if entries[0] not in first or any(
+        if entries[0] not in main_entries or any(
             f"{scheme}://{entries[0]}" in entries for scheme in ("http", "https")
         ):
             raise ValueError(
                 f"its {kind} port does not listen on {address} with just the scheme and port that it advertises: "
                 f"correct `listen-{kind}-urls`, and restart the member"
             )
-        if main.scheme == "http" and any(each.startswith("https://") for each in entries):
+        if main.scheme == "http" and any(entry.startswith("https://") for entry in entries):
             raise ValueError(f"its {kind} port advertises http, but also listens on https")
         section[kind] = [] if set(entries) == defaults[kind] else entries
     return {kind: entries for kind, entries in section.items() if entries}
@@ -122,10 +122,10 @@ def _listen(etcd: RunningEtcd, address: str, client: SplitResult, peer: SplitRes
 def _entry(url: SplitResult, address: str, main: SplitResult | None) -> str:
     """Write one listener as in `listen`, without a scheme or port that the advertised URL `main` has too."""
     host = url.hostname or ""
-    own = host == address or (host, address) == ("localhost", "127.0.0.1")
+    is_own_address = host == address or (host, address) == ("localhost", "127.0.0.1")
     scheme = "" if main and url.scheme == main.scheme else f"{url.scheme}://"
     port = "" if main and url.port == main.port else f":{url.port}"
-    if own:
+    if is_own_address:
         host = words.OWN_ADDRESS
     elif ":" in host:
         host = f"[{host}]"
@@ -146,10 +146,12 @@ def _service(etcd: RunningEtcd) -> Data:
     options: Data = {}
     if etcd.open_files > int(service.DEFAULTS["LimitNOFILE"][0]):
         options["LimitNOFILE"] = etcd.open_files
-    if kept := [
-        each for each in etcd.runtime if not (etcd.counts_processors and each.startswith("GOMAXPROCS="))
+    if variables := [
+        variable
+        for variable in etcd.runtime
+        if not (etcd.counts_processors and variable.startswith("GOMAXPROCS="))
     ]:
-        options["Environment"] = kept
+        options["Environment"] = variables
     if any(path.startswith(("/home/", "/root/")) for path in (etcd.flags["data-dir"], etcd.wal or "")):
         options["ProtectHome"] = False
     return options
@@ -157,15 +159,20 @@ def _service(etcd: RunningEtcd) -> Data:
 
 def _settings(etcd: RunningEtcd) -> Data:
     """Keep every setting of the member, and switch off each of our defaults that the member does not have."""
-    kept: Data = {name: value for name, value in sorted(etcd.flags.items()) if name not in OWNED}
+    member_settings: Data = {name: value for name, value in sorted(etcd.flags.items()) if name not in OWNED}
     for port, prefix in (("client", ""), ("peer", "peer-")):
-        if kept.pop(f"{prefix}client-cert-auth", "") != "true" and port in etcd.certificates.trusted:
-            kept[f"{prefix}client-cert-auth"] = "false"
-    unset = dict.fromkeys(name for name in settings.defaults(etcd.version) if name not in kept)
-    if settings.GATES in kept:
-        ours = settings.split_gates(settings.resolve(etcd.version, kept)[settings.GATES])
-        kept[settings.GATES] = dict.fromkeys(ours, "false") | settings.split_gates(kept[settings.GATES])
-    return unset | {name: _plain(value) for name, value in kept.items()}
+        if (
+            member_settings.pop(f"{prefix}client-cert-auth", "") != "true"
+            and port in etcd.certificates.trusted
+        ):
+            member_settings[f"{prefix}client-cert-auth"] = "false"
+    unset = dict.fromkeys(name for name in settings.defaults(etcd.version) if name not in member_settings)
+    if settings.GATES in member_settings:
+        our_gates = settings.split_gates(settings.resolve(etcd.version, member_settings)[settings.GATES])
+        member_settings[settings.GATES] = dict.fromkeys(our_gates, "false") | settings.split_gates(
+            member_settings[settings.GATES]
+        )
+    return unset | {name: _plain(value) for name, value in member_settings.items()}
 
 
 def _plain(value: Any) -> Any:
@@ -192,50 +199,54 @@ def differences(inventories: Mapping[str, Data]) -> Iterator[str]:
 
 
 def merged(members: Mapping[SshTarget, RunningEtcd]) -> Data:
-    """Return the inventory of members without `differences`, which are given by SSH host."""
+    """Merge the members, given by SSH host, into one inventory. The caller has checked that they have no `differences`."""
     inventories = {host: describe(etcd) for host, etcd in members.items()}
     common = next(iter(inventories.values()))
-    shared = {
+    shared_settings = {
         name: value
         for name, value in common.get("settings", {}).items()
         if all(data.get("settings", {}).get(name, ...) == value for data in inventories.values())
     }
-    names = _names(members, inventories)
-    everywhere = sorted(set.intersection(*names.values()))
+    names = _extra_names(members, inventories)
+    shared_names = sorted(set.intersection(*names.values()))
     nodes = {}
     for host, data in inventories.items():
         ((name, node),) = data["nodes"].items()
-        own = {key: value for key, value in data.get("settings", {}).items() if key not in shared}
+        own_settings = {
+            key: value for key, value in data.get("settings", {}).items() if key not in shared_settings
+        }
         optional = {
             **host.node_keys(node["address"]),
-            "names": sorted(names[host] - {*everywhere}),
-            "settings": own,
+            "names": sorted(names[host] - {*shared_names}),
+            "settings": own_settings,
         }
         nodes[name] = node | {key: value for key, value in optional.items() if value}
-    pki = common.get("pki", {}) | ({"names": everywhere} if everywhere else {})
-    whole = {
+    pki = common.get("pki", {}) | ({"names": shared_names} if shared_names else {})
+    inventory = {
         **common,
         "nodes": {name: node if len(node) > 1 else node["address"] for name, node in nodes.items()},
     }
-    return {key: value for key, value in (whole | {"pki": pki, "settings": shared}).items() if value}
+    return {
+        key: value for key, value in (inventory | {"pki": pki, "settings": shared_settings}).items() if value
+    }
 
 
-def _names(
+def _extra_names(
     members: Mapping[SshTarget, RunningEtcd], inventories: Mapping[SshTarget, Data]
 ) -> dict[SshTarget, set[str]]:
-    """List the further names in each server certificate. Clients may use them, so later certificates get them too."""
+    """List the extra names in each server certificate. Clients may use them, so later certificates get them too."""
     nodes = [
         (name.lower(), *node.values())
         for data in inventories.values()
         for name, node in data["nodes"].items()
     ]
-    known = {*LOCAL, *(word for node in nodes for word in node)}
+    usual_names = {*LOCAL, *(word for node in nodes for word in node)}
     names: dict[SshTarget, set[str]] = {host: set() for host in members}
     for host, etcd in members.items():
         server = etcd.certificates.leaves.get(Kind.SERVER)
         if server is None:
             continue
-        for name in {name.lower() for name in server.leaf.names} - known:
+        for name in {name.lower() for name in server.leaf.names} - usual_names:
             with suppress(ValueError):
                 names[host].add(words.check_alternative(name))
     return names

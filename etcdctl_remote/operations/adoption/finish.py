@@ -28,10 +28,11 @@ def finish(session: Session, consent: Consent) -> Plan:
     cluster = session.cluster
     state = observe_adoption(session)
     refuse_unreachable(state)
-    if old := [name for name, host in state.hosts.items() if not taken_over(host) or not host.unit.digest]:
-        message = (
-            f"{', '.join(old)} {'does' if len(old) == 1 else 'do'} not run from our unit; nothing was changed"
-        )
+    if not_adopted := [
+        name for name, host in state.hosts.items() if not taken_over(host) or not host.unit.digest
+    ]:
+        verb = "does" if len(not_adopted) == 1 else "do"
+        message = f"{', '.join(not_adopted)} {verb} not run from our unit; nothing was changed"
         raise Refused(Coded("adoption-unfinished", message), "run `adopt` first")
     recorded = [name for name, host in state.hosts.items() if old_unit(host)]
     files = session.fleet.each(

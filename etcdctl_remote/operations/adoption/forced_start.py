@@ -22,11 +22,11 @@ def find_forced_start(host: Host, unit: str, files: Iterable[str]) -> str:
     paths = (f"{Layout.UNITS}/{unit}.d", f"/run/systemd/system/{unit}.d", *files)
     command = Command(scripts.load("adoption/forced"), paths, about="read the old settings", writes=False)
     matches = set(host.run(command).text.splitlines())
-    unread = {file for file in matches if ".service.d/" in file and not file.endswith(".conf")}
-    named = untrusted.line(" and ".join(sorted(matches - unread)))
-    if not named:
+    ignored_by_systemd = {file for file in matches if ".service.d/" in file and not file.endswith(".conf")}
+    listed_files = untrusted.line(" and ".join(sorted(matches - ignored_by_systemd)))
+    if not listed_files:
         return ""
-    return f"{named} sets force-new-cluster, which {NEVER['force-new-cluster']}"
+    return f"{listed_files} sets force-new-cluster, which {NEVER['force-new-cluster']}"
 
 
 def refuse_forced_start(fleet: Fleet, state: ClusterState, running: RunningMembers) -> None:

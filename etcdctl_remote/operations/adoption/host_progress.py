@@ -1,4 +1,4 @@
-"""How far an adoption has come on each host. It is observed there, so any computer can continue or undo it."""
+"""How far an adoption has come on each host. This is read from the hosts, so any computer can continue or undo it."""
 
 from __future__ import annotations
 
@@ -33,15 +33,18 @@ RECORD = (
 
 def observe_adoption(session: Session, desired: DesiredState | None = None) -> ClusterState:
     """Observe the hosts with their records and links, once their state is stable; with `desired`, its paths too."""
-    ours = verify.paths(desired) if desired else {}
-    asked = {name: (*RECORD, session.cluster.paths.log, *ours.get(name, ())) for name in session.fleet.hosts}
-    return session.observer.examine(observe_stable(session, asked, AllLinks(session.fleet.hosts)))
+    desired_paths = verify.paths(desired) if desired else {}
+    paths = {
+        name: (*RECORD, session.cluster.paths.log, *desired_paths.get(name, ()))
+        for name in session.fleet.hosts
+    }
+    return session.observer.examine(observe_stable(session, paths, AllLinks(session.fleet.hosts)))
 
 
 def observe_in_turn(
     session: Session, names: Iterable[str], desired: DesiredState | None = None
 ) -> Iterator[tuple[str, ClusterState]]:
-    """Yield each of these nodes once, with a new observation. Whichever leads by then comes last."""
+    """Yield each of these nodes once, with a new observation. The current leader always comes last."""
     remaining = set(names)
     while remaining:
         state = observe_adoption(session, desired)
@@ -57,12 +60,12 @@ def file_text(host: HostState, path: str) -> str:
 
 
 def old_unit(host: HostState) -> str:
-    """Return the name of the old unit by the host's record; empty if it has no record."""
+    """Return the name of the old unit from the host's record; empty if the host has no record."""
     return untrusted.matching(untrusted.SERVICE, file_text(host, Layout.OLD_UNIT_NAME).strip())
 
 
 def unit_digest(host: HostState, path: str) -> str:
-    """Return the digest in a unit file; empty if it is not ours."""
+    """Return the digest in a unit file; empty if etcdctl-remote did not write that file."""
     match = re.search(r"^Environment=ETCDCTL_REMOTE_DIGEST=(\w+)$", file_text(host, path), re.M)
     return match[1] if match else ""
 

@@ -50,20 +50,30 @@ REISSUE = "issue new certificates with the tool that installed the cluster"
 
 
 def refuse(
-    cluster: ClusterSpec, fleet: Fleet, surveyed: HostSurvey, more: Iterable[str], begun: Collection[str] = ()
+    cluster: ClusterSpec,
+    fleet: Fleet,
+    surveyed: HostSurvey,
+    other_obstacles: Iterable[str],
+    begun: Collection[str] = (),
 ) -> None:
-    """Refuse if there is any obstacle. `more` are those that the caller found. The hosts in `begun` have our files."""
+    """Refuse if there is any obstacle, or if the caller has found `other_obstacles`.
+
+    The hosts in `begun` have our files already, so only their members are checked, and not the hosts themselves.
+    """
 
     def on_host(host: Host) -> list[str]:
         etcd = surveyed.running[host.name]
         lines = list(of_member(cluster, _with_member_list(etcd, surveyed.running)))
         if host.name not in begun:
-            lines += _of_host(cluster, host, etcd)
+            lines += _host_obstacles(cluster, host, etcd)
         return lines
 
-    listed = fleet.each(on_host, tuple(surveyed.running), doing="look for obstacles")
-    hosts = {**surveyed.unfit, **{name: "\n    ".join(lines) for name, lines in listed.items() if lines}}
-    common = [*more, *between_members(surveyed.running)]
+    lines_by_host = fleet.each(on_host, tuple(surveyed.running), doing="look for obstacles")
+    hosts = {
+        **surveyed.unfit,
+        **{name: "\n    ".join(lines) for name, lines in lines_by_host.items() if lines},
+    }
+    common = [*other_obstacles, *between_members(surveyed.running)]
     if common or hosts:
         message = "\n  ".join((f"{cluster.name} cannot be adopted as it is; nothing was changed", *common))
         hint = "fix that, on one member at a time, then run the task again"
@@ -75,11 +85,11 @@ def refuse(
         raise refusal
 
 
-def _with_member_list(etcd: RunningEtcd, others: RunningMembers) -> RunningEtcd:
+def _with_member_list(etcd: RunningEtcd, running: RunningMembers) -> RunningEtcd:
     """If a member could not be asked, take its URLs from the list of another."""
     if not etcd.unasked:
         return etcd
-    for other in others.values():
+    for other in running.values():
         for entry in other.member.members or ():
             if entry.name == etcd.flags["name"]:
                 return replace(
@@ -101,9 +111,9 @@ def unhealthy(state: ClusterState) -> Iterator[str]:
             yield f"the member on {name} does not serve{quorum}: {why}. {repair}"
     for member in state.members:
         if member.learner or not member.started:
-            what = "is a learner" if member.learner else "has never started"
-            yield f"the member {member.name or f'{member.id:x}'} {what}: promote or remove it first"
-    if alarms := {kind for end in state.endpoints.values() for _, kind in end.alarms}:
+            condition = "is a learner" if member.learner else "has never started"
+            yield f"the member {member.name or f'{member.id:x}'} {condition}: promote or remove it first"
+    if alarms := {kind for endpoint in state.endpoints.values() for _, kind in endpoint.alarms}:
         yield f"the alarm {' and '.join(sorted(alarms))} is active. {repair}"
 
 
@@ -119,18 +129,18 @@ def between_members(running: RunningMembers) -> Iterator[str]:
 
 
 def of_member(cluster: ClusterSpec, etcd: RunningEtcd) -> Iterator[str]:
-    """Find what our unit could not keep of one member. Pure."""
+    """Find the obstacles in one member: whatever our unit or an inventory could not keep. Pure."""
     yield from etcd.unasked
     for name, remedy in UNSUPPORTED.items():
         if etcd.flags.get(name, "false") not in ("false", "off"):
             yield f"it runs with `{name}`, which etcdctl-remote cannot keep: {remedy}"
     if etcd.dependents and etcd.unit != "etcd.service":
         yield f"{etcd.dependents[0]} requires {etcd.unit}, which etcd.service would replace: change that to `Wants=`"
-    yield from dict.fromkeys(_of_certificates(etcd))
+    yield from dict.fromkeys(_certificate_obstacles(etcd))
     if not etcd.member.members:
         return
     try:
-        yield from _of_urls(etcd)
+        yield from _url_obstacles(etcd)
         alone = reader.parse(inventory_text(cluster.name, describe(etcd), SshFlags()), cluster.source)
     except ValueError as error:
         yield str(error)
@@ -140,7 +150,7 @@ def of_member(cluster: ClusterSpec, etcd: RunningEtcd) -> Iterator[str]:
         yield from dict.fromkeys(lacking_addresses(alone, alone.nodes[0].name, etcd))
 
 
-def _of_urls(etcd: RunningEtcd) -> Iterator[str]:
+def _url_obstacles(etcd: RunningEtcd) -> Iterator[str]:
     """Find URLs that an inventory cannot hold. After a member's first start, only the API changes its peer URLs."""
     member = own_entry(etcd)
     peer = urlsplit(member.peer_urls[0])
@@ -161,7 +171,7 @@ def _of_urls(etcd: RunningEtcd) -> Iterator[str]:
         yield f"it advertises {client.hostname} to clients but {peer.hostname} to peers, and an inventory has one"
 
 
-def _of_certificates(etcd: RunningEtcd) -> Iterator[str]:
+def _certificate_obstacles(etcd: RunningEtcd) -> Iterator[str]:
     for port, trusted in etcd.certificates.trusted.items():
         file = etcd.certificates.leaves[PORTS[port]]
         if not file.leaf.key_type.startswith(("rsa", "ecdsa")):
@@ -183,12 +193,12 @@ def lacking_addresses(cluster: ClusterSpec, name: str, etcd: RunningEtcd) -> Ite
             yield f"{file.path} is not valid for {', '.join(lacking)}: {REISSUE}"
 
 
-def _of_host(cluster: ClusterSpec, host: Host, etcd: RunningEtcd) -> Iterator[str]:
+def _host_obstacles(cluster: ClusterSpec, host: Host, etcd: RunningEtcd) -> Iterator[str]:
     """Look at the directories that we would use, at the old unit's next start, and at sudo."""
     paths = Layout(data=etcd.flags["data-dir"], wal=etcd.wal)
     cluster = replace(cluster, paths=paths, user=etcd.user)
     inside = (f"{path}/." for path in paths.directories)
-    asked = (
+    observed_paths = (
         Layout.RELEASES,
         Layout.OLD_UNIT_NAME,
         *logs.directories(etcd.flags),
@@ -196,12 +206,12 @@ def _of_host(cluster: ClusterSpec, host: Host, etcd: RunningEtcd) -> Iterator[st
         *inside,
         paths.log,
     )
-    host_state = observe(cluster, Question(cluster.node(host.name), asked, etcdctl=False), host)
+    host_state = observe(cluster, Question(cluster.node(host.name), observed_paths, etcdctl=False), host)
     if paths.wal and not log_linked(host_state, paths) and paths.log in host_state.paths:
         yield f"our tasks need the name {paths.log}: rename what is there"
     yield from host_setup.data_directory_faults(cluster, host_state)
     yield from host_setup.log_directory_faults(etcd.user, etcd.flags, host_state)
-    yield from _of_releases(etcd, host_state)
+    yield from _release_obstacles(etcd, host_state)
     if forced := find_forced_start(host, etcd.unit, etcd.files()):
         yield f"{forced}: remove that setting"
     try:
@@ -211,10 +221,10 @@ def _of_host(cluster: ClusterSpec, host: Host, etcd: RunningEtcd) -> Iterator[st
         yield f"{bare(host.name, refusal)}: {refusal.hint}"
 
 
-def _of_releases(etcd: RunningEtcd, host_state: HostState) -> Iterator[str]:
+def _release_obstacles(etcd: RunningEtcd, host_state: HostState) -> Iterator[str]:
     """Find obstacles in the directory of our releases.
 
-    The plan gives that directory to root. It does not open a closed one, in which the old installation may keep keys.
+    The plan makes root its owner. It does not open a closed directory, because the old installation may keep keys there.
     """
     place = Layout.RELEASES
     directory = host_state.paths.get(Layout.RELEASES)

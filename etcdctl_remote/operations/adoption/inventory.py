@@ -20,16 +20,16 @@ HEAD = """\
 
 
 def inventory_text(name: str, data: Data, login: SshFlags) -> str:
-    """Write an inventory; YAML's own writer quotes what a host said."""
+    """Return the text of an inventory. The values come from hosts, so YAML's own writer quotes them."""
     ssh = ssh_section(login)
-    whole = {"cluster": name, "version": data["version"], **({"ssh": ssh} if ssh else {}), **data}
-    return HEAD + yaml.safe_dump(whole, sort_keys=False, width=1000)
+    inventory = {"cluster": name, "version": data["version"], **({"ssh": ssh} if ssh else {}), **data}
+    return HEAD + yaml.safe_dump(inventory, sort_keys=False, width=1000)
 
 
 def ssh_section(login: SshFlags) -> dict[str, str]:
     """Return the inventory's `ssh` for these flags."""
-    given = {"user": login.user, "key": login.key, "known_hosts": login.known_hosts}
-    return {key: value for key, value in given.items() if value}
+    values = {"user": login.user, "key": login.key, "known_hosts": login.known_hosts}
+    return {key: value for key, value in values.items() if value}
 
 
 def parse_described(text: str, path: Path) -> ClusterSpec:
@@ -37,8 +37,10 @@ def parse_described(text: str, path: Path) -> ClusterSpec:
     try:
         return reader.parse(text, path)
     except BadInventory as error:
-        said = "\n".join(("an inventory cannot describe this cluster; nothing was changed:", *error.mistakes))
+        message = "\n".join(
+            ("an inventory cannot describe this cluster; nothing was changed:", *error.mistakes)
+        )
         raise Refused(
-            Coded("not-adoptable", said),
+            Coded("not-adoptable", message),
             "change that with the tool that installed the cluster, then run the task again",
         ) from None

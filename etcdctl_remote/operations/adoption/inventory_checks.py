@@ -26,17 +26,17 @@ from .running_etcd import RunningEtcd
 
 def refuse(cluster: ClusterSpec, state: ClusterState, running: RunningMembers) -> None:
     """Refuse an inventory that lacks members, or would run one differently than it runs now."""
-    new = [name for name, host in state.hosts.items() if not host.token]
-    others = [member for member in state.members if member.name not in state.hosts]
-    more = [urlsplit(url).hostname or "" for member in others for url in member.peer_urls[:1]]
-    with refuse_unadoptable(f"to have a new inventory written, run {look_command(cluster, more)}"):
-        if new and (ours := [name for name, host in state.hosts.items() if taken_over(host)]):
+    unprepared = [name for name, host in state.hosts.items() if not host.token]
+    unlisted = [member for member in state.members if member.name not in state.hosts]
+    unlisted_hosts = [urlsplit(url).hostname or "" for member in unlisted for url in member.peer_urls[:1]]
+    with refuse_unadoptable(f"to have a new inventory written, run {look_command(cluster, unlisted_hosts)}"):
+        if unprepared and (adopted := [name for name, host in state.hosts.items() if taken_over(host)]):
             raise ValueError(
-                f"etcdctl-remote manages {', '.join(ours)} already, but has never seen {', '.join(new)}"
+                f"etcdctl-remote manages {', '.join(adopted)} already, but has never seen {', '.join(unprepared)}"
             )
-        if others:
+        if unlisted:
             raise ValueError(
-                f"the cluster has members that the inventory lacks: {', '.join(m.name for m in others)}"
+                f"the cluster has members that the inventory lacks: {', '.join(entry.name for entry in unlisted)}"
             )
         changes = {name: "; ".join(_changes(cluster, name, etcd)) for name, etcd in running.items()}
     if any(changes.values()):
@@ -52,7 +52,7 @@ def refuse_shared_config(desired: DesiredState, state: ClusterState) -> None:
     """Refuse a `paths.config` in which our files would not be safe. The plan secures the directory of the releases."""
     hosts = {
         name: replace(
-            host, paths={path: seen for path, seen in host.paths.items() if path != Layout.RELEASES}
+            host, paths={path: file for path, file in host.paths.items() if path != Layout.RELEASES}
         )
         for name, host in state.hosts.items()
     }

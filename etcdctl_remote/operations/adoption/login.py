@@ -1,6 +1,7 @@
 """Our own user in an adopted cluster that has auth on.
 
-It logs in with a password: the members' certificates may be an application's too, and etcd may take no user from them.
+The user logs in with a password, because an application may use the members' certificates too, and because etcd may not
+derive a user from them.
 """
 
 from __future__ import annotations
@@ -17,14 +18,14 @@ from ..carry_out import allow_announced
 from ..session.session import Session
 
 
-def create(session: Session, state: ClusterState, ours: Login, root: Login) -> None:
+def create(session: Session, state: ClusterState, our_login: Login, root: Login) -> None:
     """Create our user in etcd, before any host gets its password."""
-    access = admin.find(session, state, [ours], root)
+    access = admin.find(session, state, [our_login], root)
     if access is None:
         raise Failed(
-            f"the etcd user {ours.user} was not created, because no member serves", "run the task again"
+            f"the etcd user {our_login.user} was not created, because no member serves", "run the task again"
         )
-    changes = plan_grants([Account(ours.user, password=ours.password)], access.accounts)
+    changes = plan_grants([Account(our_login.user, password=our_login.password)], access.accounts)
     allow_announced(session, ChangeAuth).execute(
         Plan("adopt", access.stages("Create our user in etcd", changes))
     )
@@ -32,12 +33,12 @@ def create(session: Session, state: ClusterState, ours: Login, root: Login) -> N
 
 def deletion(session: Session, state: ClusterState) -> tuple[Stage, ...]:
     """Plan to delete our user in etcd. The role that marks the user goes first, because our access ends with the user."""
-    ours = session.certs.login()
+    our_login = session.certs.login()
     try:
-        access = admin.find(session, state) if ours and not state.denied else None
+        access = admin.find(session, state) if our_login and not state.denied else None
     except admin.NoRootAccess:
         return ()
-    if ours is None or access is None or access.accounts.ours != [ours.user]:
+    if our_login is None or access is None or access.accounts.ours != [our_login.user]:
         return ()
-    requests = (("role/delete", {"role": MARK}), ("user/delete", {"name": ours.user}))
-    return access.stages("Delete our user in etcd", [Change(f"delete the user {ours.user}", requests)])
+    requests = (("role/delete", {"role": MARK}), ("user/delete", {"name": our_login.user}))
+    return access.stages("Delete our user in etcd", [Change(f"delete the user {our_login.user}", requests)])

@@ -30,14 +30,14 @@ IO_CLASSES = {"0": "best-effort", "1": "realtime", "2": "best-effort", "3": "idl
 
 
 def findings(cluster: ClusterSpec, running: RunningMembers) -> Iterator[str]:
-    """Say what the old installation has that our unit will not, or that stays."""
+    """Say what our unit does differently from the old installation, and which parts of that installation stay."""
     return _by_hosts(
         {name: (*_findings(etcd), *_unit_changes(cluster, etcd)) for name, etcd in running.items()}
     )
 
 
 def dangers(running: RunningMembers) -> tuple[Coded, ...]:
-    """Warn of Puppet and the like."""
+    """Warn of a configuration manager, such as Puppet, that may put the old unit back."""
     lines_by_host = {
         name: [
             f"a configuration manager may maintain {etcd.unit} ({', '.join(etcd.agents)}). Its next run would put the old "
@@ -60,8 +60,8 @@ def _by_hosts(lines_by_host: Mapping[str, Iterable[str]]) -> Iterator[str]:
 
 def _unit_changes(cluster: ClusterSpec, etcd: RunningEtcd) -> Iterator[str]:
     changes = []
-    for option, (shown, default) in OPTIONS.items():
-        old = "".join(etcd.shown(shown)) or default
+    for option, (property_name, default) in OPTIONS.items():
+        old = "".join(etcd.shown(property_name)) or default
         new = "".join(cluster.service.get(option, ())) or default
         if option == "IOSchedulingClass":
             old = IO_CLASSES.get(old, old)
@@ -98,8 +98,8 @@ def _findings(etcd: RunningEtcd) -> Iterator[str]:
     ]
     if dropins:
         yield f"drop-ins no longer apply, except for the etcd settings in them: {', '.join(dropins)}"
-    if needing := etcd.dependents:
-        yield f"systemd restarts {', '.join(needing)} whenever etcd restarts, because of `Requires=` or `BindsTo=`"
+    if dependents := etcd.dependents:
+        yield f"systemd restarts {', '.join(dependents)} whenever etcd restarts, because of `Requires=` or `BindsTo=`"
 
 
 def additions(desired: DesiredState) -> Iterator[str]:

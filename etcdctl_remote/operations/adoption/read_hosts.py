@@ -32,10 +32,10 @@ class HostSurvey:
 def survey(fleet: Fleet, names: Collection[str], password: Passphrase) -> HostSurvey:
     """Look at these hosts. If etcd's auth is on, get root's `password`, and look again with it."""
     surveyed = _survey(fleet, names, None)
-    if not any(each.auth for each in surveyed.running.values()):
+    if not any(etcd.auth for etcd in surveyed.running.values()):
         return surveyed
     surveyed = _survey(fleet, names, root_login(password))
-    if any(each.member.denied for each in surveyed.running.values()):
+    if any(etcd.member.denied for etcd in surveyed.running.values()):
         raise UsageError(
             "etcd does not accept that password of its root user; nothing was changed",
             f"run the task again with the right one; `--root-password` says where it is read from. {LOST_PASSWORD}",
@@ -48,11 +48,12 @@ def _survey(fleet: Fleet, names: Collection[str], root: Login | None) -> HostSur
         return look_again(lambda: read_running_etcd(host, root), lambda found: found.member.health.stalled)
 
     answers = fleet.spread({name: fleet.hosts[name] for name in names}, ask)
-    failures = {name: each for name, each in answers.items() if isinstance(each, Exception)}
-    unfit = {name: bare(name, each) for name, each in failures.items() if isinstance(each, Refused)}
+    failures = {name: answer for name, answer in answers.items() if isinstance(answer, Exception)}
+    unfit = {name: bare(name, error) for name, error in failures.items() if isinstance(error, Refused)}
     if failures.keys() - unfit.keys():
         raise unchanged(gather(failures, "adopt"))
-    return HostSurvey({name: each for name in names if isinstance(each := answers[name], RunningEtcd)}, unfit)
+    running = {name: answer for name in names if isinstance(answer := answers[name], RunningEtcd)}
+    return HostSurvey(running, unfit)
 
 
 @contextmanager

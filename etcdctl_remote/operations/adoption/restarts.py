@@ -19,26 +19,26 @@ from ..rollout.restart_member import RESTART_DEADLINE, move_leader_steps
 
 def take_over_stage(spec: HostSpec, unit: str, state: ClusterState, repaired: Collection[str] = ()) -> Stage:
     """Restart a member from our unit. It is done once it runs as `spec` says, and has caught up."""
-    back = conditions.restarted(spec.node, partial(stale, spec))
-    return _stage(f"Take over {spec.node}", TakeOver(spec.node, unit), back, state, repaired)
+    restarted = conditions.restarted(spec.node, partial(stale, spec))
+    return _stage(f"Take over {spec.node}", TakeOver(spec.node, unit), restarted, state, repaired)
 
 
 def give_back_stage(name: str, unit: str, state: ClusterState, repaired: Collection[str] = ()) -> Stage:
     """Restart a member from its old unit. It is done once a process without our digest has caught up."""
-    back = conditions.restarted(name, lambda running: running.digest is not None)
-    return _stage(f"Give {name} back", GiveBack(name, unit), back, state, repaired)
+    restarted = conditions.restarted(name, lambda running: running.digest is not None)
+    return _stage(f"Give {name} back", GiveBack(name, unit), restarted, state, repaired)
 
 
-def _stage(title: str, step: Step, back: Gate, state: ClusterState, repaired: Collection[str]) -> Stage:
+def _stage(title: str, step: Step, restarted: Gate, state: ClusterState, repaired: Collection[str]) -> Stage:
     name = step.host
-    move = move_leader_steps(name, state) if name in state.serving else ()
+    move_steps = move_leader_steps(name, state) if name in state.serving else ()
     gate = planned_permit(Intent(Act.RESTART, name), state=state, repaired=repaired)
-    moves = [Intent(Act.MOVE_LEADER, name) for _ in move]
+    move_intents = [Intent(Act.MOVE_LEADER, name) for _ in move_steps]
     return Stage(
         title,
-        (*move, step),
-        gate=replace(gate, intents=(*gate.intents, *moves)),
-        until=conditions.all_gates(back, conditions.linked(name)),
+        (*move_steps, step),
+        gate=replace(gate, intents=(*gate.intents, *move_intents)),
+        until=conditions.all_gates(restarted, conditions.linked(name)),
         deadline=RESTART_DEADLINE,
         dials=(name,),
     )

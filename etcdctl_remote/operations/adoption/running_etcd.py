@@ -105,7 +105,7 @@ class RunningEtcd:
 
     @property
     def counts_processors(self) -> bool:
-        """Whether its unit computes GOMAXPROCS at each start, as Go does by itself."""
+        """Whether its unit computes GOMAXPROCS at each start. That is needless, because Go counts the processors itself."""
         return bool(re.search("GOMAXPROCS=[$`]", "".join(self.shown("ExecStart"))))
 
     @property
@@ -185,8 +185,12 @@ def read_files(host: Host, pid: int, paths: Sequence[str]) -> list[bytes]:
 
 def require_one_running(scan: HostScan) -> FoundEtcd:
     """Return the only etcd that runs on a host; ValueError says why this host cannot be adopted."""
-    drills = f"{Layout.OWN}/"
-    running = [each for each in scan.processes if not each.facts.get("database", "").startswith(drills)]
+    drill_folder = f"{Layout.OWN}/"
+    running = [
+        candidate
+        for candidate in scan.processes
+        if not candidate.facts.get("database", "").startswith(drill_folder)
+    ]
     if not running:
         raise ValueError("no etcd is running here: start the member, or name another host")
     if len(running) > 1:
@@ -194,7 +198,7 @@ def require_one_running(scan: HostScan) -> FoundEtcd:
     (process,) = running
     if process.ours:
         raise ValueError("etcdctl-remote manages this etcd already: use the inventory that you have")
-    etcd = next((each for each in scan.candidates() if each.pid == process.pid), None)
+    etcd = next((candidate for candidate in scan.candidates() if candidate.pid == process.pid), None)
     if "contained" in process.facts or (etcd and not isinstance(etcd.runner, Unit)):
         raise ValueError(f"etcd runs in a container or a static pod, which cannot be adopted: {IMPORT}")
     for service in scan.services:
@@ -206,7 +210,7 @@ def require_one_running(scan: HostScan) -> FoundEtcd:
 
 
 def read_process(etcd: FoundEtcd, output: str) -> RunningEtcd:
-    """Add the output of `adoption/describe.sh`; ValueError says why this host cannot be adopted."""
+    """Combine a found etcd with the output of `adoption/describe.sh`; ValueError says why this host cannot be adopted."""
     facts = read_encoded_values(output.splitlines())
     version = _version(facts.get("version", ""))
     environment = facts.get("runtime", "").split("\0")
@@ -243,7 +247,10 @@ def _version(text: str) -> Version:
 
 
 def _unit_properties(text: str) -> dict[str, list[str]]:
-    """Raise ValueError unless the unit exists to run etcd. A supervisor's unit must never be stopped."""
+    """Parse the output of `systemctl show`.
+
+    Raises ValueError unless the unit exists to run etcd, because the unit of a supervisor must never be stopped.
+    """
     shown: dict[str, list[str]] = {}
     for name, _, value in (line.partition("=") for line in text.split("\n")):
         shown.setdefault(name, []).append(untrusted.clean(value))
@@ -274,9 +281,8 @@ def _ask_member(host: Host, running: RunningEtcd, root: Login | None) -> Running
     command = Command(scripts.load("adoption/ask"), values, about="ask the member", writes=False, timeout=90)
     login = b"%s:%s\n" % (root.user.encode(), root.password.reveal) if root else b""
     answer = sections(host.run(replace(command, secret=bool(login)), login).text)
-    if unused := [
-        path for kind, path in (("database", data), ("log", log)) if kind not in answer.get("open", [])
-    ]:
+    directories = {"database": data, "log": log}
+    if unused := [path for kind, path in directories.items() if kind not in answer.get("open", [])]:
         reason = f"its settings name {unused[0]}, but it runs with another directory: undo that edit before it restarts"
         return replace(running, unasked=(reason,))
     unit = UnitState(active="active", sub="running", pid=running.pid)

@@ -1,12 +1,14 @@
 """Take a running cluster over from another installation. Only the manager changes.
 
-First every host gets all our files, with our unit staged beside the old one. From then on every observation sees the
-members that are not ours yet. After a drilled backup the members restart from our unit, one at a time, the leader last.
+First every host gets all our files, with our unit staged beside the old one. From then on every observation also sees the
+members that still run from their old unit. After a drilled backup the members restart from our unit, one at a time, the
+leader last.
+
 Dangers, and what is done about them:
 
 - The inventory differs from what runs, for example by our default compaction: refused, with the difference.
-- A member does not start in our sandbox: a trial start comes first. One that still does not come back is given back to
-  its old unit, and the run stops.
+- A member does not start in our sandbox: a trial start comes first. If the member still does not come back, it is
+  given back to its old unit, and the run stops.
 - The run is killed: each host records how far it is, and the next run continues or undoes it.
 - Data is never copied, moved or deleted.
 """
@@ -69,7 +71,7 @@ def take_over(
 ) -> Plan:
     """Adopt the cluster, or continue where an earlier run stopped; return the plan."""
     cluster = require_addresses(session.cluster)
-    first_state, running = _adoptable(session, root_password)
+    first_state, running = _observe_adoptable(session, root_password)
     auth = any(etcd.auth for etcd in running.values())
     generation = certificates.build_generation(session, first_state, running, imports)
     if auth:
@@ -77,8 +79,11 @@ def take_over(
     desired = DesiredState(cluster, generation)
     state = _with_old_members(session, observe_adoption(session, desired), running)
     inventory_checks.refuse_shared_config(desired, state)
-    if lacking := {name: state.hosts[name] for name, each in running.items() if each.lacks_etcdutl}:
-        archives = apply.acquire_archives(session, cluster.version, ClusterState(lacking), consent.dry_run)
+    without_etcdutl = {name: state.hosts[name] for name, etcd in running.items() if etcd.lacks_etcdutl}
+    if without_etcdutl:
+        archives = apply.acquire_archives(
+            session, cluster.version, ClusterState(without_etcdutl), consent.dry_run
+        )
         desired = replace(desired, archives=archives)
     adoption = plan(desired, state, running)
     if not adoption:
@@ -105,12 +110,12 @@ def take_over(
     return adoption
 
 
-def _adoptable(session: Session, root_password: Passphrase) -> tuple[ClusterState, RunningMembers]:
+def _observe_adoptable(session: Session, root_password: Passphrase) -> tuple[ClusterState, RunningMembers]:
     """Observe the hosts and their old installations. Refused if they cannot be adopted as they are."""
     state = observe_adoption(session)
     refuse_unreachable(state)
-    old = [name for name, host in state.hosts.items() if not host.installed or _runs_old(host)]
-    surveyed = survey(session.fleet, old, root_password)
+    with_old_etcd = [name for name, host in state.hosts.items() if not host.installed or _runs_old(host)]
+    surveyed = survey(session.fleet, with_old_etcd, root_password)
     begun = [name for name, host in state.hosts.items() if host.token]
     state = _with_old_members(session, state, surveyed.running)
     refuse_forced_start(session.fleet, state, surveyed.running)
@@ -166,13 +171,17 @@ def _pending(desired: DesiredState, state: ClusterState) -> list[str]:
     Once systemd has seen a member ready, it is adopted, however slowly it answers now.
     """
 
-    def done(host: HostState) -> bool:
+    def is_pending(host: HostState) -> bool:
         spec = _spec(desired, host)
-        as_staged = unit_digest(host, Layout.ADOPTED_UNIT) == spec.digest
+        if not taken_over(host):
+            return True
+        changed_since_takeover = unit_digest(host, Layout.ADOPTED_UNIT) != spec.digest
+        if changed_since_takeover:
+            return False
         ready = host.health.ok or host.unit.active == "active"
-        return taken_over(host) and not (as_staged and (stale(spec, host.unit) or not ready))
+        return stale(spec, host.unit) or not ready
 
-    return [name for name, host in state.hosts.items() if not done(host)]
+    return [name for name, host in state.hosts.items() if is_pending(host)]
 
 
 def _spec(desired: DesiredState, host: HostState) -> HostSpec:
@@ -180,7 +189,7 @@ def _spec(desired: DesiredState, host: HostState) -> HostSpec:
 
 
 def _with_old_members(session: Session, state: ClusterState, running: RunningMembers) -> ClusterState:
-    """Describe the hosts that have none of our files yet as if they had: with their member, and the unit to come."""
+    """Complete the hosts that have none of our files yet with their running member, and with the unit that they will get."""
     paths = session.cluster.paths
     hosts = dict(state.hosts)
     for name, etcd in running.items():
@@ -203,29 +212,32 @@ _ANSWERS = ("unit", "endpoint", "endpoint_error", "members", "members_error", "l
 
 
 def _preparation(desired: DesiredState, state: ClusterState, running: RunningMembers) -> Iterator[Stage]:
-    """Give the hosts our files, all at once. No member notices."""
+    """Plan to give all hosts our files at once. The running members are not affected."""
     hosts = [host for _, host in sorted(state.hosts.items()) if host.old_unit]
-    if steps := tuple(step for host in hosts for step in _preparing(desired, host, running.get(host.node))):
-        yield Stage("Write our files beside the old installation", steps, outlined=True)
+    steps = [step for host in hosts for step in _preparation_steps(desired, host, running.get(host.node))]
+    if steps:
+        yield Stage("Write our files beside the old installation", tuple(steps), outlined=True)
 
 
-def _preparing(desired: DesiredState, host: HostState, etcd: RunningEtcd | None) -> Iterator[Step]:
+def _preparation_steps(desired: DesiredState, host: HostState, etcd: RunningEtcd | None) -> Iterator[Step]:
     """Plan to give one host our files.
 
-    The staged unit follows the files that it names. The marker comes last, because it makes the host ours.
+    The staged unit follows the files that it names. The marker comes last, because it marks the host as this cluster's.
     """
     cluster = desired.cluster
     name = host.node
     spec = _spec(desired, host)
     if etcd and not host.token:
-        yield BeginRecord(name, etcd.unit, _obsolete(etcd, program_paths(cluster)), program_paths(cluster))
-        yield from _copying(desired, host, etcd)
+        yield BeginRecord(
+            name, etcd.unit, _obsolete_files(etcd, program_paths(cluster)), program_paths(cluster)
+        )
+        yield from _release_copy_steps(desired, host, etcd)
     if cluster.paths.wal and not log_linked(host, cluster.paths):
         yield LinkLog(name, cluster.paths.wal)
     if not host.user_exists:
         yield CreateUser(name, cluster.user, cluster.paths.data)
-    files = {each.path: each for each in spec.files}
-    links = {each.path: each for each in spec.links}
+    files = {file.path: file for file in spec.files}
+    links = {link.path: link for link in spec.links}
     unit = files.pop(Layout.UNIT)
     identity = files.pop(cluster.paths.identity)
     marker = links.pop(cluster.paths.marker)
@@ -234,8 +246,8 @@ def _preparing(desired: DesiredState, host: HostState, etcd: RunningEtcd | None)
     yield from writing(name, host, [identity], links=[marker])
 
 
-def _copying(desired: DesiredState, host: HostState, etcd: RunningEtcd) -> Iterator[Step]:
-    """Make a release of the programs that run. A missing etcdutl comes from the official one, unpacked for a moment."""
+def _release_copy_steps(desired: DesiredState, host: HostState, etcd: RunningEtcd) -> Iterator[Step]:
+    """Plan to copy the running programs into a release directory. A missing etcdutl comes from the official release."""
     name = host.node
     version = str(etcd.version)
     release = Layout.release(etcd.version)
@@ -262,11 +274,11 @@ def _copying(desired: DesiredState, host: HostState, etcd: RunningEtcd) -> Itera
             yield step
 
 
-def _obsolete(etcd: RunningEtcd, ours: tuple[str, ...]) -> tuple[str, ...]:
-    """List the files that only the old unit needs. One without etcd in its path, such as /etc/environment, may be shared."""
+def _obsolete_files(etcd: RunningEtcd, our_programs: tuple[str, ...]) -> tuple[str, ...]:
+    """List the files that only the old unit needs. A path without "etcd", such as /etc/environment, may be shared."""
     units = [path for path in etcd.shown("FragmentPath") if not path.startswith(f"{Layout.UNITS}/")]
     files = (etcd.program, etcd.config_file, *etcd.environment_files(), *units)
-    return tuple(path for path in files if "etcd" in path and path not in ours)
+    return tuple(path for path in files if "etcd" in path and path not in our_programs)
 
 
 def _take_member(session: Session, desired: DesiredState, state: ClusterState, name: str) -> None:

@@ -1,7 +1,8 @@
 """Give the members back to their old units, one at a time, and remove our files.
 
 The old unit knows only the old version, settings, user and CAs. With others, its member might not start, or be cut off.
-So an undo is refused once any of them has changed, or the old files have, as after an update of the package.
+So an undo is refused once any of them has changed. It is also refused if the old files have changed, as after an update
+of the package.
 The data is not touched.
 """
 
@@ -55,8 +56,8 @@ def undo(session: Session, consent: Consent) -> Plan:
     removal = tuple(
         step for _, host in sorted(state.hosts.items()) if old_unit(host) for step in _removal(cluster, host)
     )
-    cleaning = (*login.deletion(session, state), Stage("Remove our files", removal)) if removal else ()
-    plan = Plan(f"undo the adoption of {cluster.name}", (*turns, *cleaning)).then(
+    cleanup_stages = (*login.deletion(session, state), Stage("Remove our files", removal)) if removal else ()
+    plan = Plan(f"undo the adoption of {cluster.name}", (*turns, *cleanup_stages)).then(
         _left_stopped(cluster, state)
     )
 
@@ -66,7 +67,7 @@ def undo(session: Session, consent: Consent) -> Plan:
                 raise refusal
             turn = tuple(stage for stage in _turns(current) if name in stage.hosts)
             session.execute(Plan(plan.title, turn), current)
-        session.execute(Plan(plan.title, cleaning))
+        session.execute(Plan(plan.title, cleanup_stages))
 
     if plan:
         carry_out(session, consent, plan, state, run)
@@ -74,14 +75,15 @@ def undo(session: Session, consent: Consent) -> Plan:
 
 
 def _turns(state: ClusterState) -> tuple[Stage, ...]:
-    names = order((name for name, host in state.hosts.items() if _pending(host, state)), state)
+    names = order((name for name, host in state.hosts.items() if _needs_giving_back(host, state)), state)
     return tuple(give_back_stage(name, old_unit(state.hosts[name]), state, names) for name in names)
 
 
-def _pending(host: HostState, state: ClusterState) -> bool:
-    """Whether our unit or our process is there, or an interrupted run has left the old unit stopped.
+def _needs_giving_back(host: HostState, state: ClusterState) -> bool:
+    """Whether the host has our unit or runs its process, or an interrupted run has left the old unit stopped.
 
-    No run stops a member before all hosts have our files. An old unit without its data would start an empty member.
+    No run stops a member before all hosts have our files, so an old unit that is stopped earlier is left alone. So is an
+    old unit without its data, which would start an empty member.
     """
     if Layout.ADOPTED_UNIT in host.paths or unit_digest(host, Layout.UNIT) or host.unit.digest:
         return True
@@ -97,7 +99,9 @@ def _lacks_data(host: HostState) -> bool:
 def _empty_start_refusal(state: ClusterState) -> Refused | None:
     """Return the refusal if a member that would be given back has no data."""
     names = [
-        name for name, host in sorted(state.hosts.items()) if _pending(host, state) and _lacks_data(host)
+        name
+        for name, host in sorted(state.hosts.items())
+        if _needs_giving_back(host, state) and _lacks_data(host)
     ]
     if not names:
         return None
@@ -129,11 +133,11 @@ def _left_stopped(cluster: ClusterSpec, state: ClusterState) -> Plan:
 
 def _refuse_changed(session: Session, state: ClusterState) -> None:
     cluster = session.cluster
-    ours = [name for name, host in state.hosts.items() if taken_over(host)]
+    adopted = [name for name, host in state.hosts.items() if taken_over(host)]
     files = session.fleet.each(
-        lambda host: observe_old_files(host, state.hosts[host.name]), ours, doing="look at the old files"
+        lambda host: observe_old_files(host, state.hosts[host.name]), adopted, doing="look at the old files"
     )
-    changes = {name: _describe_change(cluster, state.hosts[name], files[name]) for name in ours}
+    changes = {name: _describe_change(cluster, state.hosts[name], files[name]) for name in adopted}
     if reasons := {name: change for name, change in changes.items() if change}:
         raise Refused(
             Coded("not-adoptable", f"{cluster.name} cannot be given back; nothing was changed"),
@@ -153,8 +157,9 @@ def _describe_change(cluster: ClusterSpec, host: HostState, files: OldFiles) -> 
         return hidden_data(host)
     if host.installed and host.installed.wal and not log_linked(host, host.installed.paths):
         return f"the old unit would not find the log, which is in {host.installed.paths.log} since a restore or replacement"
-    adopted = unit_digest(host, Layout.ADOPTED_UNIT)
-    if {unit_digest(host, Layout.UNIT), host.unit.digest or ""} - {"", adopted}:
+    adopted_digest = unit_digest(host, Layout.ADOPTED_UNIT)
+    present_digests = (unit_digest(host, Layout.UNIT), host.unit.digest)
+    if any(digest and digest != adopted_digest for digest in present_digests):
         return "its version, settings, user or CAs have changed since the adoption"
     if files.missing:
         return f"the old unit would not start, because {files.missing[0]} is gone"

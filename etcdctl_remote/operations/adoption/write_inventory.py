@@ -55,11 +55,11 @@ class LookRequest:
         return {target.endpoint: target for target in map(SshTarget.parse, self.hosts)}
 
 
-def look(path: Path, asked: LookRequest, ui: UserInterface, *, dry_run: bool) -> FoundCluster:
+def look(path: Path, request: LookRequest, ui: UserInterface, *, dry_run: bool) -> FoundCluster:
     """Write the inventory of the cluster on these hosts. An existing file is never overwritten."""
-    named = parse_named_hosts("adopt", path, asked)
+    named = parse_named_hosts("adopt", path, request)
     refuse_existing(path)
-    discovered = _look_at(named, asked, ui)
+    discovered = _look_at(named, request, ui)
     if not dry_run:
         write_new(path, discovered.text)
     return discovered
@@ -73,13 +73,13 @@ def look_attached(
     nodes = tuple(replace(node, name=SshTarget.of(node).endpoint) for node in attached.nodes)
     named = replace(attached, nodes=nodes)
     discovered = _look_at(named, LookRequest(attached.name, (), SshFlags(), root), ui)
-    if {each.member.cluster_id for each in discovered.members.values()} != {attached.cluster_id}:
+    if {etcd.member.cluster_id for etcd in discovered.members.values()} != {attached.cluster_id}:
         raise Refused(
             f"the hosts have another cluster than {path} names; nothing was changed",
             "if it was restored, set `cluster_id` there to the ID that `status` shows",
         )
-    before = editing.read_document(path).text
-    old = reader.read_tree(before).data
+    old_text = editing.read_document(path).text
+    old = reader.read_tree(old_text).data
     new = yaml.safe_load(discovered.text)
     new |= {key: old[key] for key in ("ssh", "backup", "release") if key in old and key not in new}
     logins = {SshTarget.of(node).endpoint: mapping(old["nodes"][node.name], "ssh") for node in attached.nodes}
@@ -90,8 +90,8 @@ def look_attached(
     copy = path.with_name(f"{path.name}.attached")
     if not dry_run:
         editing.rewrite(path, text, copy)
-    back = f"other tasks refuse this inventory until the adoption; meanwhile they work with {copy}, the former one"
-    return replace(discovered, cluster=cluster, text=text, notes=(*discovered.notes, back))
+    note = f"other tasks refuse this inventory until the adoption; meanwhile they work with {copy}, the former one"
+    return replace(discovered, cluster=cluster, text=text, notes=(*discovered.notes, note))
 
 
 def _with_login(entry: Data | str, ssh: Mapping[str, object]) -> Data | str:
@@ -103,61 +103,65 @@ def _with_login(entry: Data | str, ssh: Mapping[str, object]) -> Data | str:
     return node if len(node) > 1 else str(node["address"])
 
 
-def _look_at(named: ClusterSpec, asked: LookRequest, ui: UserInterface) -> FoundCluster:
+def _look_at(named: ClusterSpec, request: LookRequest, ui: UserInterface) -> FoundCluster:
     hosts = [node.name for node in named.nodes]
     path = named.source
     fleet, _ = Fleet.connect(named, read_only=True, password=ui.password, tell=ui.tell)
     with closing(fleet):
-        surveyed = survey(fleet, hosts, asked.root_password)
+        surveyed = survey(fleet, hosts, request.root_password)
         running = surveyed.running
-        state = ClusterState({host: each.member for host, each in running.items() if not each.unasked})
+        state = ClusterState(
+            {host: member_etcd.member for host, member_etcd in running.items() if not member_etcd.unasked}
+        )
         unnamed = (
-            _other_members(state, asked.name, asked.hosts, asked.login)
+            _find_unnamed_members(state, request.name, request.hosts, request.login)
             if len(state.serving) == len(hosts)
             else ()
         )
         installation_checks.refuse(named, fleet, surveyed, (*installation_checks.unhealthy(state), *unnamed))
-    targets = asked.targets or {node.name: SshTarget.of(node) for node in named.nodes}
+    targets = request.targets or {node.name: SshTarget.of(node) for node in named.nodes}
     described = merged({targets[host]: etcd for host, etcd in running.items()})
-    text = inventory_text(asked.name, described, anchored(asked.login, path))
-    members = {own_entry(each).name: each for each in running.values()}
+    text = inventory_text(request.name, described, anchored(request.login, path))
+    members = {own_entry(member_etcd).name: member_etcd for member_etcd in running.values()}
     cluster = parse_described(text, path)
     return FoundCluster(cluster, members, (*dangers(members), *findings(cluster, members)), text)
 
 
-def parse_named_hosts(task: str, path: Path, asked: LookRequest) -> ClusterSpec:
+def parse_named_hosts(task: str, path: Path, request: LookRequest) -> ClusterSpec:
     """Check the flags of a task, and return a cluster that is enough to connect. Its nodes are named `HOST[:PORT]`."""
     example = f"for example: `{task} --cluster prod --host 10.0.0.11 --host 10.0.0.12 --host 10.0.0.13`"
-    login = asked.login
-    if not (asked.name and asked.hosts):
+    login = request.login
+    if not (request.name and request.hosts):
         raise UsageError(
             "to look at a cluster, give --cluster NAME, and --host once for each member", example
         )
     try:
-        words.check_name(asked.name)
+        words.check_name(request.name)
         words.check_login(login.user or "root")
-        targets = asked.targets
+        targets = request.targets
     except ValueError as error:
         raise UsageError(str(error), example) from None
     key = Path(login.key).expanduser().absolute() if login.key else None
-    known = Path(login.known_hosts).expanduser().absolute() if login.known_hosts else None
-    ssh = SshSpec(login.user or None, key=key, known_hosts=known)
+    known_hosts = Path(login.known_hosts).expanduser().absolute() if login.known_hosts else None
+    ssh = SshSpec(login.user or None, key=key, known_hosts=known_hosts)
     nodes = tuple(
         NodeSpec(name, target.host, ssh=replace(ssh, user=target.user or ssh.user, port=target.port))
         for name, target in targets.items()
     )
-    return ClusterSpec(asked.name, Version(0, 0, 0), nodes, path)
+    return ClusterSpec(request.name, Version(0, 0, 0), nodes, path)
 
 
-def _other_members(state: ClusterState, name: str, hosts: Sequence[str], login: SshFlags) -> Iterator[str]:
+def _find_unnamed_members(
+    state: ClusterState, name: str, hosts: Sequence[str], login: SshFlags
+) -> Iterator[str]:
     """Find members that were not named. We never connect to an address that only a member list gave us."""
     ids = [host.member_id for host in state.hosts.values() if host.member_id]
     if len(set(ids)) < len(ids):
         raise UsageError("two of the hosts are the same member; nothing was changed", "name each host once")
-    if others := [member for member in state.members if member.id not in ids and member.started]:
-        more = [urlsplit(url).hostname or "" for member in others for url in member.peer_urls[:1]]
-        flags = [*ssh_section(login).items(), *(("host", host) for host in (*hosts, *more))]
+    if unnamed := [member for member in state.members if member.id not in ids and member.started]:
+        unnamed_hosts = [urlsplit(url).hostname or "" for member in unnamed for url in member.peer_urls[:1]]
+        flags = [*ssh_section(login).items(), *(("host", host) for host in (*hosts, *unnamed_hosts))]
         command = shlex.join(word for flag, value in flags for word in (f"--{flag.replace('_', '-')}", value))
-        message = f"the cluster has more members: {', '.join(member.name for member in others)}"
+        message = f"the cluster has more members: {', '.join(member.name for member in unnamed)}"
         fix = f"run `adopt --cluster {name} {command}`" if hosts else "add them under `nodes`"
         yield Coded("not-in-inventory", f"{message}. If their hosts are yours too, {fix}")
