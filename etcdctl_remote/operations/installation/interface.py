@@ -53,7 +53,7 @@ class Installation(ABC):
 
     @abstractmethod
     def with_release(self, state: ClusterState, *, dry_run: bool) -> Self:
-        """Get the archives that `tool_steps` uploads."""
+        """Return the installation with the archives that `tool_steps` uploads."""
 
     @abstractmethod
     def tool_steps(self, state: ClusterState, node: str) -> Iterable[Step]:
@@ -71,7 +71,7 @@ class Installation(ABC):
         return ()
 
     def start_stages(self, start: Stage, *, after_outage: bool) -> Iterable[Stage]:
-        """Complete the stage that starts members. `after_outage` says that this plan has `before_outage` too."""
+        """Add what has to start with the members. `after_outage` is true if the plan also has `before_outage`."""
         return (start,) if start.steps else ()
 
     # -- how one member restarts ---------------------------------------------------------------

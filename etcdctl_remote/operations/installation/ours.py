@@ -32,10 +32,10 @@ _HARMLESS = (CreateUser, InstallRelease, UnpackPackage)
 
 @dataclass(frozen=True)
 class OurInstallation(Installation):
-    """A rebuild also installs etcd, so the hosts may be blank."""
+    """The installation of a cluster that we manage. A rebuild also installs etcd, so the hosts may be blank."""
 
     prepared: DesiredState | None = None
-    """Only a rebuild and a restart need it. `start` works without the certificate store."""
+    """The desired state, which only a rebuild and a restart need. `start` works without the certificate store."""
 
     @property
     def desired(self) -> DesiredState:
@@ -64,7 +64,7 @@ class OurInstallation(Installation):
         return replace(self, prepared=apply.with_archives(self.session, self.desired, state, dry_run=dry_run))
 
     def tool_steps(self, state: ClusterState, node: str) -> Iterator[Step]:
-        steps = self._installing(state, node, b"")
+        steps = self._install_steps(state, node, b"")
         yield from (step for step in steps if isinstance(step, _HARMLESS))
         if any(isinstance(step, InstallUnit) for step in steps):
             # The old members are about to stop, so the trial of the new unit does not connect to them.
@@ -84,7 +84,9 @@ class OurInstallation(Installation):
         refuse_unrestorable(self.desired, state)
 
     def setup_steps(self, state: ClusterState, node: str, identity: bytes) -> list[Step]:
-        return [step for step in self._installing(state, node, identity) if not isinstance(step, _HARMLESS)]
+        return [
+            step for step in self._install_steps(state, node, identity) if not isinstance(step, _HARMLESS)
+        ]
 
     def with_certificates(self) -> Self:
         generation = self.session.certs.issue(self.desired.generation)
@@ -104,10 +106,10 @@ class OurInstallation(Installation):
 
     def write_note(self, note: RestoreNote, title: str) -> Stage:
         path = self.cluster.paths.restore_note
-        what = "that the task has finished" if note.done else "where the old data is kept"
+        subject = "that the task has finished" if note.done else "where the old data is kept"
         file = FileSpec(path, note.encode())
         return Stage(
-            title, tuple(WriteFiles(node, f"record in {path} {what}", (file,)) for node in note.hosts)
+            title, tuple(WriteFiles(node, f"record in {path} {subject}", (file,)) for node in note.hosts)
         )
 
     def delete_note(self, note: RestoreNote, title: str) -> Stage:
@@ -117,7 +119,7 @@ class OurInstallation(Installation):
     def moved_aside(self, note: RestoreNote, state: ClusterState) -> dict[str, MovedAside]:
         return restore_state.moved_aside(self.cluster, note, self.session.observe)
 
-    def _installing(self, state: ClusterState, node: str, identity: bytes) -> list[Step]:
+    def _install_steps(self, state: ClusterState, node: str, identity: bytes) -> list[Step]:
         host = state.hosts[node]
         spec = self.cluster.node(node)
         membership = replace(self.desired.membership(spec), identity=identity)
@@ -127,7 +129,7 @@ class OurInstallation(Installation):
 def _certificate_notes(session: Session, desired: DesiredState) -> Iterator[str]:
     """Warn of a new CA, and of a move to hosts that the certificates do not know."""
     name = desired.cluster.name
-    held = session.certs.held()
+    stored = session.certs.held()
     if desired.generation.new_authorities:
         yield (
             f"there are no certificates of {name} on this computer or next to this backup: a new CA will be created, and "
@@ -135,8 +137,8 @@ def _certificate_notes(session: Session, desired: DesiredState) -> Iterator[str]
             "confirm: run `certs.restore --from FILE` first"
         )
     try:
-        if held and not session.access.proven:
-            refuse_other_nodes(held, desired.cluster)
+        if stored and not session.access.proven:
+            refuse_other_nodes(stored, desired.cluster)
     except Refused:
         yield LossNote(
             f"none of these hosts was in {name} before: keep the old members off for good, or you will have two live "

@@ -1,4 +1,7 @@
-"""Read a member's certificates, and borrow one with which to ask it. Its key stays in memory; a CA's is never read."""
+"""Read a member's certificates, and borrow one with which to ask the member.
+
+The borrowed key stays in memory. The key of a CA is never read.
+"""
 
 from __future__ import annotations
 
@@ -49,7 +52,7 @@ _KUBEADM = {
     "client": "etcd-healthcheck-client",
     "apiserver": "apiserver-etcd-client",
 }
-"""What `kubeadm certs renew` calls them."""
+"""The name of each role's certificate in `kubeadm certs renew`."""
 _CLIENTS = ("healthcheck-client", "server-client")
 """The client certificates that kubeadm, and k3s and RKE2, put beside the CA."""
 
@@ -80,41 +83,45 @@ class Access:
         return tls.pinned_context(self.server, self.client, speaks)
 
 
-def borrow(host: Host, member: Located, named: AttachSpec) -> Access:
+def borrow(host: Host, member: Located, attach: AttachSpec) -> Access:
     """Take the client certificate that the inventory names, or else the first that the member would accept."""
     if member.endpoint.scheme == "http":
         return Access()
     flags = member.etcd.flags
-    user = "0" if named.cert else member.etcd.user
-    own = flags.get("cert-file", f"{member.data}/fixtures/client/cert.pem")  # that of `auto-tls`
+    user = "0" if attach.cert else member.etcd.user
+    server_path = flags.get(
+        "cert-file", f"{member.data}/fixtures/client/cert.pem"
+    )  # the default of `auto-tls`
     ca = flags.get("trusted-ca-file", "")
-    pairs = {named.cert: named.key} if named.cert and named.key else _pairs(flags)
+    pairs = {attach.cert: attach.key} if attach.cert and attach.key else _key_paths(flags)
     files = {
         path: parse_bundle(pem)
-        for path, pem in read_files(host, user, "certificates", [own, ca, *pairs]).items()
+        for path, pem in read_files(host, user, "certificates", [server_path, ca, *pairs]).items()
     }
-    trusted = chain.pem(each.certificate for each in files.get(ca, ()))
-    server = chain.pem(each.certificate for each in files.get(own, ())) + trusted
+    trusted = chain.pem(leaf.certificate for leaf in files.get(ca, ()))
+    server = chain.pem(leaf.certificate for leaf in files.get(server_path, ())) + trusted
     if not server or (ca and not trusted):
-        return Access(lacking=f"{ca or own} cannot be read, or has no certificate")
+        return Access(lacking=f"{ca or server_path} cannot be read, or has no certificate")
     if not ca:
         return Access(server)
     for path, key_path in pairs.items():
         if files.get(path) and _accepted(files[path], trusted):
             key = read_files(host, user, "whole", [key_path], secret=True).get(key_path)
             if key:
-                client = Credential(chain.pem(each.certificate for each in files[path]), Secret(key))
+                client = Credential(chain.pem(leaf.certificate for leaf in files[path]), Secret(key))
                 return Access(server, client, client_files=BorrowedFiles(path, key_path, user))
     where = "name one as `attach.cert` and `attach.key` in the inventory"
     return Access(lacking=f"no valid client certificate was found on its host: renew it, or {where}")
 
 
-def _pairs(flags: Mapping[str, str]) -> dict[str, str]:
-    """List the paths of certificates with those of their keys. One that was made for a client comes first."""
+def _key_paths(flags: Mapping[str, str]) -> dict[str, str]:
+    """Map the path of each certificate that may be borrowed to that of its key. Client certificates come first."""
     folder = posixpath.dirname(flags.get("trusted-ca-file", ""))
     clients = {f"{folder}/{stem}.crt": f"{folder}/{stem}.key" for stem in _CLIENTS}
-    own = ((flags.get(f"{kind}cert-file"), flags.get(f"{kind}key-file")) for kind in ("client-", "", "peer-"))
-    return clients | {certificate: key for certificate, key in own if certificate and key}
+    from_flags = (
+        (flags.get(f"{kind}cert-file"), flags.get(f"{kind}key-file")) for kind in ("client-", "", "peer-")
+    )
+    return clients | {certificate: key for certificate, key in from_flags if certificate and key}
 
 
 def _accepted(file: tuple[Leaf, ...], trusted: bytes) -> bool:
@@ -122,10 +129,10 @@ def _accepted(file: tuple[Leaf, ...], trusted: bytes) -> bool:
 
 
 def _is_for_clients(file: tuple[Leaf, ...], trusted: bytes) -> bool:
-    leaf, *above = file
+    leaf, *intermediates = file
     if is_ca(leaf.certificate) or leaf.usages == ("server",):
         return False
-    return chain.leads_to(leaf.certificate, [each.certificate for each in above], chain.load(trusted))
+    return chain.leads_to(leaf.certificate, [each.certificate for each in intermediates], chain.load(trusted))
 
 
 def read_certificates(host: Host, etcd: FoundEtcd) -> tuple[OwnersCertificate, ...]:
@@ -147,8 +154,8 @@ def read_certificates(host: Host, etcd: FoundEtcd) -> tuple[OwnersCertificate, .
             return OwnersCertificate(role, path, max(leaves, key=lambda each: each.not_after, default=None))
         issuer = next((ca for ca in cas if _issued_alone(leaves, parse_bundle(files.get(ca)))), "")
         signing_key = next((name for name in key_names([issuer]) if name in keys), "")
-        signing = _Signing(path, _pairs(etcd.flags).get(path, ""), issuer, signing_key)
-        lacks = _lacking(etcd, path, leaves[0])
+        signing = _Signing(path, _key_paths(etcd.flags).get(path, ""), issuer, signing_key)
+        lacks = _uncertified_addresses(etcd, path, leaves[0])
         extend = signing.adding(lacks, leaves[0]) if lacks else ""  # kubeadm's renewal adds no name
         renew = f"sudo kubeadm certs renew {_KUBEADM[role]}" if kubeadm else signing.renewing()
         if etcd.platform and etcd.platform.renew:
@@ -159,14 +166,14 @@ def read_certificates(host: Host, etcd: FoundEtcd) -> tuple[OwnersCertificate, .
 
 
 def read_other_clients(
-    host: Host, user: str, own: Sequence[OwnersCertificate]
+    host: Host, user: str, member_files: Sequence[OwnersCertificate]
 ) -> tuple[OwnersCertificate, ...]:
     """Find the client certificates of the member's CA that lie beside its own. Their role is their file's name."""
-    authority = next((file.path for file in own if file.role == CLIENT_CA), "")
+    authority = next((file.path for file in member_files if file.role == CLIENT_CA), "")
     if not authority:
         return ()
-    own_paths = {file.path for file in own}
-    folders = sorted(set(map(posixpath.dirname, own_paths)))
+    member_paths = {file.path for file in member_files}
+    folders = sorted(set(map(posixpath.dirname, member_paths)))
     listing = Command(
         scripts.load("attach/list_certificates"), (user, *folders), "look for certificates", writes=False
     )
@@ -174,7 +181,7 @@ def read_other_clients(
         paths = [
             path
             for path in host.run(listing).text.splitlines()
-            if path.isprintable() and path not in own_paths
+            if path.isprintable() and path not in member_paths
         ]
         files = read_files(host, user, "certificates", [authority, *paths]) if paths else {}
     except Failed:  # the member's own certificates must still be judged
@@ -192,15 +199,16 @@ def _issued_alone(file: tuple[Leaf, ...], ca: tuple[Leaf, ...]) -> bool:
     return len(file) == 1 and chain.leads_to(file[0].certificate, [], [each.certificate for each in ca[:1]])
 
 
-def _lacking(etcd: FoundEtcd, path: str, leaf: Leaf) -> tuple[str, ...]:
+def _uncertified_addresses(etcd: FoundEtcd, path: str, leaf: Leaf) -> tuple[str, ...]:
     """List the addresses at which the member serves this file, although it is not valid there."""
     settings = [urls for flag, urls in _SERVED_AT.items() if etcd.flags.get(flag) == path]
-    return tuple(sorted({each for urls in settings for each in etcd.addresses.uncertified(urls, leaf.names)}))
+    addresses = {address for urls in settings for address in etcd.addresses.uncertified(urls, leaf.names)}
+    return tuple(sorted(addresses))
 
 
 @dataclass(frozen=True)
 class _Signing:
-    """Spells commands of OpenSSL 3 that sign a certificate again; empty if a file or a name is lacking or unusual."""
+    """Builds the OpenSSL 3 commands that sign a certificate again. They are empty if a path or name is missing or unsafe."""
 
     path: str
     key: str
@@ -211,7 +219,7 @@ class _Signing:
         return self._command("-days 365")
 
     def adding(self, addresses: Sequence[str], leaf: Leaf) -> str:
-        """The certificate keeps its other names, and does not expire sooner."""
+        """Return the command that adds addresses. The certificate keeps its other names, and does not expire sooner."""
         present = chain.extension(leaf.certificate, x509.SubjectAlternativeName) or ()
         names = [f"{_NAME_KINDS.get(type(name), '')}:{name.value}" for name in present]
         names += [f"IP:{address}" for address in addresses]
@@ -223,7 +231,7 @@ class _Signing:
 
     def _command(self, options: str, first: str = "") -> str:
         path = self.path
-        if path == self.key or any(shlex.quote(each) != each for each in astuple(self)):
+        if path == self.key or any(shlex.quote(word) != word for word in astuple(self)):
             return ""
         request = f"openssl x509 -x509toreq -in {path} -signkey {self.key} -copy_extensions copy"
         sign = f"openssl x509 -req -CA {self.ca} -CAkey {self.ca_key} -copy_extensions copy {options} -out {path}.new"

@@ -24,7 +24,7 @@ from .certificates import Access, borrow
 
 @dataclass(frozen=True)
 class AttachedMember(Located):
-    """A member, and how it lets us in."""
+    """A member, with the certificates that a connection to it needs."""
 
     access: Access
 

@@ -1,4 +1,4 @@
-"""Examine an etcd of another cluster than the inventory's: it may only have kept the identity of its first start."""
+"""Examine an etcd whose cluster ID is not the inventory's. It may have kept the identity of its first start."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from .connections import AttachedConnections, AttachedMember
 
 
 class KeepsFirstIdentity(NotOurs):
-    """A host's etcd has stayed alone. An observation adds the advice, which depends on the member list."""
+    """A host's etcd is still the cluster of one that it first started as. The advice is added once the members are known."""
 
     def __init__(self, found: FirstIdentity, hint: str) -> None:
         super().__init__(found.seen, f"{CAUSE}; {hint}")

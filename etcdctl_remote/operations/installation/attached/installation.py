@@ -1,4 +1,4 @@
-"""Another tool's installation. Its units and manifests end as they were, and nothing is installed for good."""
+"""Another tool's installation. A task leaves its units and manifests as they were, and installs nothing permanently."""
 
 from __future__ import annotations
 
@@ -36,7 +36,10 @@ Check = Callable[[Located, HostState, Mapping[str, str]], Iterator[str]]
 
 @dataclass(frozen=True)
 class AttachedInstallation(Installation):
-    """A rebuild brings the official release, because a host may have no etcdutl and root runs no container's files."""
+    """The installation of a cluster that another tool runs.
+
+    A rebuild uploads the official release: a host may have no etcdutl, and root must not run a container's programs.
+    """
 
     archives: Mapping[str, Archive] = field(default_factory=dict)
     """By architecture."""
@@ -99,7 +102,7 @@ class AttachedInstallation(Installation):
             yield Stage("Stop the API servers", tuple(map(StopApiServer, self._api_servers)))
 
     def start_stages(self, start: Stage, *, after_outage: bool) -> Iterator[Stage]:
-        """The API servers wait only for a quorum: one member that fails must not keep them all down."""
+        """Start the API servers after the members. They wait only for a quorum, so one failed member cannot block them."""
         stopped = [
             name
             for name, manifest in self._api_servers.items()
@@ -144,7 +147,7 @@ class AttachedInstallation(Installation):
         if auth:
             yield "this data has etcd's auth on, with the passwords of its time: tasks then need that root password"
         if self._api_servers or any(
-            isinstance(each.etcd.runner, StaticPod) for each in self.members.values()
+            isinstance(member.etcd.runner, StaticPod) for member in self.members.values()
         ):
             yield "first stop API servers on other hosts, and pause whatever replaces failed machines, such as Cluster API"
         yield from self.restart_notes()
@@ -162,31 +165,33 @@ class AttachedInstallation(Installation):
     def write_note(self, note: RestoreNote, title: str) -> Stage:
         run = replace(self._restores.followed_by(self.cluster, note), peer_urls=self.peer_urls)
         if note.done:
-            return Stage(title, tuple(self._closing(note, run)))
+            return Stage(title, tuple(self._closing_steps(note, run)))
         return Stage(
             title,
             tuple(record.write_step(name, self._record_path(name, "unfinished"), run) for name in note.hosts),
         )
 
     def delete_note(self, note: RestoreNote, title: str) -> Stage:
-        """If the data is just as an unfinished run found it, the restore before that one can still be undone."""
+        """Close an unfinished run. If it has left the data as it found it, the previous restore can still be undone."""
         last = self._restores.last
         run = replace(self._restores.followed_by(self.cluster, note), undoes=note.stamp)
         if last and last.stamp != note.stamp and not note.undone:
             run = replace(last, ids=run.ids)
-        return Stage(title, tuple(self._closing(note, run)))
+        return Stage(title, tuple(self._closing_steps(note, run)))
 
     def moved_aside(self, note: RestoreNote, state: ClusterState) -> dict[str, MovedAside]:
         prepared = self.observer.data_in(PREPARED)
-        made_by_restores = self._restores.ids[1:]
+        restored_ids = self._restores.ids[1:]
         moved = {}
         for name, old in self.observer.data_in(note.aside).items():
             if old.data is not Data.ABSENT and name in state.hosts:
                 present = state.hosts[name].marker
                 between_renames = old.data is Data.MEMBER and prepared[name].data is Data.MEMBER
-                empty = between_renames and present is not None and present.cluster_id not in made_by_restores
+                started_empty = (
+                    between_renames and present is not None and present.cluster_id not in restored_ids
+                )
                 had_data = old.data is Data.MEMBER or (old.data is Data.NO_LOG and note.source == SALVAGED)
-                moved[name] = MovedAside(had_data, old.marker.cluster_id if old.marker else 0, empty)
+                moved[name] = MovedAside(had_data, old.marker.cluster_id if old.marker else 0, started_empty)
         return moved
 
     def _refuse(self, message: str, check: Check, state: ClusterState, nodes: Collection[str]) -> None:
@@ -204,7 +209,7 @@ class AttachedInstallation(Installation):
             self.cluster, kind, "" if has_own_port else record.remembered_data(self.cluster, node)
         )
 
-    def _closing(self, note: RestoreNote, last: RestoreRun) -> Iterator[Step]:
+    def _closing_steps(self, note: RestoreNote, last: RestoreRun) -> Iterator[Step]:
         for name in note.hosts:
             yield record.write_step(name, self._record_path(name, "last"), last)
             unfinished = self._record_path(name, "unfinished")
@@ -223,7 +228,7 @@ class AttachedInstallation(Installation):
 
     @property
     def _api_servers(self) -> dict[str, str]:
-        """Where the manifest is, on each host whose API server uses its member."""
+        """The path of the API server's manifest, for each host whose API server uses the member there."""
         return {
             name: facts["api_server"] for name, facts in self._surroundings.items() if facts.get("api_server")
         }
@@ -244,5 +249,5 @@ def _listed_peer_urls(state: ClusterState) -> dict[str, tuple[str, ...]]:
 
 
 def _has_quorum(state: ClusterState) -> str | None:
-    """A member that denies us is ready too: restored data may have other passwords."""
+    """Wait for a quorum. A member that denies our login counts too, because restored data may have other passwords."""
     return None if state.has_quorum or state.denied else "the members have no quorum"

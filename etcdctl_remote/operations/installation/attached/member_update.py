@@ -16,17 +16,22 @@ from .connections import AttachedConnections, AttachedMember
 
 
 def update_command(host: Host, connections: AttachedConnections, member_id: int, urls: Sequence[str]) -> str:
-    """Spell the command for this host. Without an etcdctl there, as under kubeadm, curl asks etcd's JSON gateway."""
+    """Spell the command for this host. If it has no etcdctl, as under kubeadm, curl asks etcd's JSON gateway."""
     member = connections.members[host.name]
     etcdctl = _find_etcdctl(host, member)
     if etcdctl or connections.logs_in or not _has_gateway(member):
         login = ["--user", "root"] if connections.logs_in else []
-        options = ["--endpoints", _endpoint(member), *_tls(member, "--insecure-skip-tls-verify"), *login]
+        options = [
+            "--endpoints",
+            _endpoint(member),
+            *_tls_options(member, "--insecure-skip-tls-verify"),
+            *login,
+        ]
         request = ["member", "update", f"{member_id:x}", "--peer-urls", ",".join(urls)]
         return _with_sudo(member, [etcdctl or "etcdctl", *options, *request])
     body = json.dumps({"ID": str(member_id), "peerURLs": urls}, separators=(",", ":"))
     url = f"{_endpoint(member)}/v3/cluster/member/update"
-    return _with_sudo(member, ["curl", "-fsS", *_tls(member, "--insecure"), "-d", body, url])
+    return _with_sudo(member, ["curl", "-fsS", *_tls_options(member, "--insecure"), "-d", body, url])
 
 
 def _find_etcdctl(host: Host, member: AttachedMember) -> str:
@@ -43,15 +48,15 @@ def _has_gateway(member: AttachedMember) -> bool:
 
 def _endpoint(member: AttachedMember) -> str:
     """Choose a URL that the member's certificate is valid for, because etcdctl and curl check its names."""
-    own = member.endpoint.geturl()
+    located_url = member.endpoint.geturl()
     served = parse_bundle(member.access.server)
     if not served or member.endpoint.hostname in served[0].names:
-        return own
-    return next(iter(member.etcd.addresses.urls(CLIENT_URLS)), own)
+        return located_url
+    return next(iter(member.etcd.addresses.urls(CLIENT_URLS)), located_url)
 
 
-def _tls(member: AttachedMember, unverified: str) -> list[str]:
-    """List the options, which etcdctl and curl share. `unverified` is for `auto-tls`, which has no CA."""
+def _tls_options(member: AttachedMember, unverified: str) -> list[str]:
+    """List the TLS options, which etcdctl and curl share. The option `unverified` is used if there is no CA (`auto-tls`)."""
     if member.endpoint.scheme == "http":
         return []
     ca = member.etcd.flags.get("trusted-ca-file") or member.etcd.flags.get("cert-file")
@@ -62,7 +67,7 @@ def _tls(member: AttachedMember, unverified: str) -> list[str]:
 
 
 def _with_sudo(member: AttachedMember, words: Sequence[str]) -> str:
-    """Prefer etcd's user to root, because that user may own the program."""
+    """Prefix the command with sudo. Prefer etcd's user to root, because that user may own the program."""
     files = member.access.client_files
     user = files.reader if files else member.etcd.user
     if user in ("0", "root"):

@@ -25,7 +25,7 @@ from .member_update import update_command
 
 @dataclass(frozen=True)
 class AddressCheck:
-    """Compares the addresses of each host with those of its member. It asks a host more only if they differ."""
+    """Compares the addresses of each host with those of its member. It runs commands on a host only if they differ."""
 
     cluster: ClusterSpec
     state: ClusterState
@@ -34,7 +34,7 @@ class AddressCheck:
     connections: AttachedConnections
 
     def faults(self, host: Host) -> list[AddressFault]:
-        """List a host's faults in the order of repair. Wrong settings come alone, because the rest is judged by them."""
+        """List a host's faults in the order of repair. Wrong settings are reported alone: the other checks rely on them."""
         etcd = self.connections.members[host.name].etcd
         former = self._former_addresses(host, etcd)
         still_set = former & (etcd.addresses.unbindable | etcd.addresses.given(CLIENT_URLS, PEER_URLS))
@@ -51,7 +51,10 @@ class AddressCheck:
         return next((member for member in self.state.last_members if member.id == member_id), None)
 
     def _former_addresses(self, host: Host, etcd: FoundEtcd) -> set[str]:
-        """An address at which SSH reaches the host, or at which the peer port answers, is translated and not gone."""
+        """Find the member's addresses that the host no longer has.
+
+        An address at which SSH reaches the host, or at which the peer port answers, is behind NAT and does not count.
+        """
         if etcd.addresses.unbindable or not self.state.hosts[host.name].unit.running:
             return etcd.addresses.unbindable
         node = self.cluster.node(host.name)
@@ -119,7 +122,7 @@ def _in_settings(host: Host, etcd: FoundEtcd, old: str) -> AddressFault:
     for flag in etcd.addresses.settings_with(old):
         by_file.setdefault(files.get(flag, ""), []).append(flag)
     places = "; ".join(f"{', '.join(flags)} in {file or etcd.runner}" for file, flags in by_file.items())
-    command = _replacing(etcd, old, by_file)
+    command = _replace_command(etcd, old, by_file)
     fix = f"run `{command}` on {host.name}" if command else "correct these settings and restart etcd"
     message = (
         f"{host.name} does not have the address {old}, but etcd is set to it: {places}. Give the host that address "
@@ -142,22 +145,22 @@ def _files_of_settings(host: Host, etcd: FoundEtcd) -> dict[str, str]:
         StartSource(SourceKind.UNIT, path, text.decode(errors="replace")) for path, text in texts.items()
     ]
     start = launch(units, ())
-    in_units = {flag: given.source.file for flag, given in {**start.variables, **start.flags}.items()}
+    in_units = {flag: setting.source.file for flag, setting in {**start.variables, **start.flags}.items()}
     return {**in_units, **etcd.environment_files}
 
 
-def _replacing(etcd: FoundEtcd, old: str, files: Collection[str]) -> str:
+def _replace_command(etcd: FoundEtcd, old: str, files: Collection[str]) -> str:
     """Spell the command that corrects the settings; empty if the new address or a file is uncertain."""
     new = etcd.addresses.successor(old)
     would_repeat = set(etcd.addresses.settings_with(old)) & set(etcd.addresses.settings_with(new))
     if not new or would_repeat or any(shlex.quote(file) != file for file in files):
         return ""
     pattern = old.replace(".", "[.]")
-    return _editing(etcd.runner, rf"'s/\b{pattern}\b/{new}/g' {' '.join(files)}")
+    return _sed_command(etcd.runner, rf"'s/\b{pattern}\b/{new}/g' {' '.join(files)}")
 
 
-def _editing(runner: Runner, arguments: str) -> str:
-    if isinstance(runner, StaticPod):  # kubelet would also run a copy among the manifests
+def _sed_command(runner: Runner, arguments: str) -> str:
+    if isinstance(runner, StaticPod):  # sed keeps no backup here, because kubelet would run it as a manifest
         return f"sudo sed -i {arguments}"
     if isinstance(runner, Unit):
         restart = f"sudo systemctl daemon-reload && sudo systemctl --no-block restart {runner}"

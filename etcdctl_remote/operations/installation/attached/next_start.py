@@ -26,7 +26,7 @@ def overrides(etcd: FoundEtcd) -> Iterator[Obstacle]:
     changed = set(etcd.undeclared if etcd.program else ())
     forced = etcd.flags.get(_FORCE) == "true"
     if _FORCE in changed and not etcd.config_file:
-        forced = not forced
+        forced = not forced  # the next start gets the opposite of what the running process has
     if forced:
         yield Obstacle(f"{etcd.source_of(_FORCE)} sets {_FORCE}, which {NEVER[_FORCE]}", "remove it there")
     fix = "put the old value back there"
@@ -41,7 +41,7 @@ def overrides(etcd: FoundEtcd) -> Iterator[Obstacle]:
 
 def bad_certificates(certificates: Iterable[OwnersCertificate]) -> Iterator[Obstacle]:
     """Find certificates with which a member keeps its open connections, but would get no new ones."""
-    paths = {each.path for each in certificates if not each.leaf or each.leaf.not_after < datetime.now(UTC)}
+    paths = {file.path for file in certificates if not file.leaf or file.leaf.not_after < datetime.now(UTC)}
     if paths:
         yield Obstacle(f"expired or unreadable: {', '.join(sorted(paths))}", "`certs` says what to do")
 

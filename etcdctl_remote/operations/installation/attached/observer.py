@@ -53,7 +53,7 @@ class AttachedObserver(Observer):
     def observe(
         self, paths: Mapping[str, Sequence[str]] | None = None, dials: Collection[str] = ()
     ) -> ClusterState:
-        """Read the hosts and connect, and only then ask the members: a slow host makes no answer old."""
+        """Read all hosts and connect first, and then ask the members, so that a slow host makes no answer stale."""
         with ExitStack() as stack:
             opened, failed = split_answers(
                 self.fleet.spread(self.fleet.hosts, partial(self._open, stack)), "observe"
@@ -61,15 +61,15 @@ class AttachedObserver(Observer):
             began = clock()
             hosts, _ = split_answers(self.fleet.spread(opened, partial(self._ask, dials)), "observe")
         self.contact.listening.update(hosts)
-        silent = {**self.unreachable, **failed}
-        lost = {name: bare(name, problem) for name, problem in silent.items()}
-        hints = {name: _advise(problem, ClusterState(hosts)) for name, problem in silent.items()}
-        theirs = frozenset(name for name, problem in silent.items() if isinstance(problem, NotOurs))
-        state = case_matched(self.cluster, ClusterState(hosts, lost, began, hints, theirs))
+        problems = {**self.unreachable, **failed}
+        unreachable = {name: bare(name, problem) for name, problem in problems.items()}
+        hints = {name: _advise(problem, ClusterState(hosts)) for name, problem in problems.items()}
+        theirs = frozenset(name for name, problem in problems.items() if isinstance(problem, NotOurs))
+        state = case_matched(self.cluster, ClusterState(hosts, unreachable, began, hints, theirs))
         return self._links_tried(None, without_split(state))
 
     def refresh(self, seen: ClusterState) -> ClusterState | None:
-        """Our lock means nothing to the owner's tools, so the hosts are always read again."""
+        """Return None, so that the hosts are read again: the owner's tools do not respect our lock."""
         return None
 
     def examine(self, state: ClusterState) -> ClusterState:
@@ -78,19 +78,20 @@ class AttachedObserver(Observer):
             return replace(observed, failure=failure_in(observed, log))
 
         unhealthy = {name: host for name, host in state.hosts.items() if not host.health.ok}
-        return replace(
-            state, hosts={**state.hosts, **split_answers(self.fleet.spread(unhealthy, examine), "examine")[0]}
-        )
+        examined, _ = split_answers(self.fleet.spread(unhealthy, examine), "examine")
+        return replace(state, hosts={**state.hosts, **examined})
 
     def explain(self, state: ClusterState, reason: str) -> Problem:
-        """During a restore `status` reports only that, so the members' logs are quoted here."""
+        """Quote the members' logs in the error, because `status` reports only the unfinished restore during one."""
         causes = {name: host.failure.seen for name, host in self.examine(state).hosts.items() if host.failure}
         return TimedOut(reason, "`status` says what to do, and `logs` shows etcd's last messages", causes)
 
     def certificates_of(self, host: Host) -> NodeCertificates:
         etcd = self.connections.members[host.name].etcd
-        own = read_certificates(host, etcd)
-        return NodeCertificates(host.name, owners=own, other_clients=read_other_clients(host, etcd.user, own))
+        member_files = read_certificates(host, etcd)
+        return NodeCertificates(
+            host.name, owners=member_files, other_clients=read_other_clients(host, etcd.user, member_files)
+        )
 
     def address_faults(
         self, state: ClusterState, certificates: Mapping[str, NodeCertificates]
@@ -106,8 +107,8 @@ class AttachedObserver(Observer):
         hosts = dict(state.hosts)
         for name, files in (self.certificates() if on_disk is None else on_disk).items():
             if host := hosts.get(name):
-                own = (each for each in files.owners if each.role in MEMBER_FILES)
-                hosts[name] = replace(host, overrides=(*host.overrides, *bad_certificates(own)))
+                member_files = (file for file in files.owners if file.role in MEMBER_FILES)
+                hosts[name] = replace(host, overrides=(*host.overrides, *bad_certificates(member_files)))
         return replace(state, hosts=hosts)
 
     def placement(self, node: str) -> Placement:
@@ -128,7 +129,7 @@ class AttachedObserver(Observer):
         return self.connections.context(node, speaks)
 
     def version(self, state: ClusterState) -> Version | None:
-        """Ask the members, or else their programs, or else read the tag of their image."""
+        """Return etcd's version: from the members' answers, or else from a program's output or an image's tag."""
         if reported := [status.version for status in state.endpoints.values() if status.version]:
             return min(map(Version.leading, reported))
         for name, member in self.connections.members.items():
@@ -156,7 +157,7 @@ class AttachedObserver(Observer):
         return self.fleet.each(read, doing="observe")
 
     def _open(self, stack: ExitStack, host: Host) -> Opened:
-        """Read a host, and ask its member the questions that need no quorum. They also log in, which is slow."""
+        """Read a host, connect to its member, and ask what needs no quorum. This includes the login, which is slow."""
         observed = read_host(self.cluster, self.connections.members[host.name], host)
         member = self._follow_restart(host, observed.unit.pid)
         config = self._config(host.name, member)
@@ -171,7 +172,9 @@ class AttachedObserver(Observer):
         except ERRORS as error:
             return replace(observed, endpoint_error=in_full(host.name, error)), None
         _refuse_other_cluster(self.cluster, host, answer.endpoint.cluster_id)
-        if member.etcd.config_file:  # it may have been edited since etcd read it
+        if (
+            member.etcd.config_file
+        ):  # the file may have been edited since the start, so etcd is asked for its quota
             observed = quota.with_reported(observed, self.connections.metrics(host, *member.place) or "")
         return replace(observed, endpoint=answer.endpoint, own_members=answer.members or ()), etcd
 
@@ -241,15 +244,15 @@ def read_host(cluster: ClusterSpec, member: Located, host: Host) -> HostState:
         read_at=clock(),
     )
     if not etcd.has_volume and observed.data is not Data.MEMBER:
-        observed = replace(
-            observed, data=Data.UNKNOWN
-        )  # a stopped container's files are seen only in a volume
+        # The files of a stopped container can be seen only if they are in a volume.
+        observed = replace(observed, data=Data.UNKNOWN)
     if etcd.flags.get("wal-dir"):
         observed = replace(observed, wal=observed.data)  # the script judges both directories together
     if observed.written_by is None:
         return observed
-    _refuse_other_cluster(cluster, host, observed.written_by[0])
-    return replace(observed, marker=Marker(cluster.name, *observed.written_by, host.name))
+    cluster_id, member_id = observed.written_by
+    _refuse_other_cluster(cluster, host, cluster_id)
+    return replace(observed, marker=Marker(cluster.name, cluster_id, member_id, host.name))
 
 
 def _refuse_other_cluster(cluster: ClusterSpec, host: Host, cluster_id: int) -> None:

@@ -1,7 +1,7 @@
 """The record of a restore on each host of an attached cluster: a `RestoreNote`, and all IDs that the cluster has had.
 
-The hosts have no marker, so only these IDs tie restored data to an older inventory. A run writes `unfinished`, which becomes
-`last` at its end.
+The hosts have no marker, so only these IDs tie restored data to an older inventory. A run first writes the file
+`unfinished`, and replaces it with the file `last` when it ends.
 """
 
 from __future__ import annotations
@@ -41,7 +41,7 @@ class RestoreRun:
     stamp: Stamp
     nodes: tuple[NodeName, ...]
     ids: Annotated[tuple[Hex, ...], Field(min_length=2)]
-    """All ids that the cluster has had, and then its new one. So the longest list is the newest, whatever the clocks."""
+    """All IDs that the cluster has had, the new one last. The longest list is the newest, even if the clocks are wrong."""
     undoes: Stamp | None = None
     """The stamp of the run whose old data it brings back."""
     peer_urls: Mapping[NodeName, tuple[Annotated[str, AfterValidator(untrusted.url)], ...]] = field(
@@ -82,7 +82,7 @@ class Restores:
         )
 
     def followed_by(self, cluster: ClusterSpec, note: RestoreNote) -> RestoreRun:
-        """Return the file that holds a note."""
+        """Return the record that follows these records and holds this note."""
         ids = self.ids or (cluster.cluster_id or 0,)
         new_id = note.undone or note.cluster_id
         if new_id and new_id not in ids:
@@ -115,7 +115,7 @@ def write_step(node: str, path: str, run: RestoreRun) -> WriteFiles:
 
 
 def read_restores(session: Session, *, strict: bool = False) -> Restores:
-    """Unless `strict`, leave out a host whose records cannot be read."""
+    """Read the newest records of all hosts. A host whose records cannot be read is left out, or with `strict` raises."""
     cluster = session.cluster
     by_host, problems = split_answers(
         session.fleet.spread(session.fleet.hosts, lambda host: _read(cluster, host)), "observe"
@@ -125,8 +125,8 @@ def read_restores(session: Session, *, strict: bool = False) -> Restores:
 
     def newest(kind: Kind) -> RestoreRun | None:
         runs = (run for files in by_host.values() for path, run in files.items() if path.endswith(kind))
-        ours = (run for run in runs if cluster.cluster_id in run.ids)
-        return max(ours, key=lambda run: len(run.ids), default=None)
+        of_this_cluster = (run for run in runs if cluster.cluster_id in run.ids)
+        return max(of_this_cluster, key=lambda run: len(run.ids), default=None)
 
     unfinished = newest("unfinished")
     last = newest("last")

@@ -46,7 +46,10 @@ def find_attached(session: Session, *, for_change: bool) -> Session:
 
 
 def _ids_of_empty_members(session: Session, unfinished: RestoreRun | None) -> set[int]:
-    """A host that boots in the middle of a swap starts an empty member, with a cluster ID that no record may have."""
+    """Find the cluster IDs of the empty members that hosts have started, by booting in the middle of a swap of data.
+
+    The records may lack these IDs.
+    """
     if unfinished is None:
         return set()
     any_cluster = replace(session.cluster, cluster_id=None)
@@ -54,9 +57,9 @@ def _ids_of_empty_members(session: Session, unfinished: RestoreRun | None) -> se
     def id_in_place(host: Host) -> int:
         member = locate(any_cluster, host)
         prepared = read_host(any_cluster, member.with_data_in(PREPARED), host)
-        kept = read_host(any_cluster, member.with_data_in(f"{ASIDE}.{unfinished.stamp}"), host)
+        moved_aside = read_host(any_cluster, member.with_data_in(f"{ASIDE}.{unfinished.stamp}"), host)
         present = read_host(any_cluster, member, host).marker
-        return present.cluster_id if present and prepared.marker and kept.marker else 0
+        return present.cluster_id if present and prepared.marker and moved_aside.marker else 0
 
     ids, _ = split_answers(session.fleet.spread(session.fleet.hosts, id_in_place), "observe")
     return set(ids.values()) - {0}
@@ -75,12 +78,12 @@ def follow_cluster_id(session: Session) -> None:
 def find_members(session: Session) -> tuple[Session, dict[str, AttachedMember]]:
     """Return the session without the hosts that have no member, and the members of the other hosts."""
     cluster = session.cluster
-    changing: list[str] = []
+    with_pending_change: list[str] = []
 
     def find(host: Host) -> AttachedMember:
         member = locate(cluster, host)
         if Layout.PENDING_CHANGE in _read_own_host(cluster, member, host).paths:
-            changing.append(host.name)
+            with_pending_change.append(host.name)
         return with_access(cluster, host, member)
 
     members, problems = split_answers(session.fleet.spread(session.fleet.hosts, find), "look for etcd")
@@ -89,13 +92,13 @@ def find_members(session: Session) -> tuple[Session, dict[str, AttachedMember]]:
     for name, member in members.items():
         if warning := volume_warning(name, member.etcd):
             session.ui.warn(warning)
-    if changing:
+    if with_pending_change:
         session = replace(session, found_unfinished=True)
     return session.without(problems), members
 
 
 def _read_own_host(cluster: ClusterSpec, member: Located, host: Host) -> HostState:
-    """Raises NotOurs if the host has another cluster's data, with the cause where that shows."""
+    """Read a host. Raises NotOurs if it has another cluster's data, and names the cause if it kept its first identity."""
     try:
         return read_host(cluster, member, host)
     except NotOurs as problem:
@@ -108,7 +111,7 @@ def _read_own_host(cluster: ClusterSpec, member: Located, host: Host) -> HostSta
 
 
 def connect_members(session: Session, members: Mapping[str, AttachedMember]) -> Session:
-    """Have the session observe these members. If it has a source of root's password, read and try that."""
+    """Return the session with an observer of these members. If it has a source of root's password, test that password."""
     password = session.access.root_password
     connections = AttachedConnections(members, root_login(password) if password else None)
     if password and is_denied(connections, session.fleet):
@@ -118,7 +121,7 @@ def connect_members(session: Session, members: Mapping[str, AttachedMember]) -> 
         )
     return replace(
         session,
-        cluster=_as_found(session.cluster, members),
+        cluster=_with_owners_settings(session.cluster, members),
         access=replace(session.access, ignored=True),
         contact=replace(session.contact, connections=connections),
         make_observer=partial(AttachedObserver, connections=connections),
@@ -139,7 +142,7 @@ def is_denied(connections: AttachedConnections, fleet: Fleet) -> bool:
     return False
 
 
-def _as_found(cluster: ClusterSpec, members: Mapping[str, AttachedMember]) -> ClusterSpec:
+def _with_owners_settings(cluster: ClusterSpec, members: Mapping[str, AttachedMember]) -> ClusterSpec:
     """Give each node its owner's settings instead of our defaults. We bind nothing, so a name will do as an address."""
 
     def with_settings(node: NodeSpec) -> NodeSpec:

@@ -21,13 +21,14 @@ from .observer import AttachedObserver
 
 
 def refuse_left_out(problems: Mapping[str, Problem]) -> None:
+    """Refuse a rebuild if any host was left out of the session, and add what to do about such a host."""
     if not problems:
         return
     problem = gather(problems, "look for etcd")
     if isinstance(problem, Unreachable):  # the task adds what to do about a lost host
         raise problem
     fix = "if a host is lost for good, delete it from `nodes`: the new cluster is built without it"
-    if any(isinstance(each, NotOurs) for each in problems.values()):
+    if any(isinstance(cause, NotOurs) for cause in problems.values()):
         fix = (
             f"if that host's data is wrong, stop its etcd (for kubeadm, move its manifest to "
             f"{KUBEADM_ETCD.stopped_manifest}), move member/ out of its data directory, and run the task again"
@@ -88,7 +89,7 @@ def _unproven_data(member: Located, host: HostState, facts: Mapping[str, str]) -
     if database := untrusted.line(facts.get("other_database", "")):
         source = member.etcd.source_of("data-dir")
         yield f"the running etcd uses {database}, and not the data in {member.data}: correct data-dir in {source}"
-    if host.written_by or facts.get("prepared"):  # the run that prepared data there had the proof
+    if host.written_by or facts.get("prepared"):  # the run that prepared data there has checked this already
         return
     if member.etcd.former_data:
         yield (

@@ -27,7 +27,7 @@ OPENSHIFT_MANIFEST = "/etc/kubernetes/manifests/etcd-pod.yaml"
 
 
 class HostScan:
-    """The output of one search."""
+    """The processes, units, pods and containers that `attach/find.sh` has found on one host."""
 
     def __init__(self, output: str) -> None:
         self._sections = sections(output)
@@ -37,7 +37,7 @@ class HostScan:
         self.services = [service for service in services if service.is_valid]
 
     def candidates(self) -> Iterator[FoundEtcd]:
-        """List static pods, then units, then containers without a unit. Platforms need more questions to the host."""
+        """List static pods, then units, then containers without a unit. The etcd of a platform is left to `on_platforms`."""
         for path, facts in self._of_kind("pod"):
             with suppress(*UNREADABLE):
                 yield read_pod(MANIFESTS[path], facts["manifest"], self.processes)
@@ -78,11 +78,11 @@ class HostScan:
         if unit := self._container_service(service):
             if unit.is_rootless:
                 return
-            own = unit.own_containers(containers)
-            for container in own:
+            of_unit = unit.own_containers(containers)
+            for container in of_unit:
                 containers.remove(container)
                 yield unit.around(container)
-            if not own and (etcd := unit.next_start()):
+            if not of_unit and (etcd := unit.next_start()):
                 yield etcd
         elif not service.platform and (etcd := read_service(service, self.processes)):
             yield etcd

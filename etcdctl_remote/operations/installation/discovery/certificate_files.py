@@ -46,8 +46,8 @@ class CertificateFiles:
     @property
     def etcdctl_flags(self) -> tuple[str, ...]:
         """The flags with which etcdctl reaches the client port."""
-        own = self.leaves.get(Kind.CLIENT)
-        return certificate_flags(self.ca_paths["client"], own.path, own.key_path) if own else ()
+        client = self.leaves.get(Kind.CLIENT)
+        return certificate_flags(self.ca_paths["client"], client.path, client.key_path) if client else ()
 
 
 def key_names(cas: Iterable[str]) -> tuple[str, ...]:
@@ -64,30 +64,31 @@ def read_certificate_files(flags: Flags, read: Callable[[Sequence[str]], list[by
     for port, prefix in PREFIXES.items():
         if "https://" not in flags.get(f"listen-{port}-urls", ""):
             continue
-        paths = [flags.get(f"{prefix}{name}-file", "") for name in ("cert", "trusted-ca", "key")]
-        if not all(paths):
+        cert_path = flags.get(f"{prefix}cert-file", "")
+        ca_path = flags.get(f"{prefix}trusted-ca-file", "")
+        key_path = flags.get(f"{prefix}key-file", "")
+        if not (cert_path and ca_path and key_path):
             raise ValueError(
                 f"its {port} port has TLS without a certificate file or without a trusted CA: {IMPORT}"
             )
-        shown, cas = map(parse_bundle, read(paths[:2]))
-        if not (shown and cas and all(is_ca(ca.certificate) for ca in cas)):
-            raise ValueError(f"{paths[0]} is not a certificate, or {paths[1]} has more than CAs")
-        leaves[PORTS[port]] = LeafFile(
-            shown[0], chain.pem(each.certificate for each in shown), paths[0], paths[2]
-        )
+        presented, cas = map(parse_bundle, read([cert_path, ca_path]))
+        if not (presented and cas and all(is_ca(ca.certificate) for ca in cas)):
+            raise ValueError(f"{cert_path} is not a certificate, or {ca_path} has more than CAs")
+        pem = chain.pem(leaf.certificate for leaf in presented)
+        leaves[PORTS[port]] = LeafFile(presented[0], pem, cert_path, key_path)
         trusted[port] = chain.pem(ca.certificate for ca in cas)
-        ca_paths[port] = paths[1]
+        ca_paths[port] = ca_path
     if "client" in trusted:
-        leaves[Kind.CLIENT] = _for_etcdctl(list(leaves.values()), trusted["client"])
+        leaves[Kind.CLIENT] = _choose_for_etcdctl(list(leaves.values()), trusted["client"])
     return CertificateFiles(leaves, trusted, ca_paths)
 
 
-def _for_etcdctl(files: Sequence[LeafFile], trusted: bytes) -> LeafFile:
-    """Choose a certificate of the member that its client port accepts. One without usages may be used for all."""
+def _choose_for_etcdctl(files: Sequence[LeafFile], trusted: bytes) -> LeafFile:
+    """Choose a certificate of the member that its client port accepts. A certificate that lists no usages allows all."""
     for file in files:
-        above = chain.load(file.pem)[1:]
+        intermediates = chain.load(file.pem)[1:]
         if file.leaf.usages != ("server",) and chain.leads_to(
-            file.leaf.certificate, above, chain.load(trusted)
+            file.leaf.certificate, intermediates, chain.load(trusted)
         ):
             return file
     raise ValueError("its client port accepts neither its server nor its peer certificate from a client")

@@ -1,4 +1,4 @@
-"""Choose the cluster's member among the etcd of one host. Pure."""
+"""Choose the cluster's member among the etcd installations of one host. Pure."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from .listeners import endpoint_of
 
 
 def choose(cluster: ClusterSpec, node: str, candidates: Sequence[FoundEtcd]) -> FoundEtcd | None:
-    """Go by the inventory, then by the port, and only then by a process: a second etcd may run while the member is down."""
+    """Choose by the inventory, then by the port, and last by what runs: another etcd may run while the member is down."""
     if place := cluster.attach.members.get(node):
         _refuse_namesake(node, place, candidates)
         candidates = [etcd for etcd in candidates if _is_at(etcd, place) or _has_moved(cluster, node, etcd)]
@@ -37,6 +37,7 @@ def fellow_members(etcd: FoundEtcd, candidates: Sequence[FoundEtcd]) -> Iterator
 
 
 def _lists(etcd: FoundEtcd, other: FoundEtcd) -> bool:
+    """Whether the `initial-cluster` of `etcd` names `other`."""
     peer_url = other.flags.get("initial-advertise-peer-urls", "").partition(",")[0]
     return f"{other.flags['name']}={peer_url}" in etcd.flags.get("initial-cluster", "").split(",")
 
@@ -46,7 +47,10 @@ def _is_at(etcd: FoundEtcd, place: MemberPlace) -> bool:
 
 
 def _has_moved(cluster: ClusterSpec, node: str, etcd: FoundEtcd) -> bool:
-    """Whether it runs under the node's name at the cluster's port. All etcd with default settings share their IDs."""
+    """Whether an etcd runs under the node's name at the cluster's port.
+
+    The IDs cannot decide this, because every etcd with default settings has the same ones.
+    """
     return (
         bool(etcd.pid)
         and etcd.flags["name"] == node
@@ -78,7 +82,10 @@ def _has_endpoint(cluster: ClusterSpec, etcd: FoundEtcd) -> bool:
 
 
 def _is_ambiguous(cluster: ClusterSpec, fitting: Sequence[FoundEtcd]) -> bool:
-    """Among stopped ones, kubeadm's pod wins over what a package has left. So does a unit, if an ID can confirm it."""
+    """Whether several different etcd fit, and the first cannot simply be taken.
+
+    If none runs, kubeadm's pod wins over what a package has left. So does a unit, if the cluster's ID can confirm it.
+    """
     if len({(etcd.pid, etcd.data, etcd.flags["name"]) for etcd in fitting}) < 2:
         return False
     first = fitting[0]

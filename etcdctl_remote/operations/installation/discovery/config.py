@@ -55,8 +55,8 @@ def from_process(words: Sequence[str], environment: Sequence[str], *, strict: bo
     """
     pairs = (entry.partition("=") for entry in environment if entry.startswith("ETCD_"))
     variables = {name[5:].lower().replace("_", "-"): value for name, _, value in pairs if name.isupper()}
-    known = {name: value for name, value in variables.items() if name in settings.flags()}
-    return _normalize(known | dict(_flags(list(words), strict=strict)))
+    known_variables = {name: value for name, value in variables.items() if name in settings.flags()}
+    return _normalize(known_variables | dict(_parse_flags(list(words), strict=strict)))
 
 
 def from_command(command: Sequence[str], environment: Sequence[str]) -> dict[str, str]:
@@ -75,18 +75,18 @@ def deciding_differences(running: Flags, declared: Flags) -> tuple[str, ...]:
     return tuple(flag for flag in deciding if running.get(flag, "false") != declared.get(flag, "false"))
 
 
-def _flags(words: list[str], *, strict: bool) -> Iterator[tuple[str, str]]:
+def _parse_flags(words: list[str], *, strict: bool) -> Iterator[tuple[str, str]]:
     """Parse as Go's package `flag`: one dash or two, `=` or the next word, and nothing after the first other word."""
     while words and words[0].startswith("-") and words[0] not in ("-", "--"):
         name, equals, value = words.pop(0).removeprefix("-").removeprefix("-").partition("=")
-        known = settings.flags().get(name)
-        if strict and not known:
+        flag = settings.flags().get(name)
+        if strict and not flag:
             raise ValueError(f"its flag --{untrusted.line(name, 60)} is unknown")
-        if not equals and known and known.kind == "bool":
+        if not equals and flag and flag.kind == "bool":
             value = "true"
-        elif not equals and words and (known or not words[0].startswith("-")):
+        elif not equals and words and (flag or not words[0].startswith("-")):
             value = words.pop(0)
-        if known:
+        if flag:
             yield name, value
 
 
@@ -101,8 +101,11 @@ def from_file(text: str) -> dict[str, str]:
     nested = {prefix + key for prefix in _SECURITY.values() for key in _IN_SECURITY} | {*_ALLOWED.values()}
     values = {name: value for name, value in data.items() if name in settings.flags() and name not in nested}
     for section, prefix in _SECURITY.items():
-        for key, value in (data[section] if isinstance(data.get(section), dict) else {}).items():
-            if (name := _ALLOWED.get(f"{prefix}{key}", f"{prefix}{key}")) in nested:
+        if not isinstance(data.get(section), dict):
+            continue
+        for key, value in data[section].items():
+            name = _ALLOWED.get(f"{prefix}{key}", f"{prefix}{key}")
+            if name in nested:
                 values[name] = value
     return _normalize({name: _text(name, value) for name, value in values.items() if value is not None})
 
@@ -127,7 +130,7 @@ def absolute(flags: Flags, cwd: str) -> dict[str, str]:
 
 
 def _text(name: str, value: object) -> str:
-    """Spell a file's value as a flag's. A number is a duration in nanoseconds there."""
+    """Spell a config file's value as a flag's. In the file, a duration that is a plain number means nanoseconds."""
     items = value if isinstance(value, list) else [value]
     if not all(isinstance(item, str | int | float) for item in items):
         raise ValueError(f"`{name}` in its config file is not a plain value")
@@ -137,8 +140,8 @@ def _text(name: str, value: object) -> str:
 
 def _normalize(values: Flags) -> dict[str, str]:
     """Drop empty values, which mean etcd's default, and spell booleans one way."""
-    if odd := [name for name, value in values.items() if not value.isprintable()]:
-        raise ValueError(f"its setting `{odd[0]}` has a control character")
+    if unprintable := [name for name, value in values.items() if not value.isprintable()]:
+        raise ValueError(f"its setting `{unprintable[0]}` has a control character")
     return {
         name: _BOOLEANS.get(value.lower(), value) if settings.flags()[name].kind == "bool" else value
         for name, value in values.items()

@@ -45,7 +45,7 @@ class ContainerService:
         ]
 
     def may_start(self, container: FoundContainer) -> bool:
-        """Whether this unit runs, and hides which containers it keeps running, so that this may be one of them."""
+        """Whether this unit may be what keeps a container running: it runs, and hides which containers it starts."""
         command = self.command
         if self.service.shown("MainPID") == "0" or container.runner.engine != command.engine:
             return False
@@ -132,8 +132,8 @@ class ContainerService:
         if command.verb == "start":
             return container.runner.name in command.options
         if command.verb == "up":
-            stays = {"-d", "--detach", "--wait"}.isdisjoint(command.options)
-            return stays and container.labels.get(_PROJECT) == self._project_folder
+            in_foreground = {"-d", "--detach", "--wait"}.isdisjoint(command.options)
+            return in_foreground and container.labels.get(_PROJECT) == self._project_folder
         if name := command.value("--name"):
             return name == container.runner.name
         has_its_mounts = dict(self._mounts()).items() <= (container.etcd.mounts or {}).items()
@@ -155,11 +155,13 @@ class ContainerService:
 
     def _environment(self) -> Iterator[str]:
         """Yield `NAME=value` entries. A bare name passes the unit's own variable on."""
-        own = {given.variable: given.value for given in self.service.start.variables.values()}
+        unit_variables = {
+            setting.variable: setting.value for setting in self.service.start.variables.values()
+        }
         for path in self.command.values("--env-file"):
             yield from map(str.strip, self.service.facts.get(f"env-file {path}", "").splitlines())
         for entry in self.command.values("-e", "--env"):
-            yield entry if "=" in entry else f"{entry}={own.get(entry, '')}"
+            yield entry if "=" in entry else f"{entry}={unit_variables.get(entry, '')}"
 
 
 def _tells_data(etcd: FoundEtcd) -> bool:

@@ -12,7 +12,7 @@ from . import config
 from .platforms import KnownPlatform
 
 UNREACHABLE = "/proc/0/"
-"""How the path of a file begins that lies inside a stopped container."""
+"""The prefix that `on_host` gives to a file inside a stopped container, which the host cannot read."""
 
 
 @dataclass(frozen=True)
@@ -33,7 +33,7 @@ class FoundEtcd:
     """The path in its unit, or the name of its image."""
     ours: bool = False
     undeclared: tuple[str, ...] = ()
-    """Flags that decide on its data, and that its unit gives differently, or through a script."""
+    """The flags that decide which data it uses, if its unit sets them to other values or hides them in a script."""
     config_file: str = ""
     """The host's path of its `--config-file`, once `flags` are those of that file."""
     environment_files: Mapping[str, str] = field(default_factory=dict)

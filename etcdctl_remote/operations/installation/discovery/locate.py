@@ -1,7 +1,7 @@
 """Find the cluster's member on one host: what runs it, its settings, and its endpoint. Only reads.
 
-What is observed wins. The inventory's `attach.members` chooses among several etcd, and fills in what the host no
-longer tells.
+What the host shows takes precedence. The inventory's `attach.members` chooses among several etcd, and fills in what
+the host no longer tells.
 """
 
 from __future__ import annotations
@@ -49,7 +49,7 @@ class Located:
 
 
 def search(host: Host, unit: str = "") -> HostScan:
-    """Have a host describe all that may be an etcd, and this unit."""
+    """Have a host describe everything that may be an etcd, and also the named `unit`."""
     words = (Layout.UNITS, " ".join((*BY_UNIT, unit)), *MANIFESTS, OPENSHIFT_MANIFEST)
     return HostScan(host.run(Command(scripts.load("attach/find"), words, "look for etcd", writes=False)).text)
 
@@ -104,7 +104,7 @@ def _read_candidates(host: Host, scan: HostScan, place: MemberPlace) -> list[Fou
 
 
 def _may_use(etcd: FoundEtcd, data: str) -> bool:
-    """Whether a stopped container does not tell its data directory, and this one may be in one of its volumes."""
+    """Whether a stopped container hides its data directory, and `data` may be in one of its volumes."""
     if etcd.pid or etcd.has_volume:
         return False
     sources = (etcd.mounts or {}).values()

@@ -47,6 +47,7 @@ def _mounts(spec: Mapping[str, Any], container: Mapping[str, Any]) -> Iterator[t
 
 
 def _patience(container: Mapping[str, Any]) -> float | None:
+    """Return the seconds without an answer after which kubelet may kill the container; None without a liveness probe."""
     probe = container.get("livenessProbe")
     if not probe:
         return None

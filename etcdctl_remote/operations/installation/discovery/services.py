@@ -59,7 +59,7 @@ class FoundService:
         return platform_of_unit(self.name, next(iter(self.start.words), ""))
 
     def runs(self, process: EtcdProcess) -> bool:
-        """Whether it has started this process. sshd's or cron's unit may merely contain one."""
+        """Whether this unit has started the process. Being in its cgroup is not enough: that may be sshd's or cron's."""
         is_near = self.shown("MainPID") in (str(process.pid), process.status("PPid"))
         return is_near and self.name in process.facts["cgroup"]
 
@@ -80,7 +80,7 @@ def read_service(service: FoundService, processes: Sequence[EtcdProcess]) -> Fou
 
 def _declared(service: FoundService) -> FoundEtcd:
     settings = {**service.start.variables, **service.start.flags}
-    words = [f"--{flag}={given.value}" for flag, given in settings.items()]
+    words = [f"--{flag}={setting.value}" for flag, setting in settings.items()]
     program = re.search(r"/[\w./-]*/etcd(?= )", service.shown("ExecStart"), re.ASCII)
     variable_files = re.findall(r"^EnvironmentFiles=(.*) \(", service.facts["show"], re.M)
     unit_files = f"{service.shown('FragmentPath')} {service.shown('DropInPaths')}".split()
@@ -98,6 +98,8 @@ def _declared(service: FoundService) -> FoundEtcd:
         ),
         unit_files=tuple(map(untrusted.clean, unit_files)),
         environment_files={
-            flag: untrusted.line(given.source.named) for flag, given in settings.items() if given.source.named
+            flag: untrusted.line(setting.source.named)
+            for flag, setting in settings.items()
+            if setting.source.named
         },
     )
