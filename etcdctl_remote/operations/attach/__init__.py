@@ -1,1 +1,1 @@
-"""Clusters that another tool runs: find their members, and observe them as all tasks need."""
+"""The task `attach`: write the inventory of a cluster that another tool keeps running."""

@@ -1,6 +1,7 @@
-"""Write the inventory of a cluster that stays with the tool that runs it. Only the named hosts are contacted, and read.
+"""Write the inventory of a cluster that stays with the tool that runs it.
 
-The cluster may be in any state. What its members cannot answer is taken from their settings and their logs.
+Only the named hosts are contacted, and none is changed. The cluster may be in any state: what its members cannot answer
+is taken from their settings and their logs.
 """
 
 from __future__ import annotations
@@ -61,10 +62,10 @@ class AttachResult:
     notes: tuple[str, ...]
 
 
-def attach(path: Path, asked: LookRequest, choice: MemberChoice, ui: UserInterface) -> AttachResult:
+def attach(path: Path, request: LookRequest, choice: MemberChoice, ui: UserInterface) -> AttachResult:
     """Find the members, and write their inventory. An existing file is never overwritten."""
-    named = parse_named_hosts("attach", path, asked)
-    places = dict.fromkeys(asked.targets, choice.place) if choice.place != MemberPlace() else {}
+    named = parse_named_hosts("attach", path, request)
+    places = dict.fromkeys(request.targets, choice.place) if choice.place != MemberPlace() else {}
     named = replace(named, managed=False, attach=AttachSpec(choice.endpoint, members=places))
     refuse_existing(path)
     fleet, unreachable = Fleet.connect(
@@ -75,37 +76,37 @@ def attach(path: Path, asked: LookRequest, choice: MemberChoice, ui: UserInterfa
         session.require_a_host()
         _refuse_other_data(members, choice.place)
         password = (
-            asked.root_password if is_denied(AttachedConnections(members, None), session.fleet) else None
+            request.root_password if is_denied(AttachedConnections(members, None), session.fleet) else None
         )
         session = connect_members(
             replace(session, access=replace(session.access, root_password=password)), members
         )
         state = session.observe()
-        if alone := _kept_first_identity(session, members, state):
+        if alone := _find_first_identities(session, members, state):
             state = session.without(alone).observe()
         cluster_id = _choose_cluster_id(state)
         version = cast("AttachedObserver", session.observer).version(state) or _read_stored_version(
             session, members
         )
-    peers = _peers(members, state)
-    nodes = _nodes(asked.targets, members, state, peers)
+    peers = _peer_urls(members, state)
+    nodes = _nodes(request.targets, members, state, peers)
     remembered = {
         node: _place(members[host])
-        for node, host in zip(nodes, asked.targets, strict=True)
+        for node, host in zip(nodes, request.targets, strict=True)
         if host in members
     }
     sections = {
         "cluster_id": f"{cluster_id:x}",
         "version": str(version),
-        "ssh": ssh_section(anchored(asked.login, path)),
+        "ssh": ssh_section(anchored(request.login, path)),
         "nodes": nodes,
         **_ports(members, peers),
-        "attach": _given(
+        "attach": _without_empty(
             endpoint=choice.endpoint, root_password=password and password.source, members=remembered
         ),
     }
     text = HEAD + yaml.safe_dump(
-        {"cluster": asked.name, "managed": False, **_given(**sections)}, sort_keys=False
+        {"cluster": request.name, "managed": False, **_without_empty(**sections)}, sort_keys=False
     )
     cluster = parse_described(text, path)
     write_new(path, text)
@@ -126,7 +127,9 @@ def _refuse_other_data(members: Members, place: MemberPlace) -> None:
 
 
 def _place(member: AttachedMember) -> dict[str, str]:
-    return _given(run_by=member.etcd.runner.key, data_dir=member.data if member.etcd.has_volume else "")
+    return _without_empty(
+        run_by=member.etcd.runner.key, data_dir=member.data if member.etcd.has_volume else ""
+    )
 
 
 def _read_stored_version(session: Session, members: Members) -> Version:
@@ -145,16 +148,13 @@ def _read_stored_version(session: Session, members: Members) -> Version:
     )
 
 
-def _kept_first_identity(session: Session, members: Members, state: ClusterState) -> dict[str, Problem]:
+def _find_first_identities(session: Session, members: Members, state: ClusterState) -> dict[str, Problem]:
     """Find the hosts that stayed alone while others formed the cluster. They must not decide on its ID."""
-    formed = {
-        host.written_by[0] for host in state.hosts.values() if host.written_by and not started_alone(host)
-    }
-    if not formed:
+    cluster_ids = {name: host.written_by[0] for name, host in state.hosts.items() if host.written_by}
+    formed_ids = {id for name, id in cluster_ids.items() if not started_alone(state.hosts[name])}
+    if not formed_ids:
         return {}
-    apart = (
-        name for name, host in state.hosts.items() if host.written_by and host.written_by[0] not in formed
-    )
+    apart = (name for name, id in cluster_ids.items() if id not in formed_ids)
     examined = (examine_identity(session.fleet.hosts[name], members[name]) for name in apart)
     return {found.node: KeepsFirstIdentity(found, "") for found in examined if found}
 
@@ -172,7 +172,7 @@ def _record_revision(cluster: ClusterSpec, state: ClusterState, ui: UserInterfac
     journal.end(0)
 
 
-def _given(**values: Any) -> dict[str, Any]:
+def _without_empty(**values: Any) -> dict[str, Any]:
     return {key: value for key, value in values.items() if value}
 
 
@@ -194,12 +194,16 @@ def _choose_cluster_id(state: ClusterState) -> int:
         raise Refused(
             "the hosts belong to different clusters; nothing was written",
             "name only the hosts of one cluster",
-            {name: f"has a member of the cluster {each:x}" for name, each in ids.items() if each},
+            {
+                name: f"has a member of the cluster {host_cluster_id:x}"
+                for name, host_cluster_id in ids.items()
+                if host_cluster_id
+            },
         )
     return id
 
 
-def _peers(members: Members, state: ClusterState) -> dict[str, SplitResult]:
+def _peer_urls(members: Members, state: ClusterState) -> dict[str, SplitResult]:
     """Return each member's peer URL by its name. The settings may be stale, so they count only if no member answers."""
     urls = {
         member.name or f"{member.id:x}": url for member in state.last_members for url in member.peer_urls[:1]
@@ -229,9 +233,8 @@ def _nodes(
     for endpoint, target in targets.items():
         member = names[endpoint]
         address = (peers[member].hostname or target.host) if member in peers else target.host
-        if (
-            address == "localhost"
-        ):  # among several hosts, that default only means that its settings are unknown
+        if address == "localhost":
+            # This is etcd's default. Among several hosts it only means that the member's settings are unknown.
             address = "127.0.0.1" if len(targets) == 1 else target.host
         name = member
         if not words.NAME.fullmatch(member) or member in (*nodes, "default"):
@@ -244,14 +247,14 @@ def _nodes(
 def _find_member_names(
     targets: Mapping[str, SshTarget], members: Members, state: ClusterState, peers: Mapping[str, SplitResult]
 ) -> dict[str, str]:
-    """Find each host's member. A silent host is matched by its address or name, unless that leads to others too."""
+    """Name each host's member. A host that was not read is matched by its address or name, unless other targets share it."""
     listed = {state.node_of(member): member.name for member in state.last_members}
-    ports = Counter(target.host for target in targets.values())
+    targets_per_host = Counter(target.host for target in targets.values())
     names = {}
     for endpoint, target in targets.items():
         if endpoint in members:
             names[endpoint] = listed.get(endpoint) or members[endpoint].etcd.flags["name"]
-        elif ports[target.host] == 1:
+        elif targets_per_host[target.host] == 1:
             matching = (name for name, url in peers.items() if target.host in (name, url.hostname))
             names[endpoint] = next(matching, "")
         else:
@@ -267,7 +270,9 @@ def _ports(members: Members, peers: Mapping[str, SplitResult]) -> dict[str, Any]
     """Return the sections `ports` and `tls`, without our defaults."""
     client = next(iter(members.values())).endpoint
     peer = next(iter(peers.values()), urlsplit(""))
-    ports = _given(client=client.port != 2379 and client.port, peer=peer.port != 2380 and peer.port)
+    ports = _without_empty(
+        client=None if client.port == 2379 else client.port, peer=None if peer.port == 2380 else peer.port
+    )
     return {
         "ports": ports,
         "tls": {kind: "off" for kind, url in (("clients", client), ("peers", peer)) if url.scheme == "http"},
@@ -282,11 +287,11 @@ def _notes(cluster: ClusterSpec, state: ClusterState, peers: Mapping[str, SplitR
         yield "; ".join(
             filter(None, (f"{host} is in the inventory, but was not read: {why}", state.hints.get(host)))
         )
-    known = {word for node in cluster.nodes for word in (node.name, node.advertised)}
+    accounted_for = {word for node in cluster.nodes for word in (node.name, node.advertised)}
     for host, config in state.installed.items():
         if config.fellow_members:
-            known.update(config.fellow_members)
+            accounted_for.update(config.fellow_members)
             yield f"{host} also has {' and '.join(config.fellow_members)}, so tasks only look at this cluster and back it up"
     for name, url in peers.items():
-        if name != "default" and known.isdisjoint((name, url.hostname)):
+        if name != "default" and accounted_for.isdisjoint((name, url.hostname)):
             yield f"the member {name} at {url.hostname} is on none of these hosts: add it under `nodes`"
