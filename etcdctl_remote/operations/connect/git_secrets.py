@@ -1,4 +1,4 @@
-"""Keep the secrets of a cluster's folders out of git, and report those that it has already."""
+"""Keep the secrets in a cluster's folders out of git, and report those that git tracks already."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ from ...values.quantities import counted
 from ..session.user_interface import UserInterface
 
 SECONDS = 5.0
-_DATA = "change the secrets that your applications keep in etcd"
+_DATA_REMEDY = "change the secrets that your applications keep in etcd"
 
 
 @dataclass(frozen=True)
@@ -60,10 +60,16 @@ def _folders(cluster: ClusterSpec) -> Iterator[SecretFolder]:
     for store in (root, *root.parent.glob(f"{root.name}.moved-aside.*")):
         remedy = f"run `rotate-certs --ca`{passwords}, and delete backups.key in the certificate store"
         yield SecretFolder(store, gitignore.EVERYTHING, ("*.key",), remedy)
-    yield SecretFolder(root.parents[1] / "snapshots" / cluster.name, gitignore.EVERYTHING, ("*.db",), _DATA)
-    for place in (each for each in cluster.backup.to if not is_address(each)):
-        yield SecretFolder(root.parents[1] / place, gitignore.BACKUPS, ("*Z.db",), _DATA)
-    for client in (each for each in cluster.clients if not each.hosts):
+    inventory_folder = root.parents[1]
+    yield SecretFolder(
+        inventory_folder / "snapshots" / cluster.name, gitignore.EVERYTHING, ("*.db",), _DATA_REMEDY
+    )
+    for place in cluster.backup.to:
+        if not is_address(place):
+            yield SecretFolder(inventory_folder / place, gitignore.BACKUPS, ("*Z.db",), _DATA_REMEDY)
+    for client in cluster.clients:
+        if client.hosts:
+            continue
         remedy = f"run `certs.revoke --name {client.name}`, then `rotate-certs`{passwords}"
         yield SecretFolder(
             Path(client.to), gitignore.CLIENT_FILES, ("*/client.key", "*/password", "*/patroni.yml"), remedy

@@ -21,10 +21,10 @@ DOING = "read interface addresses"
 def read(cluster: ClusterSpec, fleet: Fleet) -> tuple[dict[str, str], dict[str, Problem]]:
     """Return the addresses that the connected hosts report, and a problem for each host without one."""
     asked = {name: host for name, host in fleet.hosts.items() if cluster.node(name).interface}
-    return split_answers(fleet.spread(asked, partial(_address, cluster)), DOING)
+    return split_answers(fleet.spread(asked, partial(_read_address, cluster)), DOING)
 
 
-def _address(cluster: ClusterSpec, host: Host) -> str:
+def _read_address(cluster: ClusterSpec, host: Host) -> str:
     interface = cluster.node(host.name).interface or ""
     about = f"read the address of {interface}"
     command = Command(scripts.load("observe/addresses"), (interface,), about=about, writes=False, root=False)

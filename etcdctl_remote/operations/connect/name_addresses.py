@@ -1,6 +1,7 @@
 """The addresses of nodes that the inventory gives only by a DNS name: etcd binds the one that is the host's own.
 
-Debian maps a host's own name to 127.0.1.1, where no peer could connect. Then DNS, or else the other hosts, decide.
+Debian maps a host's own name to 127.0.1.1, where no peer could connect. Then the address is taken from DNS, or else
+from what the other hosts resolve.
 A member whose host or name is gone keeps the address in its certificate, so that tasks work during that outage.
 """
 
@@ -26,10 +27,10 @@ def certified(session: Session) -> dict[str, str]:
     for node in nodes:
         leaf = generation.leaves.get((node.name, Kind.PEER)) if generation else None
         _, extra = split_names((node.advertised, *node.names, *session.cluster.pki.names))
-        named = addresses(leaf.names if leaf else ())
-        own = (named - set(extra)) or named
-        if len(own) == 1:
-            by_node[node.name] = str(*own)
+        in_certificate = addresses(leaf.names if leaf else ())
+        addresses_of_node = (in_certificate - set(extra)) or in_certificate
+        if len(addresses_of_node) == 1:
+            by_node[node.name] = str(*addresses_of_node)
     return by_node
 
 
@@ -48,18 +49,18 @@ def _find_address(session: Session, former: Mapping[str, str], host: Host) -> st
         scripts.load("observe/name_addresses"), (name,), about=f"resolve {name}", writes=False, root=False
     )
     lines = host.run(command).text.splitlines()
-    own = _parse_addresses(line.removeprefix("own ") for line in lines if line.startswith("own "))
+    on_host = _parse_addresses(line.removeprefix("own ") for line in lines if line.startswith("own "))
     resolved = _parse_addresses(lines)
     if resolved and all(map(words.is_loopback, resolved)):
-        resolved |= own & _resolved_by_others(session, host, name)
-    usable = sorted(resolved & own)
+        resolved |= on_host & _resolved_by_others(session, host, name)
+    usable = sorted(resolved & on_host)
     if former_address in usable:
         return former_address
     usable = [address for address in usable if ":" not in address] or usable
     if len(usable) == 1:
         return usable[0]
-    problem = _undecided(host.name, name, resolved, own)
-    if usable or former_address not in own:
+    problem = _undecided(host.name, name, resolved, on_host)
+    if usable or former_address not in on_host:
         raise problem
     session.ui.tell(f"{problem.message}; using {former_address}, the address in its certificate")
     return former_address
@@ -70,7 +71,7 @@ def _resolved_by_others(session: Session, host: Host, name: str) -> set[str]:
     command = Command(
         scripts.load("preflight/resolve"), (name,), about=about, writes=False, root=False, timeout=10
     )
-    others = {other: each for other, each in session.fleet.hosts.items() if other != host.name}
+    others = {node: other for node, other in session.fleet.hosts.items() if node != host.name}
     answers, _ = split_answers(session.fleet.spread(others, lambda other: other.run(command).text), about)
     return _parse_addresses(line for text in answers.values() for line in text.splitlines())
 
@@ -80,16 +81,18 @@ def _parse_addresses(lines: Iterable[str]) -> set[str]:
     return set(map(str, addresses(line.partition(" ")[0] for line in lines)))
 
 
-def _undecided(node: str, name: str, resolved: set[str], own: set[str]) -> UsageError:
-    example = min(resolved & own or own, key=lambda address: (":" in address, address), default="ADDRESS")
+def _undecided(node: str, name: str, resolved: set[str], on_host: set[str]) -> UsageError:
+    example = min(
+        resolved & on_host or on_host, key=lambda address: (":" in address, address), default="ADDRESS"
+    )
     by_hand = f"write the node as `{node}: {{address: {example}, advertise: {name}, host: {name}}}`"
-    if resolved & own:
-        several = ", ".join(sorted(resolved & own))
+    if resolved & on_host:
+        several = ", ".join(sorted(resolved & on_host))
         return UsageError(
             f"{node}: {name} resolves to several of its addresses: {several}", f"choose one: {by_hand}"
         )
     outcome = f"resolves to {', '.join(sorted(resolved)[:8])}" if resolved else "does not resolve"
     return UsageError(
-        f"{node}: {name} {outcome} on this host, whose addresses are {', '.join(sorted(own)[:8]) or 'only loopback'}",
+        f"{node}: {name} {outcome} on this host, whose addresses are {', '.join(sorted(on_host)[:8]) or 'only loopback'}",
         f"correct the name in DNS or in the host's /etc/hosts; if it leads to the host through NAT, {by_hand}",
     )

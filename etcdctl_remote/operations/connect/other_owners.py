@@ -1,10 +1,11 @@
-"""Observe hosts that did not simply show our token, and refuse those of another cluster or installation."""
+"""Observe the hosts if the quick check of their token fails, and refuse those of another cluster or installation."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import replace
 
+from ...desired.inventory.model import ClusterSpec
 from ...desired.layout import Layout
 from ...errors import NotOurs, split_answers
 from ...local.installed import page
@@ -25,21 +26,21 @@ from ..session.session import Session
 from ..unfinished.traces import has_traces, trace_paths
 
 UNUSED_PACKAGE_PAGE = f'{page("docs/troubleshooting.md")}, "An etcd package is installed"'
-LEAVE = (
+OTHER_INSTALLATION_HINT = (
     "to take that cluster over, run {}. Otherwise leave that etcd as it is; no other task changes it. "
     "For a new cluster, put other hosts in `nodes` (or choose another "
     "`paths.data`, if only its data is left). To copy its data to a new cluster on other hosts, save a snapshot with "
     "its own etcdctl, then run `restore --from FILE --foreign`. If it came with a package and was never used, "
     f"see {UNUSED_PACKAGE_PAGE}"
 )
-OTHER = (
+OTHER_CLUSTER_HINT = (
     "to manage another cluster, use its own inventory (`-i FILE`) and certs folder; "
     "for a new cluster, put other hosts in `nodes`"
 )
 
 
 def judge_owners(session: Session, duties: Duties, token: str | None, *, timeout: float) -> Session:
-    """Return the session with the hosts that are ours, or raise NotOurs. Without a `token`, the name decides."""
+    """Return the session with only this cluster's hosts, or raise NotOurs. Without a `token`, the cluster's name decides."""
     cluster = session.cluster
     generation = session.certs.readable()
     hosts = _observe_hosts(session, timeout)
@@ -50,17 +51,12 @@ def judge_owners(session: Session, duties: Duties, token: str | None, *, timeout
         for name, host in hosts.items()
         if not duties.adopts and (reason := ownership.other_installation_reason(cluster, host))
     }
-    # Without its data such a host looks blank, but a rebuild would leave its old unit enabled beside ours.
-    half_prepared = any(Layout.OLD_UNIT_NAME in host.paths and not host.installed for host in hosts.values())
-    if duties.during_adoption and (other_installations or half_prepared):
-        refuse_early_repair(cluster, hosts)
-    if duties.mode == "change" and not duties.adopts and (other_installations or not duties.during_adoption):
-        refuse_adoption(hosts)
+    _refuse_open_adoption(cluster, duties, hosts, has_other_installation=bool(other_installations))
     reasons = {name: ownership.other_cluster_reason(cluster, host, token) for name, host in hosts.items()}
-    others = {name: reason for name, reason in reasons.items() if reason} | other_installations
+    foreign = {name: reason for name, reason in reasons.items() if reason} | other_installations
     if generation and any(ownership.matches_store(generation, host) for host in hosts.values()):
         session = session.with_proven_store()
-    if not others:
+    if not foreign:
         return session
     if ownership.store_is_wrong(cluster, token, hosts.values()):
         raise NotOurs(
@@ -74,13 +70,9 @@ def judge_owners(session: Session, duties: Duties, token: str | None, *, timeout
             f"run `adopt` to take it over. If members are down, first {advise_attached_repair(cluster)}",
             other_installations,
         )
-    adopt = "`adopt`" if cluster.paths.config == Layout.ADOPTED_CONFIG else look_command(cluster)
-    hints = [LEAVE.replace("{}", adopt, 1)] if other_installations else []
-    if others.keys() != other_installations.keys():
-        hints.append(OTHER)
-    hint = "; ".join(hints)
-    if not duties.needs_all_hosts and others.keys() != hosts.keys():
-        return session.without({name: NotOurs(f"{name}: {reason}", hint) for name, reason in others.items()})
+    hint = _advise(cluster, foreign, other_installations)
+    if not duties.needs_all_hosts and foreign.keys() != hosts.keys():
+        return session.without({name: NotOurs(f"{name}: {reason}", hint) for name, reason in foreign.items()})
     foreign_data = {
         name: reason
         for name, host in hosts.items()
@@ -89,8 +81,30 @@ def judge_owners(session: Session, duties: Duties, token: str | None, *, timeout
     raise NotOurs(
         f"{cluster.source} lists hosts that do not belong to the cluster {cluster.name}; nothing was changed",
         hint,
-        dict(sorted((foreign_data | others).items())),
+        dict(sorted((foreign_data | foreign).items())),
     )
+
+
+def _refuse_open_adoption(
+    cluster: ClusterSpec, duties: Duties, hosts: Mapping[str, HostState], *, has_other_installation: bool
+) -> None:
+    """Refuse a task that cannot run at the point that an adoption of these hosts has reached."""
+    # A half-prepared host without its data looks blank, but a rebuild would leave its old unit enabled beside ours.
+    half_prepared = any(Layout.OLD_UNIT_NAME in host.paths and not host.installed for host in hosts.values())
+    if duties.during_adoption and (has_other_installation or half_prepared):
+        refuse_early_repair(cluster, hosts)
+    may_run_during_adoption = duties.adopts or (duties.during_adoption and not has_other_installation)
+    if duties.mode == "change" and not may_run_during_adoption:
+        refuse_adoption(hosts)
+
+
+def _advise(cluster: ClusterSpec, foreign: Mapping[str, str], other_installations: Mapping[str, str]) -> str:
+    """Say what to do about the `foreign` hosts: those with `other_installations`, and those of another cluster."""
+    adopt = "`adopt`" if cluster.paths.config == Layout.ADOPTED_CONFIG else look_command(cluster)
+    hints = [OTHER_INSTALLATION_HINT.replace("{}", adopt, 1)] if other_installations else []
+    if foreign.keys() != other_installations.keys():
+        hints.append(OTHER_CLUSTER_HINT)
+    return "; ".join(hints)
 
 
 def _observe_hosts(session: Session, timeout: float) -> Mapping[str, HostState]:

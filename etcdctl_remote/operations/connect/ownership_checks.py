@@ -19,7 +19,10 @@ SECONDS = 10.0
 
 
 def refuse_others(session: Session, duties: Duties) -> Session:
-    """Refuse hosts of another cluster or installation. Unless the task needs all hosts, leave them out if any remain."""
+    """Refuse hosts of another cluster or installation.
+
+    If the task does not need all hosts, and some belong to this cluster, the foreign ones are only left out.
+    """
     by_name = duties.adopts or duties.store is StoreUse.REPLACES
     generation = session.certs.readable()
     token = generation.token if generation and not by_name else None
@@ -48,7 +51,7 @@ def _all_ours(session: Session, token: str) -> bool:
 
 
 def shows_owner(output: str, cluster: str, token: str) -> bool:
-    """Whether the marker names this cluster, and the unit's last token, which etcd would use, is this one."""
+    """Whether the marker names this `cluster`, and the unit has this `token`. Of several tokens, etcd uses the last."""
     answer = scripts.sections(output)
     marker = "\n".join(answer.get("marker", []))
     try:

@@ -21,7 +21,7 @@ from ..team import inventory_check, old_store
 
 
 def perform(session: Session, consent: Consent, duties: Duties, operation: Operation) -> Plan:
-    """Return the plan that was carried out, or would be in a dry run."""
+    """Run an operation with its duties. Return the plan that was carried out, or would be in a dry run."""
     managed = session.cluster.managed
     note = note_at_login(session) if managed else read_restores(session).note(session.fleet.hosts)
     refuse_task(session.cluster, note, duties)
@@ -50,7 +50,8 @@ def _with_our_duties(duties: Duties, operation: Operation, session: Session, con
     if session.access.behind and duties.outdated:
         warnings = warnings.then(old_store.dangers(session))
     if duties.needs_users and not session.access.behind:
-        # This small plan applies nothing of the inventory, and the task's own may still be declined.
+        # Creating the users is not recorded as a change: it applies nothing of the inventory, and the operator may still
+        # decline the task's own plan.
         node_users.create_before_task(
             replace(session, guards=replace(session.guards, record_change=lambda: None)), consent
         )
