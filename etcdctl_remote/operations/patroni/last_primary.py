@@ -26,7 +26,7 @@ def listed(members: Iterable[bytes]) -> str:
 
 
 def candidate(scope: PatroniScope, record: PauseRecord) -> Promotion:
-    """Find the member to give the leader key to, once all have reported."""
+    """Find the member that should get the leader key. None is chosen until all members have reported."""
     if absent := listed(set(record.members) - scope.members.keys()):
         return Promotion(
             doubt=f"{absent} did not report to etcd (Patroni reads new endpoints only when it starts)",
@@ -43,24 +43,27 @@ def candidate(scope: PatroniScope, record: PauseRecord) -> Promotion:
             doubt=f"{listed(scope.primaries)} runs as the primary, but has not taken the leader key",
             awaits_member=True,
         )
-    if silent := listed(name for name in scope.members if not _comparable(scope, name)):
+    if silent := listed(name for name in scope.members if not _reports_position(scope, name)):
         return Promotion(
             doubt=f"PostgreSQL on {silent} reports no WAL position, and may be stopped", awaits_member=True
         )
     return _among_replicas(scope, record)
 
 
-def _comparable(scope: PatroniScope, name: bytes) -> bool:
-    """Whether a replica reports its position. An only member needs no timeline: it may allow no replication to read it."""
+def _reports_position(scope: PatroniScope, name: bytes) -> bool:
+    """Whether a member is a replica that reports its WAL position and its timeline.
+
+    The only member of a scope needs no timeline: Patroni reads it over a replication connection, which may be forbidden.
+    """
     report = scope.members[name]
-    reached = position(report)
+    progress = position(report)
     return bool(
-        report.get("role") == "replica" and reached.wal and (reached.timeline or len(scope.members) == 1)
+        report.get("role") == "replica" and progress.wal and (progress.timeline or len(scope.members) == 1)
     )
 
 
 def _among_replicas(scope: PatroniScope, record: PauseRecord) -> Promotion:
-    """Choose the one member that has all the WAL and gets it from no other."""
+    """Choose the one member that has all the WAL and streams from no other member."""
     members = scope.members
     newest = max(map(position, members.values()))
     furthest = [name for name, report in members.items() if position(report) == newest]

@@ -1,4 +1,4 @@
-"""Notice that Patroni's leader reaches etcd. Its keys do not show that: etcd extends all leases when it starts."""
+"""Find out whether Patroni's leader reaches etcd. Its key proves nothing, because etcd extends all leases when it starts."""
 
 from __future__ import annotations
 

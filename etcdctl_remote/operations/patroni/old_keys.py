@@ -64,16 +64,16 @@ def in_file(path: Path) -> OldKeys:
     try:
         for revision in revisions:
             counter.add(revision)
-            _update(leased, revision.key, present=not revision.deleted and revision.leased)
+            _set_presence(leased, revision.key, present=not revision.deleted and revision.leased)
             if revision.key.endswith((patroni.INITIALIZE, patroni.LEADER)):
-                _update(signs_of_patroni, revision.key, present=not revision.deleted)
+                _set_presence(signs_of_patroni, revision.key, present=not revision.deleted)
         scopes = _read_scopes(revisions, patroni.prefixes(signs_of_patroni))
     except Damaged:
         return OldKeys()
     return OldKeys(revisions.last, counter.total(), frozenset(leased), scopes, stored_cluster(path))
 
 
-def _update(keys: set[bytes], key: bytes, *, present: bool) -> None:
+def _set_presence(keys: set[bytes], key: bytes, *, present: bool) -> None:
     if present:
         keys.add(key)
     else:

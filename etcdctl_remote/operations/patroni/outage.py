@@ -53,10 +53,10 @@ def begins_outage(stage: Stage) -> bool:
 
 
 def has_temporary_outage(plan: Plan) -> bool:
-    """Whether a plan takes the quorum away, and brings it back."""
+    """Whether a plan takes the quorum away and later brings it back."""
     intents = filter(None, map(disturbance, plan.steps))
-    comes_back = bool(starting(plan.steps)) or any(intent.act in TEMPORARY for intent in intents)
-    return comes_back and any(map(begins_outage, plan.stages))
+    restores_quorum = bool(starting(plan.steps)) or any(intent.act in TEMPORARY for intent in intents)
+    return restores_quorum and any(map(begins_outage, plan.stages))
 
 
 def _why_no_pause(plan: Plan) -> str:
@@ -136,7 +136,7 @@ class PlannedOutage:
                 time.sleep(INTERVAL)
 
     def _advance(self, scopes: Scopes, etcd: MemberApi) -> str:
-        """Pause each scope that is not paused yet, and say who has yet to confirm."""
+        """Pause each scope that is not paused yet, and say which members have not confirmed the pause."""
         missing = []
         for scope in patroni.read(etcd, scopes).values():
             self.may_have_paused |= paused_by_us(scope)

@@ -43,7 +43,7 @@ PAUSE_FOR_3_4 = LossNote(
 def ask(session: Session, question: Callable[[MemberApi], Answer], *, again: bool = True) -> Answer:
     """Ask the members that served when they were last seen, until one answers; Failed if none does.
 
-    With `again`, they are asked for some seconds.
+    With `again`, the attempts are repeated for some seconds.
     """
     errors = {}
 
@@ -63,7 +63,7 @@ def ask(session: Session, question: Callable[[MemberApi], Answer], *, again: boo
 
 
 def read_scopes(session: Session, among: Iterable[bytes] | None = None) -> scopes.Scopes:
-    """Read Patroni's present keys, even if `clients` lacks it. A failure is only reported, so that a repair goes on."""
+    """Read Patroni's present keys, even if `clients` has no Patroni. A failure is only reported: a repair must go on."""
     try:
         return ask(session, lambda etcd: scopes.read(etcd, among))
     except Failed as problem:
@@ -78,9 +78,9 @@ def serving(session: Session) -> list[str]:
 
 
 def warnings(session: Session, etcd: Version, *, auth: bool) -> Plan:
-    """Compare each host's Patroni with an etcd version. A pair that cannot work needs the cluster's name."""
+    """Compare each host's Patroni with an etcd version. A pair that cannot work is a danger, which must be confirmed."""
     plan = Plan("")
-    debians = session.cluster.release.distribution
+    uses_distribution_package = session.cluster.release.distribution
     for name, patroni in read_versions(session).items():
         if patroni is None:
             plan = plan.with_notes(
@@ -88,7 +88,7 @@ def warnings(session: Session, etcd: Version, *, auth: bool) -> Plan:
             )
             continue
         prefix = f"{name}: Patroni {patroni}"
-        fatal = failures(patroni, etcd, debians=debians) if auth else ()
+        fatal = failures(patroni, etcd, debians=uses_distribution_package) if auth else ()
         plan = plan.with_dangers(Coded("locks-out", f"{prefix} {why}") for why in fatal)
         plan = plan.with_notes(f"{prefix} {why}" for why in weaknesses(patroni, auth=auth))
     return plan
@@ -129,7 +129,10 @@ def read_versions(session: Session) -> dict[str, Version | None]:
 
 
 def failures(patroni: Version, etcd: Version, *, debians: bool = False) -> Iterator[str]:
-    """Say why this pair does not work with auth on. Debian builds etcd 3.5 with the JSON gateway of 3.6."""
+    """Say why this pair does not work with auth on.
+
+    `debians` means Debian's build of etcd, whose 3.5 has the JSON gateway of 3.6.
+    """
     update = "update Patroni to 3.3.9, 4.0.8, 4.1.1 or a later patch first"
     if etcd in _NEEDS_LOGIN:
         yield f"cannot list the members of etcd {etcd}, which allows that only to root: choose a later etcd patch"
@@ -140,7 +143,7 @@ def failures(patroni: Version, etcd: Version, *, debians: bool = False) -> Itera
 
 
 def weaknesses(patroni: Version, *, auth: bool) -> Iterator[str]:
-    """Say what may go wrong with this version, whatever etcd's is."""
+    """Say what may go wrong with this version of Patroni, with any version of etcd."""
     if auth and patroni < _RENEWS_TOKEN:
         yield _STAYS_DENIED
     if not _includes_change(patroni, _KEEPS_LEASE):

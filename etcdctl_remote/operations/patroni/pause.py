@@ -48,11 +48,11 @@ class Pause:
         return bool(self.old.scopes or self.today) or self.old.revision is None
 
     def requests(self, snapshot: Path) -> Iterator[str]:
-        """List the changes to the snapshot. It is read again: the plan may have seen only a host's database file."""
+        """List the changes to the snapshot. It is read here, because the plan may have seen only a host's database file."""
         old = old_keys.in_file(snapshot)
-        known = self.old if old.revision is None else old
-        current = replace(self, old=known, today=self.read_again() or self.today)
-        for scope, record in current._kept():
+        readable = self.old if old.revision is None else old
+        current = replace(self, old=readable, today=self.read_again() or self.today)
+        for scope, record in current._new_scopes():
             refuse_full(self.folder, 2 * snapshot.stat().st_size)
             values = {name: scope.value(name) for name in LASTING if name in scope.keys}
             if record:
@@ -67,9 +67,10 @@ class Pause:
     def notes(self) -> Iterator[str]:
         """Say which keys with a lease come back, and what becomes of each scope."""
         yield from self.old.notes(with_patroni=False)
-        for scope, record in self._kept():
-            kept = scope is self.today.get(scope.prefix)
-            note = f"{scope} {'keeps its present' if kept else 'gets the restored'} configuration, and no old leader key"
+        for scope, record in self._new_scopes():
+            keeps_present = scope is self.today.get(scope.prefix)
+            outcome = "keeps its present" if keeps_present else "gets the restored"
+            note = f"{scope} {outcome} configuration, and no old leader key"
             if record:
                 yield (
                     f"{note}. It is paused until its primary has taken that key again; a primary that has demoted "
@@ -81,12 +82,12 @@ class Pause:
             else:
                 yield note
 
-    def _kept(self) -> Iterator[tuple[PatroniScope, PauseRecord | None]]:
+    def _new_scopes(self) -> Iterator[tuple[PatroniScope, PauseRecord | None]]:
         """Yield the keys of each scope in the new data, and the record of its pause; None if it is not to be paused."""
         for prefix in sorted({*self.old.scopes, *self.today}):
             old = self.old.scopes.get(prefix, PatroniScope(prefix, {}))
             today = self.today.get(prefix, PatroniScope(prefix, {}))
-            # An old `sync` calls a replica synchronous that may lag by now.
+            # The old `sync` key is dropped: the replica that it names as synchronous may lag by now.
             restored = PatroniScope(prefix, {name: key for name, key in old.keys.items() if name != SYNC})
             scope = today if today.configured else restored
             may_run = today.members or not today.configured

@@ -5,8 +5,9 @@ Dangers, and what is done about them:
 - Without a leader, a replica that lags may win Patroni's race. So the pause ends only when the primary has the leader key.
 - A paused primary that has lost etcd keeps taking writes, and a resumed replica would become a second primary. So the
   pause ends only when the primary has renewed its lease.
-- If etcd was down before the pause, the primary has demoted itself, and no member takes that key. It is asked to, once all
-  members have reported and it is plain which one it is. Otherwise Patroni stays paused, and the task says why.
+- If etcd was down before the pause, the primary has demoted itself, and no member takes that key. The last primary is
+  asked to take it, once all members have reported and there is no doubt which one it was. Otherwise Patroni stays paused,
+  and the task says why.
 """
 
 from __future__ import annotations
@@ -54,7 +55,7 @@ def resume(session: Session) -> Plan:
     """Wait for each paused scope, and resume it. Return notes on those that stay paused; Failed if none can be read."""
     records, paused = ask(session, _read)
     remaining = _end_pauses(session, records, paused)
-    _forget(session, records.keys() - remaining.keys())
+    _delete_records(session, records.keys() - remaining.keys())
     notes = tuple(
         Coded("patroni-paused", f"{scope} is STILL PAUSED: {describe(scope, records[prefix])}")
         for prefix, scope in remaining.items()
@@ -90,11 +91,11 @@ def resume_led(session: Session) -> None:
         records, paused = ask(session, _read, again=False)
         led = {prefix: scope for prefix, scope in paused.items() if scope.led}
         remaining = _end_pauses(session, records, led)
-        _forget(session, led.keys() - remaining.keys())
+        _delete_records(session, led.keys() - remaining.keys())
 
 
 def still_paused(session: Session) -> Iterator[Coded]:
-    """Report the scopes that a task has left paused. Without any, it costs one request. Never fails."""
+    """Report the scopes that a task has left paused. If there are none, this costs one request. Never fails."""
     with suppress(Failed):
         records, paused = ask(session, _read, again=False)
         for prefix, scope in paused.items():
@@ -113,7 +114,7 @@ def _paused(etcd: MemberApi, prefixes: Iterable[bytes]) -> Scopes:
     return {prefix: scope for prefix, scope in patroni.read(etcd, prefixes).items() if paused_by_us(scope)}
 
 
-def _forget(session: Session, prefixes: Iterable[bytes]) -> None:
+def _delete_records(session: Session, prefixes: Iterable[bytes]) -> None:
     with suppress(Failed):
         for prefix in prefixes:
             ask(session, partial(delete_record, prefix=prefix))
@@ -164,7 +165,10 @@ def _wait(session: Session, records: Records, paused: Scopes) -> Scopes:
 
 
 def failover_request(scope: PatroniScope, record: PauseRecord, waited: float) -> KeyValue | None:
-    """Return what `patronictl failover` would write, once even a member that the record lacks has had time to report."""
+    """Return the key that `patronictl failover` would write; None if no failover is due.
+
+    It is due only after one cycle of Patroni, so that even a member that the record lacks has had time to report.
+    """
     name = candidate(scope, record).name
     if not name or waited <= scope.cycle or scope.keys.keys() & {LEADER, FAILOVER}:
         return None

@@ -18,8 +18,8 @@ from .resume import MAY_BE_PAUSED, resume, resume_led, with_resume_notes
 def with_patroni(operation: Operation, *, revives: bool) -> Operation:
     """Return the operation, with Patroni paused during an outage in its plan.
 
-    A task that `revives` the cluster, or that has set a pause, fails unless all our pauses end. Any other may be the rerun
-    of a killed one, so it ends those where the primary leads.
+    A task that `revives` the cluster, or that has set a pause, fails unless all pauses that tasks have set end. Any other
+    task may be the rerun of a killed one, so it ends the pause of each scope whose primary leads.
     """
 
     def run(session: Session, consent: Consent) -> Plan:
@@ -49,12 +49,14 @@ def with_patroni(operation: Operation, *, revives: bool) -> Operation:
             if outage.may_have_paused:
                 session.ui.warn(MAY_BE_PAUSED)
             raise
-        expected = outage.may_have_paused or any(isinstance(step, EditSnapshot) for step in result.steps)
+        pause_expected = outage.may_have_paused or any(
+            isinstance(step, EditSnapshot) for step in result.steps
+        )
         if revives and not announced:  # no host had to change, so no plan was shown
             for note in with_resume_notes(session, Plan("")).notes:
                 session.ui.tell(note)
-        if expected or revives:
-            return result.then(_resume(session, expected=expected))
+        if pause_expected or revives:
+            return result.then(_resume(session, expected=pause_expected))
         resume_led(session)
         return result
 
