@@ -22,11 +22,11 @@ from .host import Command, Host, Result
 
 SMALL = 4 << 20
 """Bytes below which timing the line costs more than compression can save."""
-FAST = 20e6
-"""Bytes a second from which a line is about as fast as gzip."""
+FAST_LINE = 20e6
+"""Bytes a second at which a line is about as fast as gzip. Nothing is compressed for a faster line."""
 SAMPLE = 1 << 20
 """The most bytes with which the line is timed. A sample is at most a 64th of the snapshot."""
-WORTH = 0.8
+MAX_TIME_RATIO = 0.8
 """gzip's time, and its output's time on the line, must each be at most this part of the plain data's time."""
 GZIP = 16 + zlib.MAX_WBITS
 FIRST_BYTE = b"\x1f"
@@ -50,8 +50,10 @@ def download(
 
     Raises `zlib.error` for damaged compressed data.
     """
-    speed = FAST if size is not None and size < SMALL else _measure_download_speed(host, _probe_size(size))
-    if speed < FAST:
+    speed = (
+        FAST_LINE if size is not None and size < SMALL else _measure_download_speed(host, _probe_size(size))
+    )
+    if speed < FAST_LINE:
         command = command.after(scripts.load("transfer/slow_line"), f"{speed:.0f}")
         out = _Decompressor(out).take
     host.stream(command, stdin, out, err)
@@ -71,13 +73,15 @@ def _is_upload_faster_compressed(host: Host, file: BinaryIO, size: int) -> bool:
         sample += file.read(_probe_size(size) // 16)
     file.seek(0)
     began = time.monotonic()
-    if len(zlib.compress(sample, 1)) > WORTH * len(sample):
+    if len(zlib.compress(sample, 1)) > MAX_TIME_RATIO * len(sample):
         return False
     compressing_seconds = time.monotonic() - began
     probe = Command(scripts.load("transfer/probe_up"), about=TIMING, root=False, writes=False, timeout=600)
     microseconds = host.run(probe, bytes(len(sample)), check=False).text.strip()
     sending_seconds = (untrusted.seconds(microseconds) or 0.0) / 1e6
-    return sending_seconds > len(sample) / FAST and compressing_seconds <= WORTH * sending_seconds
+    return (
+        sending_seconds > len(sample) / FAST_LINE and compressing_seconds <= MAX_TIME_RATIO * sending_seconds
+    )
 
 
 def _measure_download_speed(host: Host, size: int) -> float:
@@ -92,7 +96,7 @@ def _measure_download_speed(host: Host, size: int) -> float:
 
     host.stream(probe, None, note_arrival, lambda stderr: None)
     if len(arrivals) < 2:
-        return FAST
+        return FAST_LINE
     first_time, _ = arrivals[0]
     last_time, _ = arrivals[-1]
     received = sum(count for _, count in arrivals[1:])
@@ -127,15 +131,15 @@ class _Compressed(io.RawIOBase):
 
 @dataclass
 class _Decompressor:
-    """Passes a stream on, and decompresses it if it is gzip's: in bounded pieces, however far it expands."""
+    """Passes a stream on, and decompresses it if it is gzip data. The pieces stay small, however far the data expands."""
 
     out: Take
-    _first: bytes = b""
+    _first_byte: bytes = b""
     _gunzip: zlib._Decompress = field(default_factory=lambda: zlib.decompressobj(GZIP))
 
     def take(self, data: bytes) -> None:
-        self._first = self._first or data[:1]
-        if self._first != FIRST_BYTE:
+        self._first_byte = self._first_byte or data[:1]
+        if self._first_byte != FIRST_BYTE:
             self.out(data)
             return
         while piece := self._gunzip.decompress(data, PIECE):

@@ -38,19 +38,20 @@ UNREAD = 64 << 20
 
 @dataclass
 class Link:
-    """One open SSH connection, watched."""
+    """One open SSH connection. A thread runs `watch`, which closes the connection if the peer stops responding."""
 
     host: str
     server: Server
     patience: Timeouts
     transport: paramiko.Transport
     pulse: CountingSocket
-    held: object = None
+    client: object = None
     """A reference that must stay alive: paramiko closes a transport whose client is gone."""
     lost: str = ""
     """Why we gave the connection up; empty until then."""
     forwards: dict[int, Callable[[paramiko.Channel], None]] = field(default_factory=dict)
     _over: threading.Event = field(default_factory=threading.Event)
+    """Set when the connection is closed, which ends `watch`."""
     _request_lock: threading.Lock = field(default_factory=threading.Lock)
 
     def __post_init__(self) -> None:
@@ -83,7 +84,7 @@ class Link:
         tick = min(1.0, self.patience.ask_after / 3)
         silent_seconds = 0.0
         bytes_received = self.pulse.received_bytes
-        asking: threading.Thread | None = None
+        keepalive_thread: threading.Thread | None = None
         while not self._over.wait(tick) and self.transport.is_active():
             heard = self.pulse.received_bytes != bytes_received
             silent_seconds = 0.0 if heard else silent_seconds + tick
@@ -92,8 +93,10 @@ class Link:
                 self.give_up(f"no response for {self.patience.lost_after:g} s")
             elif self.unread > UNREAD:
                 self.give_up("the host sent more data than was requested")
-            elif silent_seconds >= self.patience.ask_after and not (asking and asking.is_alive()):
-                asking = start_thread(f"ssh-ask-{self.host}", self.ask)
+            elif silent_seconds >= self.patience.ask_after and not (
+                keepalive_thread and keepalive_thread.is_alive()
+            ):
+                keepalive_thread = start_thread(f"ssh-ask-{self.host}", self.ask)
 
     @property
     def unread(self) -> int:
@@ -102,7 +105,10 @@ class Link:
         return sum(len(channel.in_buffer) + len(channel.in_stderr_buffer) for channel in channels)
 
     def ask(self) -> None:
-        """Send a request that every server must answer, if only with a refusal. ssh forwards no global requests."""
+        """Send a request that every server must answer, if only with a refusal.
+
+        The operator's ssh forwards no global requests, so a session is opened and closed through it instead.
+        """
         with suppress(OSError, EOFError, paramiko.SSHException):
             if self.by_ssh:
                 self.transport.open_session(timeout=self.patience.connect).close()

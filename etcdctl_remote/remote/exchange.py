@@ -1,4 +1,4 @@
-"""Move bytes through an SSH channel: both outputs read while the input is being sent.
+"""Move bytes through an SSH channel. Both outputs are read while the input is being sent.
 
 Bytes stay bytes; nothing is decoded here. Memory stays flat for any input size.
 """
@@ -66,15 +66,15 @@ class Channel(Protocol):
 class ErrorTail:
     """The end of a command's standard error, which shows why it failed."""
 
-    held: bytearray = field(default_factory=bytearray)
+    data: bytearray = field(default_factory=bytearray)
 
     def take(self, data: bytes) -> None:
         """Append new data, and drop the oldest."""
-        self.held += data
-        del self.held[:-INLINE]
+        self.data += data
+        del self.data[:-INLINE]
 
     def __str__(self) -> str:
-        return self.held.decode("utf-8", "replace").strip()
+        return self.data.decode("utf-8", "replace").strip()
 
 
 @dataclass
@@ -152,7 +152,7 @@ def drain(channel: Channel, output: CapturedOutput, most: float = math.inf) -> b
 
 @dataclass
 class Feed:
-    """Input on its way to a command; `error` is set if our own end could not be read."""
+    """Input on its way to a command; `error` is set if the local `stream` could not be read."""
 
     channel: Channel
     stream: BinaryIO

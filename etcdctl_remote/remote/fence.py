@@ -1,13 +1,15 @@
 """Run every writing command under its run's lock, for as long as the command lives.
 
 The lock ends when the laptop dies, but a running command does not. So the command holds a shared lock on a second file,
-and the next lock holder waits for that file. The command takes that file before it checks the lock's holder, and a new
-holder writes its name before it tries that file. So either the new holder sees the command, or the command sees it.
+the busy file, and the next holder of the lock waits for it. The command locks the busy file before it checks who holds
+the lock, and a new holder writes its name before it tries the busy file. So either the new holder sees the command, or
+the command sees the new holder.
 
 A laptop that wakes from sleep still sends what it was about to send. So each command checks on its host that this run
 still holds the lock, and otherwise does nothing.
 
-`check` takes no lock. Only its listeners hold the second file: exclusively, and not while the lock is taken.
+The task `check` takes no lock. Only its listeners lock the busy file. They lock it exclusively, and do not start while
+a run holds the lock.
 """
 
 from __future__ import annotations
@@ -58,16 +60,16 @@ class Fence:
         """Put a command under the lock, unless it only reads or does not run as root."""
         if not (command.writes and command.root):
             return command
-        description = _described(command.about, now) + (
-            f", for {command.timeout:g} s at most" if ends else ""
-        )
+        description = _described(command.about, now)
+        if ends:
+            description += f", for {command.timeout:g} s at most"
         guard_args = (self.busy, self.lock, self.holder, description, "ends" if ends else "")
         return command.after(scripts.load("lock/under"), *guard_args)
 
 
 @dataclass(frozen=True)
 class Beside:
-    """For commands that stay open without the lock: no other run may be active, and a new run waits for them."""
+    """The terms for commands that stay open without the lock: no other run may be active, and a new run waits for them."""
 
     lock: str
     busy: str
@@ -90,7 +92,7 @@ class StartBy:
 
     by: float
     halting: bool = False
-    """Whether the host was seen to shut down. If not, a shutdown since then also holds the command back."""
+    """Whether the host was already shutting down when it was observed. If not, a later shutdown also blocks the command."""
     begun: bool = False
 
     def under(self, command: Command, now: datetime, *, ends: bool = True) -> Command:
@@ -123,10 +125,11 @@ class FencedHost:
     ) -> Result:
         """Run under the lock; Refused if another run has taken it meanwhile."""
         guarded = self._under(command)
-        with self._explain_refusal(guarded is not command):
+        has_guard = guarded is not command
+        with self._explain_refusal(has_guard):
             result = self.host.run(guarded, stdin, check=check, sent=sent)
         stderr = result.stderr.decode("utf-8", "replace")
-        if guarded is not command and (problem := refused(self.name, command.about, result.exit, stderr)):
+        if has_guard and (problem := guard_error(self.name, command.about, result.exit, stderr)):
             raise problem
         return result
 
@@ -168,12 +171,14 @@ class FencedHost:
         try:
             yield
         except CommandFailed as error:
-            if has_guard and (problem := refused(self.name, error.about, error.exit_status, error.stderr)):
+            if has_guard and (
+                problem := guard_error(self.name, error.about, error.exit_status, error.stderr)
+            ):
                 raise problem from error
             raise
 
 
-def refused(host: str, about: str, code: int, stderr: str) -> Problem | None:
+def guard_error(host: str, about: str, code: int, stderr: str) -> Problem | None:
     """Say why a guard did not run its command; None if the exit code is the command's own."""
     if code == EXIT_LOCK_TAKEN:
         return taken(host, stderr)
@@ -189,7 +194,7 @@ def refused(host: str, about: str, code: int, stderr: str) -> Problem | None:
 
 
 def taken(host: str, text: str) -> Problem:
-    """Name the lock's holder, if the lock file records one."""
+    """Build the error for a lock that this run does not hold. It names the holder, if the lock file records one."""
     if text.strip().endswith(LOST):
         return ConnectionLost(
             f"{host}: this run has lost the cluster's lock, and makes no more changes on this host",
@@ -219,12 +224,12 @@ def still_busy(host: str, text: str) -> Problem:
     if not text.strip():
         how_to_stop = f"run {_FIND_HOLDER} on {host} to find its process"
     return Refused(
-        f"{host}: a command of another run is still running: {listed(text)}",
+        f"{host}: a command of another run is still running: {describe_commands(text)}",
         f"wait until it finishes, then run the task again. If it hangs, {how_to_stop}",
     )
 
 
-def listed(text: str) -> str:
+def describe_commands(text: str) -> str:
     """Describe the commands that run on a host, as they recorded themselves."""
     commands = "; ".join(text.strip().split("\n"))
     return untrusted.line(commands, 1000) or "an unknown command"

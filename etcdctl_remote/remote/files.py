@@ -47,8 +47,8 @@ def write(
 ) -> None:
     """Make directories, write files, then switch links: each atomically, all in one round trip.
 
-    Directories come first and existing ones get owner and mode; a missing parent, of a file or
-    a link too, is made with 0755. All files are verified before the first one takes its place.
+    Directories come first, and existing ones get their owner and mode too. Any missing parent
+    directory is made with 0755. All files are verified before the first one takes its place.
     `by` is a command whose script includes `lib/write.sh`, and may do more in the same round trip.
     """
     command, payload = build_write_command(files, dirs, links, secrets.token_hex(6), by)
@@ -70,28 +70,37 @@ def build_write_command(
     for path in placed + [entry.path for entry in dirs]:
         require_absolute_path(path)
     parents = dict.fromkeys(posixpath.dirname(path) for path in placed)
-    aside = {place: posixpath.join(place, f".etcdctl-remote.{nonce}") for place in parents}
-    payload = archive(files, links, aside)
-    args = [f"sum={content_sum(files)}", f"need={kib(len(payload))}", *entries(files, dirs, links, aside)]
+    temporary_dirs = {parent: posixpath.join(parent, f".etcdctl-remote.{nonce}") for parent in parents}
+    payload = archive(files, links, temporary_dirs)
+    args = [
+        f"sum={content_sum(files)}",
+        f"need={kib(len(payload))}",
+        *script_arguments(files, dirs, links, temporary_dirs),
+    ]
     has_secret = any(file.secret for file in files)
-    return replace(by, args=(*by.args, *args), about=about(files, dirs, links), secret=has_secret), payload
+    return replace(
+        by, args=(*by.args, *args), about=describe_write(files, dirs, links), secret=has_secret
+    ), payload
 
 
-def entries(
-    files: Sequence[FileSpec], dirs: Sequence[DirSpec], links: Sequence[LinkSpec], aside: dict[str, str]
+def script_arguments(
+    files: Sequence[FileSpec],
+    dirs: Sequence[DirSpec],
+    links: Sequence[LinkSpec],
+    temporary_dirs: dict[str, str],
 ) -> Iterator[str]:
     """Yield the arguments that `scripts/lib/write.sh` takes."""
-    for entry in dirs:  # five digits: with fewer chmod leaves a directory its setgid bit
+    for entry in dirs:  # five digits: with fewer, chmod keeps a directory's setgid bit
         yield from (f"dir={entry.path}", f"dir={entry.mode:05o}", f"dir={entry.owner}:{entry.group}")
-    yield from (f"aside={hidden}" for hidden in aside.values())
+    yield from (f"aside={folder}" for folder in temporary_dirs.values())
     owners = [owner for owner in dict.fromkeys(map(owner_of, files)) if owner != "root:root"]
     yield from (f"owner={owner}" for owner in owners)
     for file in files:
-        yield from (f"file={temporary(file.path, aside)}", f"path={file.path}")
+        yield from (f"file={temporary_path(file.path, temporary_dirs)}", f"path={file.path}")
         if owner_of(file) in owners:
-            yield f"{owner_of(file)}={temporary(file.path, aside)}"
+            yield f"{owner_of(file)}={temporary_path(file.path, temporary_dirs)}"
     for link in links:
-        yield f"link={temporary(link.path, aside)}"
+        yield f"link={temporary_path(link.path, temporary_dirs)}"
         if link.path.endswith("/current"):
             yield f"generations={posixpath.dirname(link.path)}"
 
@@ -102,23 +111,23 @@ def require_absolute_path(path: str) -> None:
         raise UsageError(f"not an absolute file path: {path!r}")
 
 
-def temporary(path: str, aside: dict[str, str]) -> str:
+def temporary_path(path: str, temporary_dirs: dict[str, str]) -> str:
     """Return a file's temporary path: the same name in a directory that only root can enter, on the same file system."""
-    place, name = posixpath.split(path)
-    return posixpath.join(aside[place], name)
+    parent, name = posixpath.split(path)
+    return posixpath.join(temporary_dirs[parent], name)
 
 
-def archive(files: Sequence[FileSpec], links: Sequence[LinkSpec], aside: dict[str, str]) -> bytes:
+def archive(files: Sequence[FileSpec], links: Sequence[LinkSpec], temporary_dirs: dict[str, str]) -> bytes:
     """A tar of everything under its temporary name, with its final mode and root as its owner."""
     buffer = io.BytesIO()
     with tarfile.open(fileobj=buffer, mode="w", format=tarfile.GNU_FORMAT) as tar:
         for file in files:
-            member = tarfile.TarInfo(temporary(file.path, aside).lstrip("/"))
+            member = tarfile.TarInfo(temporary_path(file.path, temporary_dirs).lstrip("/"))
             member.size = len(file.data)
             member.mode = file.mode
             tar.addfile(member, io.BytesIO(file.data))
         for link in links:
-            member = tarfile.TarInfo(temporary(link.path, aside).lstrip("/"))
+            member = tarfile.TarInfo(temporary_path(link.path, temporary_dirs).lstrip("/"))
             member.type = tarfile.SYMTYPE
             member.linkname = link.target
             member.mode = 0o777
@@ -143,7 +152,7 @@ def kib(size: int) -> str:
     return str(size // 1024 + 64)
 
 
-def about(files: Sequence[FileSpec], dirs: Sequence[DirSpec], links: Sequence[LinkSpec]) -> str:
+def describe_write(files: Sequence[FileSpec], dirs: Sequence[DirSpec], links: Sequence[LinkSpec]) -> str:
     """Name what is written: the paths, or how many."""
     entries: tuple[FileSpec | LinkSpec | DirSpec, ...] = (*files, *links, *dirs)
     paths = [entry.path for entry in entries]
@@ -159,7 +168,7 @@ def upload(
     *,
     sent: Callable[[int], None] | None = None,
 ) -> None:
-    """Stream a big file to `remote`, owned by root, 0644; the old one stays until the sum was verified.
+    """Stream a big file to `remote`, owned by root, with mode 0644. An old file stays until the checksum is verified.
 
     Memory stays flat whatever the size. `sent` gets the number of bytes after each piece. The file
     is not synced: an archive is unpacked and removed at once, and sent again after a power cut.
@@ -198,8 +207,8 @@ def download(host: Host, url: str, login: Login | None, remote: str, sha256: str
         # A line with a URL may show the login, or the token of a redirect.
         messages = [line for line in error.stderr.splitlines() if line.strip() and "://" not in line]
         return untrusted.line(messages[0]) if messages else "no message"
-    except Refused as refused:  # sudo would record the login; any other refusal also stops the upload
-        return bare(host.name, refused)
+    except Refused as refusal:  # sudo would record the login; any other refusal also stops the upload
+        return bare(host.name, refusal)
     return ""
 
 

@@ -40,9 +40,9 @@ WORKERS = 10
 HOSTS = 100
 """Hosts at a time when this computer only waits: while connecting, or while observing."""
 LOGINS = 10
-"""Connections at a time to one server: sshd starts to drop them at ten that have not logged in yet."""
+"""Logins at a time to one server: sshd starts to drop connections once ten have not logged in yet."""
 QUIET_SECONDS = 3.0
-"""Seconds in which hosts that do not respond are not reported one by one, but together at the end."""
+"""Seconds after the start from which a host that does not respond is reported at once, and not only at the end."""
 THREAD_EXIT_SECONDS = 0.8
 """Seconds an interrupted run waits for its threads."""
 WAKE = 0.1
@@ -64,7 +64,7 @@ class Fleet:
     stopping: threading.Event = field(default_factory=threading.Event)
     """Set once the run is being interrupted; long work on the laptop should look at it."""
     reconnect: Callable[[str], None] = lambda name: None
-    """Gives a host a new connection. Only after a reboot: any other lost connection has also lost the lock."""
+    """Gives a host a new connection. Use it only after a reboot: a lost connection has also lost the host's lock."""
 
     @classmethod
     def connect(
@@ -139,7 +139,7 @@ class Fleet:
         waiting: queue.SimpleQueue[tuple[str, U]] = queue.SimpleQueue()
         for pair in items.items():
             waiting.put(pair)
-        done = threading.Semaphore(0)
+        finished_items = threading.Semaphore(0)
         threads: list[threading.Thread] = []
 
         def work() -> None:
@@ -148,14 +148,14 @@ class Fleet:
                 while True:
                     name, item = waiting.get_nowait()
                     results[name] = INTERRUPTED if self.stopping.is_set() else _attempt(do, item)
-                    done.release()
+                    finished_items.release()
 
         with self._interruptible(threads):
             for number in range(min(len(items), workers)):
                 start_thread(f"fleet-{number}", work)
             meanwhile()
             for _ in items:
-                while not done.acquire(timeout=WAKE):
+                while not finished_items.acquire(timeout=WAKE):
                     pass
         return {name: results[name] for name in items}
 
@@ -166,20 +166,20 @@ class Fleet:
         A second Ctrl-C exits at once. Either way the terminal settings are restored: a thread that
         reads a password has switched echo off, and never gets to switch it on again.
         """
-        main = threading.current_thread() is threading.main_thread()
-        restore = save_terminal_state() if main else lambda: None
+        in_main_thread = threading.current_thread() is threading.main_thread()
+        restore_terminal = save_terminal_state() if in_main_thread else lambda: None
         try:
             yield
         except BaseException:
-            if main:
-                signal.signal(signal.SIGINT, lambda *_: _exit_at_once(restore))
+            if in_main_thread:
+                signal.signal(signal.SIGINT, lambda *_: _exit_at_once(restore_terminal))
             self.stopping.set()
             self.close()
-            end = time.monotonic() + THREAD_EXIT_SECONDS
+            deadline = time.monotonic() + THREAD_EXIT_SECONDS
             for thread in threads:
-                while thread.is_alive() and time.monotonic() < end:
+                while thread.is_alive() and time.monotonic() < deadline:
                     thread.join(WAKE)  # a repeated SIGTERM that is noticed late would count as a new one
-            restore()
+            restore_terminal()
             raise
 
     def close(self) -> None:
@@ -188,8 +188,8 @@ class Fleet:
             closer()
 
 
-def _exit_at_once(restore: Callable[[], None]) -> None:
-    restore()
+def _exit_at_once(restore_terminal: Callable[[], None]) -> None:
+    restore_terminal()
     os._exit(130)
 
 
@@ -296,7 +296,7 @@ class _Connector:
         return host
 
     def gateways(self) -> Gateways:
-        """The jump hosts, made with the first connection."""
+        """Return the jump hosts that all connections share. The first call creates them."""
         with self._lock:
             if self._gateways is None:
                 keyring = SshKeys(self.passphrase if self.ask else refuse_passphrase_prompt, self.tell)

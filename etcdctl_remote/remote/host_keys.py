@@ -127,9 +127,9 @@ def known_kinds(server: Server) -> tuple[str, ...]:
 
 
 def verify(server: Server, offered: OfferedKey, host: str) -> None:
-    """Return if the key is known; add it if new ones are accepted; else HostKeyRefused.
+    """Accept a known key, and record a new one if new keys are accepted. Raise HostKeyRefused for any other.
 
-    `host` is the node the operator knows, which differs from the server on a jump host.
+    `host` is the name that the operator sees in messages.
     """
     if server.revocations:
         raise HostKeyRefused(
@@ -137,16 +137,16 @@ def verify(server: Server, offered: OfferedKey, host: str) -> None:
             f"run `{server.by_hand}` to see why",
         )
     with _appending:
-        known = known_keys(server)
-        refuse_revoked(known, offered, server, host)
-        if any(key.blob == offered.blob and not key.revoked for key in known):
+        stored_keys = known_keys(server)
+        refuse_revoked(stored_keys, offered, server, host)
+        if any(key.blob == offered.blob and not key.revoked for key in stored_keys):
             return
-        if current := [key for key in known if not key.revoked]:
-            raise changed(current, offered, server, host)
+        if valid_keys := [key for key in stored_keys if not key.revoked]:
+            raise changed_key_error(valid_keys, offered, server, host)
         if known_without_port(server, offered):
             return
         if not server.accept_new:
-            raise unknown(offered, server, host)
+            raise unknown_key_error(offered, server, host)
         if server.remembered is None:
             append(server, offered, host)
         else:
@@ -161,9 +161,9 @@ def verify(server: Server, offered: OfferedKey, host: str) -> None:
             server.remembered.append(new_key)
 
 
-def refuse_revoked(known: Iterable[KnownKey], offered: OfferedKey, server: Server, host: str) -> None:
+def refuse_revoked(stored_keys: Iterable[KnownKey], offered: OfferedKey, server: Server, host: str) -> None:
     """Refuse a key that a `@revoked` line names."""
-    for key in known:
+    for key in stored_keys:
         if key.revoked and key.blob == offered.blob:
             raise HostKeyRefused(
                 f"{host}: {server} offers a host key that is marked as revoked: {offered.kind} {offered.fingerprint} "
@@ -177,9 +177,9 @@ def known_without_port(server: Server, offered: OfferedKey) -> bool:
     if server.alias or server.port == 22:
         return False
     name = server.host.lower()
-    lines = [key for file in server.known_hosts for key in read(file) if covers(key, name)]
-    same = [key for key in lines if key.blob == offered.blob]
-    return bool(same) and not any(key.revoked for key in same)
+    stored_keys = [key for file in server.known_hosts for key in read(file) if covers(key, name)]
+    matching = [key for key in stored_keys if key.blob == offered.blob]
+    return bool(matching) and not any(key.revoked for key in matching)
 
 
 def append(server: Server, offered: OfferedKey, host: str) -> None:
@@ -197,7 +197,7 @@ def append(server: Server, offered: OfferedKey, host: str) -> None:
         fcntl.flock(stream, fcntl.LOCK_EX)
         added_meanwhile = [key for key in read(file) if covers(key, server.key_name)]
         if added_meanwhile and all(key.blob != offered.blob for key in added_meanwhile):
-            raise changed(added_meanwhile, offered, server, host)
+            raise changed_key_error(added_meanwhile, offered, server, host)
         if not added_meanwhile:
             stream.write(line_for(file, server, offered))
             stream.flush()
@@ -215,12 +215,12 @@ def line_for(file: Path, server: Server, offered: OfferedKey) -> bytes:
     return gap + f"{server.key_name} {offered.kind} {key}\n".encode()
 
 
-def unknown(offered: OfferedKey, server: Server, host: str) -> HostKeyRefused:
+def unknown_key_error(offered: OfferedKey, server: Server, host: str) -> HostKeyRefused:
     """Say what was offered, where we looked, and the ways to trust it."""
     files = ", ".join(str(file) for file in server.known_hosts)
     folder = server.known_hosts[0].parent
-    make = "" if folder.is_dir() else f"mkdir -p -m 700 {shlex.quote(str(folder))} && "
-    scan = f"{make}ssh-keyscan -p {server.port} {server.host} >> {shlex.quote(str(server.known_hosts[0]))}"
+    make_folder = "" if folder.is_dir() else f"mkdir -p -m 700 {shlex.quote(str(folder))} && "
+    scan = f"{make_folder}ssh-keyscan -p {server.port} {server.host} >> {shlex.quote(str(server.known_hosts[0]))}"
     or_scan = f", or (without a jump host) run `{scan}`"
     if server.alias or server.proxy_command:
         or_scan = ""  # ssh-keyscan would record another name, or not reach the server
@@ -233,9 +233,11 @@ def unknown(offered: OfferedKey, server: Server, host: str) -> HostKeyRefused:
     )
 
 
-def changed(known: list[KnownKey], offered: OfferedKey, server: Server, host: str) -> HostKeyRefused:
+def changed_key_error(
+    stored_keys: list[KnownKey], offered: OfferedKey, server: Server, host: str
+) -> HostKeyRefused:
     """Show both fingerprints, where the old key is stored, and what to do."""
-    old = next((key for key in known if key.kind == offered.kind), known[0])
+    old = next((key for key in stored_keys if key.kind == offered.kind), stored_keys[0])
     return HostKeyRefused(
         f"{host}: the host key of {server} has changed: the known key is {old.kind} {fingerprint(old.blob)} "
         f"({old.file}:{old.line}), but the host offers {offered.kind} {offered.fingerprint}",

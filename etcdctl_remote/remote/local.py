@@ -1,4 +1,4 @@
-"""This computer as a host, for the one script that runs beside a client's folder here."""
+"""This computer as a host, for the one script that runs locally, next to a client's folder."""
 
 from __future__ import annotations
 

@@ -30,7 +30,17 @@ from .. import scripts
 from ..desired.layout import Layout
 from ..errors import CommandFailed, ConnectionLost, Locked, Problem, Unreachable, UsageError, gather
 from ..local.background import start_thread
-from .fence import BUSY, EXIT_LOCK_TAKEN, Beside, Fence, FencedHost, Terms, listed, still_busy, taken
+from .fence import (
+    BUSY,
+    EXIT_LOCK_TAKEN,
+    Beside,
+    Fence,
+    FencedHost,
+    Terms,
+    describe_commands,
+    still_busy,
+    taken,
+)
 from .fleet import Fleet
 from .host import Command, HeldCommand, Host
 
@@ -56,7 +66,7 @@ class Lock:
     """The hosts that could not be locked, each with the reason. Nothing is written there."""
 
     def fenced(self, fleet: Fleet) -> Fleet:
-        """The hosts that are locked; every command that writes there does so under this lock."""
+        """Return a fleet of only the locked hosts. Every command that writes there does so under this lock."""
         locked = replace(fleet, hosts={name: fleet.hosts[name] for name in self.held})
         return _with_terms(locked, self.fence)
 
@@ -93,7 +103,7 @@ def hold(
     """Take the lock on every host. Refused names the holder, its task, and when it started.
 
     The first host by name is locked first and alone. So if two runs start together, one gets
-    every lock and the other none. `tell` is told what we wait for.
+    every lock and the other none. `tell` shows the operator what the run waits for.
     """
     with _new_lock(fleet, who, task, now, path) as lock:
         names = sorted(fleet.hosts)
@@ -136,17 +146,17 @@ def _new_lock(fleet: Fleet, who: str, task: str, now: datetime | None, path: str
     since = (now or datetime.now(UTC)).isoformat(timespec="seconds")
     holder = json.dumps({"who": who, "task": task, "since": since, "run": secrets.token_hex(8)})
     lock = Lock(Fence(path, busy_file(path), holder))
-    patience = RELEASE
+    release_seconds = RELEASE
     released = threading.Event()
     start_thread("lock-beat", lock.beat, released)
     try:
         yield lock
     except KeyboardInterrupt:
-        patience = QUICK_RELEASE
+        release_seconds = QUICK_RELEASE
         raise
     finally:
         released.set()
-        deadline = time.monotonic() + patience
+        deadline = time.monotonic() + release_seconds
         fleet.spread(lock.held, lambda held: held.close(max(0.0, deadline - time.monotonic())))
 
 
@@ -185,12 +195,10 @@ def _too_few(left_out: Mapping[str, Problem], node_count: int) -> Problem:
     if len(left_out) == 1:
         return problem
     message = f"{len(left_out)} of {node_count} hosts cannot be locked, and the task needs a majority; nothing was changed"
-    fix = (
-        "; if the hosts are lost for good, `status` shows how to recover the cluster"
-        if isinstance(problem, Unreachable)
-        else ""
-    )
-    return type(problem)(message, f"{problem.hint}{fix}", problem.hosts)
+    hint = problem.hint
+    if isinstance(problem, Unreachable):
+        hint += "; if the hosts are lost for good, `status` shows how to recover the cluster"
+    return type(problem)(message, hint, problem.hosts)
 
 
 def _take(lock: Lock, tell: Callable[[str], None], host: Host) -> None:
@@ -217,5 +225,5 @@ def _take(lock: Lock, tell: Callable[[str], None], host: Host) -> None:
             if time.monotonic() > deadline:
                 raise still_busy(host.name, error.stderr) from error
             if not announced:
-                tell(f"{host.name}: waiting for a command of another run: {listed(error.stderr)}")
+                tell(f"{host.name}: waiting for a command of another run: {describe_commands(error.stderr)}")
             announced = True

@@ -56,9 +56,9 @@ class SshKeys:
         return self.passphrase is not refuse_passphrase_prompt
 
     def files(
-        self, paths: Iterable[Path], refused: list[LoginFailed], *, ask: bool
+        self, paths: Iterable[Path], unusable: list[LoginFailed], *, ask: bool
     ) -> Iterator[paramiko.PKey]:
-        """Yield the keys of files. Unusable ones are skipped, as OpenSSH does, and added to `refused`."""
+        """Yield the keys of files. Unusable ones are skipped, as OpenSSH does, and added to `unusable`."""
         for path in paths:
             try:
                 refuse_open_to_others(path)
@@ -67,14 +67,14 @@ class SshKeys:
                 else:
                     yield self._load_without_asking(path)
             except LoginFailed as problem:
-                refused.append(problem)
+                unusable.append(problem)
 
     def _load_without_asking(self, path: Path) -> paramiko.PKey:
         """Return a key that was unlocked before; LoginFailed if it was not."""
         key = self._loaded.get(path)
-        return (
-            key if isinstance(key, paramiko.PKey) else read_key(path, refuse_passphrase_prompt(path).reveal)
-        )
+        if isinstance(key, paramiko.PKey):
+            return key
+        return read_key(path, refuse_passphrase_prompt(path).reveal)
 
     def load(self, path: Path) -> paramiko.PKey:
         """Read a key file, asking for its passphrase if it has one."""
@@ -108,13 +108,13 @@ class SshKeys:
         self,
         server: Server,
         agent: tuple[paramiko.AgentKey, ...],
-        refused: list[LoginFailed],
+        unusable: list[LoginFailed],
         *,
         ask: bool = False,
     ) -> Iterator[paramiko.PKey]:
         """Yield keys in OpenSSH's order: agent's copies of named keys, other agent keys, files.
 
-        A key the inventory names comes before everything: it is the one that works.
+        A key that the inventory names is tried before all others.
         """
         agent_keys = {key.blob: key for key in agent}
         key_files: list[Path] = []
@@ -128,7 +128,7 @@ class SshKeys:
                 key_files.append(path)
         if not server.identities_only:
             yield from agent_keys.values()
-        for key in self.files(filter(may_exist, key_files), refused, ask=ask):
+        for key in self.files(filter(may_exist, key_files), unusable, ask=ask):
             yield attach_certificate(key, server)
 
 
@@ -176,7 +176,7 @@ def read_key(path: Path, password: bytes | None) -> paramiko.PKey:
 
 
 def read_pkcs8(path: Path, password: bytes | None) -> paramiko.PKey:
-    """Read a key as openssl and clouds write it; paramiko knows OpenSSH's own form."""
+    """Read a PKCS #8 key, as openssl and cloud providers write it. It is converted to OpenSSH's form for paramiko."""
     loaded: Any = load_pem_private_key(path.read_bytes(), password)
     text = loaded.private_bytes(Encoding.PEM, PrivateFormat.OpenSSH, NoEncryption()).decode()
     name = loaded.public_key().public_bytes(Encoding.OpenSSH, PublicFormat.OpenSSH).split()[0]
@@ -277,10 +277,10 @@ class KeyLogin:
         reason = f"refused {', '.join(tried)}" if tried else "needs a key, but no usable key was found"
         files = ", ".join(str(path) for path in self.server.identities) or "no key file"
         files += " and the agent" if self.server.agent else ""
-        others = "".join(f"; {problem.message}" for problem in unusable)
+        unusable_reasons = "".join(f"; {problem.message}" for problem in unusable)
         key_hint = f"{unusable[0].hint}; or " if unusable and unusable[0].hint else ""
         return LoginFailed(
-            f"{self.host}: {self.server} {reason} (from {files}){others}",
+            f"{self.host}: {self.server} {reason} (from {files}){unusable_reasons}",
             f"{key_hint}try `{self.server.by_hand}`; set the user and key with "
             "`ssh: {user: …, key: …}`, or put the key on the host with ssh-copy-id",
         )

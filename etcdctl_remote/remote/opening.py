@@ -27,14 +27,22 @@ from .openssh import DROPPED, log_in_with_ssh, open_shared_connection
 from .private_key_files import may_exist, public_blob, wants_touch
 from .ssh_config import Server
 from .transport import NoCommonAlgorithm, SharedTransport, transport
-from .wire import CountingSocket, Timeouts, Unanswered, dial, endless, not_connected, stalled
+from .wire import (
+    CountingSocket,
+    Timeouts,
+    Unanswered,
+    dial,
+    is_endless_greeting,
+    not_connected,
+    stalled_error,
+)
 
 LONGEST_PAUSE = 1.0
 """Seconds between two tries to connect, at most, while sshd drops connections at random (MaxStartups)."""
 SSH_RUNS = 5
 """How often ssh is started at most, if its connection is dropped by a server that did greet us."""
 _AT_A_TIME = threading.Semaphore(10)
-"""Runs of ssh at a time. Each logs in at the jump hosts again, and sshd there drops connections from ten on."""
+"""Limits the runs of ssh at a time. Each logs in at the jump hosts again, where sshd drops logins beyond ten."""
 PROXY_RUNS = 5
 """How often a ProxyCommand is run at most. Each run may log in somewhere, prompt, or print an error."""
 
@@ -72,11 +80,7 @@ def open_link(
     except (Unreachable, NoCommonAlgorithm) as error:
         if server.required and not may_exist(server.required) and public_blob(server.required) is None:
             raise  # the key that the inventory names is missing
-        shared_socket = open_shared_connection(server, patience) if isinstance(error, LoginFailed) else None
-        greeted = isinstance(error, LoginFailed | HostKeyRefused | NoCommonAlgorithm)
-        if shared_socket is None and any(map(wants_touch, server.identities)):
-            keyring.tell(f"{host}: logging in with ssh; if your security key blinks, touch it")
-        socket_or_error = shared_socket or _connect_by_ssh(server, hops, patience, SSH_RUNS if greeted else 1)
+        socket_or_error = _fall_back_to_ssh(login, hops, patience, error)
         if not isinstance(socket_or_error, str):
             counting_socket = CountingSocket(socket_or_error)
             return _start_watchdog(
@@ -84,11 +88,28 @@ def open_link(
             )
         if isinstance(error, NoCommonAlgorithm):
             raise no_algorithm_error(error, socket_or_error, server, host) from error
-        locked = any(may_exist(path) and has_passphrase(path) for path in server.identities)
-        passphrase_may_help = isinstance(error, LoginFailed) and locked and keyring.asks
+        has_locked_key = any(may_exist(path) and has_passphrase(path) for path in server.identities)
+        passphrase_may_help = isinstance(error, LoginFailed) and has_locked_key and keyring.asks
         if server.required or not passphrase_may_help:
             raise
     return _connect_by_paramiko(replace(login, ask=True), patience, via)
+
+
+def _fall_back_to_ssh(
+    login: KeyLogin, hops: Sequence[Server], patience: Timeouts, error: Exception
+) -> socket.socket | str:
+    """After paramiko's `error`, use a connection that the operator shares, or have ssh log in.
+
+    Returns the socket, or what ssh said when it failed too.
+    """
+    server = login.server
+    shared_socket = open_shared_connection(server, patience) if isinstance(error, LoginFailed) else None
+    if shared_socket is not None:
+        return shared_socket
+    if any(map(wants_touch, server.identities)):
+        login.keyring.tell(f"{login.host}: logging in with ssh; if your security key blinks, touch it")
+    greeted = isinstance(error, LoginFailed | HostKeyRefused | NoCommonAlgorithm)
+    return _connect_by_ssh(server, hops, patience, SSH_RUNS if greeted else 1)
 
 
 def _connect_by_ssh(
@@ -125,7 +146,7 @@ def _connect_by_paramiko(login: KeyLogin, patience: Timeouts, via: Link | None) 
             raise
         except paramiko.SSHException as error:
             last_error = error
-            if "banner" not in str(error) or endless(error):
+            if "banner" not in str(error) or is_endless_greeting(error):
                 break
         except OSError as error:
             last_error = error
@@ -167,10 +188,10 @@ def _open(login: KeyLogin, patience: Timeouts, via: Link | None) -> Link:
         connection.client.close()
         counting_socket.close()
         if timed_out and isinstance(error, (paramiko.SSHException, EOFError)):
-            raise stalled(server, host, patience, greeted=counting_socket.received_bytes > 0) from error
+            raise stalled_error(server, host, patience, greeted=counting_socket.received_bytes > 0) from error
         raise
     return _start_watchdog(
-        Link(host, server, patience, connection.transport, counting_socket, held=connection)
+        Link(host, server, patience, connection.transport, counting_socket, client=connection)
     )
 
 

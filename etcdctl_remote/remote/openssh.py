@@ -1,6 +1,6 @@
 """Log in with the operator's own ssh when paramiko cannot, and use the connection that ssh shares.
 
-ssh supports tokens, smart cards, host and user certificates, algorithms and settings that no library does. This way, we
+ssh supports tokens, smart cards, host and user certificates, algorithms and settings that no library does. Through it, we
 can do whatever `ssh HOST` can. ssh shares its connection on a socket (`ControlMaster`), which carries the packets of
 SSH's connection protocol unchanged: see PROTOCOL.mux in OpenSSH's source, "proxy" mode, since OpenSSH 7.4.
 """
@@ -38,9 +38,9 @@ VERSION = 4
 PROXY = 0x1000000F
 PROXIED = 0x8000000F
 TERMINATE = 0x10000005
-SHORT = "/tmp"  # noqa: S108 (a directory of our own in it)
+SOCKET_PARENT = "/tmp"  # noqa: S108 (we make a private directory inside it)
 """The directory of the control socket. Its path is limited to about 100 characters, and macOS's TMPDIR takes 50."""
-LINGERS = 5
+PERSIST_SECONDS = 5
 """Seconds that ssh stays once its connection is unused. So it exits by itself, even if we were killed."""
 DROPPED = re.compile(
     "kex_exchange_identification|banner exchange|Connection (closed|reset) by|Disconnected from"
@@ -53,15 +53,15 @@ MAX_LOGIN_SECONDS = 120.0
 def log_in_with_ssh(server: Server, hops: Sequence[Server], patience: Timeouts) -> socket.socket | str:
     """Return a socket that speaks the connection protocol with a server, or what ssh said when it could not."""
     with (
-        tempfile.TemporaryDirectory(prefix="etcdctl-remote-", dir=SHORT) as folder,
+        tempfile.TemporaryDirectory(prefix="etcdctl-remote-", dir=SOCKET_PARENT) as folder,
         tempfile.TemporaryFile() as stderr,
     ):
         path = Path(folder) / "ssh"
-        proxy = ("-o", f"ProxyCommand={through(hops, folder)}") if hops else ()
+        proxy = ("-o", f"ProxyCommand={proxy_command_through(hops, folder)}") if hops else ()
         argv = [
             "ssh",
             *_sharing_options(path, server, patience),
-            *trust(server, folder),
+            *host_key_options(server, folder),
             *proxy,
             *server.by_name,
         ]
@@ -102,11 +102,11 @@ def open_shared_connection(server: Server, patience: Timeouts) -> socket.socket 
         return None
 
 
-def through(hops: Sequence[Server], folder: str) -> str:
+def proxy_command_through(hops: Sequence[Server], folder: str) -> str:
     """Return the ProxyCommand that goes through all hops, with the inventory's settings for each."""
     *before, last = hops
-    proxy = ("-o", f"ProxyCommand={through(before, folder)}") if before else ()
-    argv = ("ssh", *QUIET, *trust(last, folder), *proxy, "-W", "[HOST]:PORT", *last.by_name)
+    proxy = ("-o", f"ProxyCommand={proxy_command_through(before, folder)}") if before else ()
+    argv = ("ssh", *QUIET, *host_key_options(last, folder), *proxy, "-W", "[HOST]:PORT", *last.by_name)
     return shlex.join(argv).replace("%", "%%").replace("[HOST]:PORT", "[%h]:%p")
 
 
@@ -117,7 +117,7 @@ def _sharing_options(path: Path, server: Server, patience: Timeouts) -> tuple[st
     options = {
         "ControlPath": path,
         "ControlMaster": "yes",
-        "ControlPersist": LINGERS,
+        "ControlPersist": PERSIST_SECONDS,
         "ClearAllForwardings": "yes",
         "ServerAliveInterval": keepalive_interval,
         "ServerAliveCountMax": max(1, round(patience.lost_after / keepalive_interval)),
@@ -129,7 +129,7 @@ def _sharing_options(path: Path, server: Server, patience: Timeouts) -> tuple[st
     return tuple(arguments)
 
 
-def trust(server: Server, folder: str) -> tuple[str, ...]:
+def host_key_options(server: Server, folder: str) -> tuple[str, ...]:
     """Make ssh trust host keys as we do. In a read-only run, ssh records new keys in a temporary file."""
     if not server.accept_new:
         return ("-o", "StrictHostKeyChecking=yes")

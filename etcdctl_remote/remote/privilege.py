@@ -56,10 +56,10 @@ def line(mode: Mode, nonce: str, size: int, limit: float | None, *, detects_log:
         "free": f" sudo -n -- {ENVIRONMENT}",
         "password": f" sudo --stdin -p {prompt(nonce).decode()} -- {ENVIRONMENT}",
     }[mode]
-    before = f" sh -c {_word(scripts.load('ssh/before_sudo'))} sh" if detects_log and sudo else ""
-    limited = "" if limit is None else f" timeout -k {KILL_AFTER} {math.ceil(limit)}"
+    note_streams = f" sh -c {_word(scripts.load('ssh/before_sudo'))} sh" if detects_log and sudo else ""
+    timeout_prefix = "" if limit is None else f" timeout -k {KILL_AFTER} {math.ceil(limit)}"
     boot = f"sh -c {_word(scripts.load('ssh/boot'))} sh {mark(nonce).decode().strip()} {size} {mode}"
-    return f"exec {ENVIRONMENT}{before}{sudo}{limited} {boot}"
+    return f"exec {ENVIRONMENT}{note_streams}{sudo}{timeout_prefix} {boot}"
 
 
 def waiting_line() -> str:
@@ -82,10 +82,10 @@ def script(command: Command) -> bytes:
 
 
 def streaming(command: Command) -> bytes:
-    """The script for a command that may run for ever: it ends when our end of its input closes.
+    """The script for a command that may run for ever. It stops the command when we close the channel's input.
 
-    Its input is ours, encoded by `piece`, up to `NO_MORE`. It is not stopped if it never reads its
-    input and was given more than a pipe holds (64 KiB).
+    The command's own input is sent in pieces that `piece` encodes, and ends with `NO_MORE`. The command is not
+    stopped if it never reads its input and was given more than a pipe holds (64 KiB).
     """
     inner_script = script(command).decode("utf-8", "surrogateescape")
     return script(Command(scripts.load("ssh/stream"), (str(KILL_AFTER), inner_script)))
@@ -148,11 +148,11 @@ class SudoPassword:
 
 
 def in_sudoers(user: str) -> str:
-    """Write a login for a rule. Unquoted, `OPS` would be an alias, and a space would end the name."""
+    """Write a user's name as a sudoers rule needs it. Unquoted, `OPS` would be an alias, and a space would end the name."""
     return user if re.fullmatch(r"[a-z_][\w.@+-]*", user) else f'"{user}"'
 
 
-def refused(host: str, user: str, message: str, missing: bool) -> SudoFailed:
+def sudo_error(host: str, user: str, message: str, missing: bool) -> SudoFailed:
     """Say why sudo did not run anything, and the two usual fixes."""
     if missing:
         return SudoFailed(

@@ -1,6 +1,6 @@
 """Resolve a name on a host before its sshd connects to it.
 
-sshd serves no channel while it waits for a name server. With one that is down, the whole connection would be lost.
+sshd serves no channel while it waits for a name server. If the name server is down, the whole connection would be lost.
 """
 
 from __future__ import annotations
@@ -13,10 +13,10 @@ from .. import scripts
 from ..desired.inventory.words import is_ip_address
 from .host import Command, Host
 
-KEPT = 30.0
-"""Seconds for which a name's addresses are used again."""
-KEPT_EMPTY = 2.0
-"""Seconds for which a failure is used again. A task that looks again must not get the same failure."""
+CACHE_SECONDS = 30.0
+"""Seconds for which a name's addresses are cached."""
+FAILURE_CACHE_SECONDS = 2.0
+"""Seconds for which a failed lookup is cached. It is short, so that a task that retries gets a new answer."""
 
 
 @dataclass(frozen=True)
@@ -35,7 +35,7 @@ class Resolver:
                 scripts.load("preflight/resolve"), (name,), f"resolve {name}", root=False, writes=False
             )
             addresses = set(filter(is_ip_address, host.run(command).text.split()))
-            lifetime = KEPT if addresses else KEPT_EMPTY
+            lifetime = CACHE_SECONDS if addresses else FAILURE_CACHE_SECONDS
             self.answers[name] = (time.monotonic() + lifetime, addresses)
         _, addresses = self.answers[name]
         if not addresses:

@@ -1,4 +1,4 @@
-"""What runs a member: a systemd unit, such as ours, a static pod, or a container with or without a unit."""
+"""What runs a member: a systemd unit (as in our own clusters), a static pod, or a container with or without a unit."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from .host import Command, Host
 KUBEADM_MANIFEST = "/etc/kubernetes/manifests/etcd.yaml"
 ENGINES = ("docker", "podman")
 POD_GRACE = 30
-"""Seconds that a pod's process gets to end, as from kubelet."""
+"""Seconds that the process of a pod or container gets to end. This is kubelet's default."""
 WEEK = 7 * 86400.0
 """Seconds for following a log, which has no end."""
 
@@ -28,7 +28,7 @@ class Runner(ABC):
     """What runs one member. As text, it says where the member's settings are."""
 
     acts_at_once = True
-    """Whether the process comes and goes with the command. kubelet and container engines take their time."""
+    """Whether a command starts or stops the process at once. kubelet and container engines do so with a delay."""
 
     @property
     def service(self) -> str:
@@ -66,7 +66,7 @@ class Stoppable(Runner):
 
     @abstractmethod
     def restart_command(self, pid: int) -> Command:
-        """Replace this process. Once it has ended, the next one starts even if we are interrupted."""
+        """Replace the process `pid`. Once it has ended, the next one starts even if this run is interrupted."""
 
 
 @dataclass(frozen=True)
@@ -116,7 +116,7 @@ class StaticPod(Stoppable):
     stopped: bool = False
     """Whether its manifest was found at `stopped_manifest`."""
     probes: tuple[str, ...] = field(default=(), compare=False)
-    """Describes each probe whose failure makes kubelet stop it."""
+    """Describes each probe whose failure makes kubelet stop the pod."""
 
     def __str__(self) -> str:
         return f"the static pod {self.manifest}"
@@ -131,7 +131,7 @@ class StaticPod(Stoppable):
 
     @property
     def stopped_manifest(self) -> str:
-        """Out of kubelet's sight, but on the same file system."""
+        """Where the manifest is kept while the pod is stopped: outside kubelet's folder, but on the same file system."""
         folder, name = posixpath.split(self.manifest)
         return f"{posixpath.dirname(folder)}/{name}.stopped"
 
@@ -153,14 +153,14 @@ class StaticPod(Stoppable):
 
     def log(self, host: Host, lines: int, *, follow: bool = False, since: int = 0) -> Iterator[str]:
         values = (str(lines), "follow" if follow else "")
-        read = Command(
+        command = Command(
             scripts.load("attach/pod_log"),
             values,
             "read etcd's log",
             writes=False,
             timeout=WEEK if follow else 60,
         )
-        return _entries(_whole_lines(host.lines(read)), since)
+        return _entries(_whole_lines(host.lines(command)), since)
 
     def advise_start(self, node: str) -> str:
         if self.stopped:
@@ -195,14 +195,14 @@ class Container(Stoppable):
 
     def log(self, host: Host, lines: int, *, follow: bool = False, since: int = 0) -> Iterator[str]:
         values = (str(lines), "follow" if follow else "", self.engine, self.name)
-        read = Command(
+        command = Command(
             scripts.load("attach/container_log"),
             values,
             "read etcd's log",
             writes=False,
             timeout=WEEK if follow else 60,
         )
-        return _entries(host.lines(read), since)
+        return _entries(host.lines(command), since)
 
     def advise_start(self, node: str) -> str:
         return f"run `sudo {self.engine} start {self.name}` on {node}"
@@ -269,7 +269,7 @@ class MissingRunner(Runner):
     """Nothing on the host would start the member, so only its data directory is known."""
 
     former: str
-    """The key of what ran it; empty if unknown."""
+    """The `key` of the runner that ran the member before; empty if unknown."""
     data: str
 
     def __str__(self) -> str:
@@ -299,21 +299,23 @@ class MissingRunner(Runner):
 
 
 def _whole_lines(lines: Iterable[str]) -> Iterator[str]:
-    """Turn kubelet's `TIME STREAM MARK TEXT` into `TIME TEXT`. The mark P stands before a part of a long line."""
-    begun = ""
+    """Turn kubelet's `TIME STREAM MARK TEXT` into `TIME TEXT`. The mark P means that the next line continues the text."""
+    whole_line = ""
     for line in lines:
         with suppress(ValueError):
             stamp, _, mark, text = line.split(" ", 3)
-            begun += text
+            whole_line += text
             if mark != "P":
-                yield f"{stamp} {begun}"
-                begun = ""
+                yield f"{stamp} {whole_line}"
+                whole_line = ""
 
 
 def _entries(lines: Iterable[str], since: int) -> Iterator[str]:
+    """Turn lines `TIME TEXT` into journald's JSON entries. With `since`, drop those older than that many seconds."""
     oldest = time.time() - since if since else 0
     for line in lines:
         stamp, _, text = line.partition(" ")
         with suppress(ValueError, OverflowError):
-            if (at := datetime.fromisoformat(stamp).timestamp()) >= oldest:
-                yield json.dumps({"__REALTIME_TIMESTAMP": f"{at * 1e6:.0f}", "MESSAGE": text})
+            logged_at = datetime.fromisoformat(stamp).timestamp()
+            if logged_at >= oldest:
+                yield json.dumps({"__REALTIME_TIMESTAMP": f"{logged_at * 1e6:.0f}", "MESSAGE": text})

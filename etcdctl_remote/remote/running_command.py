@@ -28,11 +28,11 @@ class RunningCommand:
         """Whether the remote shell has started our script. Drops earlier output from a login script or sudo."""
         if not self.started:
             outputs = (self.output.stdout, self.output.stderr)
-            ends = [output.find(mark(self.nonce)) for output in outputs]
-            if min(ends) >= 0:
+            mark_positions = [output.find(mark(self.nonce)) for output in outputs]
+            if min(mark_positions) >= 0:
                 self.started = True
-                for output, end in zip(outputs, ends, strict=True):
-                    del output[: end + len(mark(self.nonce))]
+                for output, position in zip(outputs, mark_positions, strict=True):
+                    del output[: position + len(mark(self.nonce))]
         return self.started
 
     @property
@@ -73,7 +73,7 @@ class RunningCommand:
             ) from endless
 
     def take_lines(self, ended: bool) -> Iterator[str]:
-        """Take whole lines out of what has arrived; at the end also one without its newline."""
+        """Take whole lines out of what has arrived. If the command has `ended`, also take an unfinished last line."""
         if not self.ready:
             return
         *lines, rest = bytes(self.output.stdout).split(b"\n")

@@ -60,12 +60,12 @@ class Sftp:
         self.client.mkdir(folder, 0o700)
 
     def remove(self, path: str) -> None:
-        """Delete a file; one that is gone is fine."""
+        """Delete a file. A missing file is not an error."""
         with suppress(FileNotFoundError):
             self.client.remove(path)
 
     def rename(self, old: str, new: str) -> None:
-        """Rename a file; an OSError if there is another one of that name."""
+        """Rename a file. Raises OSError if a file with the new name exists."""
         self.client.rename(old, new)
 
     def write(self, path: str, start: int, piece: Callable[[int], bytes]) -> None:

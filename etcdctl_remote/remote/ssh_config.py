@@ -21,7 +21,7 @@ from ..desired.inventory.model import SshSpec
 from ..errors import UsageError
 
 DEFAULT_IDENTITIES = ("id_rsa", "id_ecdsa", "id_ecdsa_sk", "id_ed25519", "id_ed25519_sk")
-"""What `ssh -G` names by itself, in OpenSSH's order."""
+"""The keys that OpenSSH tries if its configuration names none, in its order."""
 DEFAULT_KNOWN_HOSTS = (Path("~/.ssh/known_hosts"), Path("/etc/ssh/ssh_known_hosts"))
 TOKEN = re.compile(r"%(.)|\$\{(\w+)\}")
 NOWHERE = Path(os.devnull)
@@ -119,8 +119,8 @@ def route(spec: SshSpec, host: str) -> Route:
     config = ask_openssh(host, spec.user, spec.port)
     target = endpoint(spec, host, config)
     if spec.key is not None:
-        only = ("-o", "IdentitiesOnly=yes", *target.by_name)
-        target = replace(target, identities_only=True, identities=(spec.key.expanduser(),), by_name=only)
+        arguments = ("-o", "IdentitiesOnly=yes", *target.by_name)
+        target = replace(target, identities_only=True, identities=(spec.key.expanduser(),), by_name=arguments)
     jump = spec.jump or jump_of(config, host)
     if jump:
         target = replace(target, proxy_command=None)
@@ -130,7 +130,7 @@ def route(spec: SshSpec, host: str) -> Route:
 
 
 def resolve_hops(spec: SshSpec, jump: Sequence[str], depth: int = 0) -> tuple[Server, ...]:
-    """Resolve jump hosts; the first may itself need a jump, as OpenSSH has it."""
+    """Resolve jump hosts. As in OpenSSH, only the first one may itself need a jump host."""
     if not jump:
         return ()
     if depth >= DEPTH:
@@ -158,15 +158,15 @@ def endpoint(spec: SshSpec, name: str, config: Mapping[str, Sequence[str]]) -> S
     token_values["k"] = alias or name
     required = spec.key.expanduser() if spec.key else None
     identities = []
-    options = []
+    by_hand_options = []
     arguments = []
     if required:
         identities.append(required)
-        options += ["-i", str(required)]
+        by_hand_options += ["-i", str(required)]
         arguments += ["-o", f"IdentityFile={literal(required)}"]
     if spec.known_hosts:
         known_hosts_option = ["-o", f"UserKnownHostsFile={literal(spec.known_hosts.expanduser())}"]
-        options += known_hosts_option
+        by_hand_options += known_hosts_option
         arguments += known_hosts_option
     arguments += _user_and_port(spec.user, spec.port)
     return Server(
@@ -185,7 +185,7 @@ def endpoint(spec: SshSpec, name: str, config: Mapping[str, Sequence[str]]) -> S
         source=first(config, "bindaddress"),
         revocations=first(config, "revokedhostkeys") is not None,
         shared=next(iter(paths(config, "controlpath", token_values)), None),
-        options=tuple(options),
+        options=tuple(by_hand_options),
         by_name=(*arguments, "--", name),
     )
 
@@ -269,10 +269,10 @@ def ask_openssh(host: str, user: str | None, port: int | None, *options: str) ->
 
     User and port are passed along because `Match user` may depend on them.
     """
-    given = [*_user_and_port(user, port), *options]
+    arguments = [*_user_and_port(user, port), *options]
     try:
         process = subprocess.run(  # noqa: S603 (arguments are a list, and `--` ends the options)
-            ["ssh", "-G", *given, "--", host],  # noqa: S607 (the operator's own ssh)
+            ["ssh", "-G", *arguments, "--", host],  # noqa: S607 (the operator's own ssh)
             capture_output=True,
             stdin=subprocess.DEVNULL,
             timeout=20,
@@ -304,9 +304,12 @@ def first(config: Mapping[str, Sequence[str]], keyword: str) -> str | None:
 
 def jump_of(config: Mapping[str, Sequence[str]], name: str) -> tuple[str, ...]:
     """The hops of OpenSSH's own configuration, first hop first."""
-    letters = {"h": "hostname", "p": "port", "r": "user"}
-    token_values = {"%": "%", "n": name} | {
-        letter: first(config, word) or "" for letter, word in letters.items()
+    token_values = {
+        "%": "%",
+        "n": name,
+        "h": first(config, "hostname") or "",
+        "p": first(config, "port") or "",
+        "r": first(config, "user") or "",
     }
     jump = expanded(first(config, "proxyjump") or "", token_values, environment=False)
     return tuple(hop.strip() for hop in jump.split(",") if hop.strip())
@@ -364,7 +367,11 @@ def known_hosts_of(
 def paths_in_line(
     config: Mapping[str, Sequence[str]], keyword: str, token_values: Mapping[str, str]
 ) -> tuple[Path, ...]:
-    """Return the files that `ssh -G` names in one line: it puts no quotes around one with a space in its name."""
+    """Return the files that `ssh -G` names in one line.
+
+    ssh does not quote a name that has a space in it. So the longest run of words that names an existing file is
+    taken as one name.
+    """
     words = " ".join(config.get(keyword, ())).split()
     files = list[Path]()
     while words:

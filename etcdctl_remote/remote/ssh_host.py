@@ -15,7 +15,7 @@ from ..errors import CommandFailed, ConnectionLost, Failed, LoginFailed, Refused
 from .connection import Link
 from .exchange import Channel, Feed, Late, feed, hang_up
 from .host import Command, HeldCommand, Listener, Result, Tunnel
-from .privilege import NO_MORE, NOT_ALLOWED, Mode, SudoPassword, line, piece, refused, script, streaming
+from .privilege import NO_MORE, NOT_ALLOWED, Mode, SudoPassword, line, piece, script, streaming, sudo_error
 from .resolver import Resolver
 from .running_command import RunningCommand
 from .sudo_log import LOOK, recording
@@ -117,8 +117,8 @@ class SshHost:
             with suppress(OSError, EOFError):
                 running.channel.sendall(stdin)
             if running.until(lambda: running.ready and b"\n" in running.output.stdout):
-                first, _, _ = bytes(running.output.stdout).partition(b"\n")
-                return SshHeld(first.decode("utf-8", "replace"), running.channel, self.link)
+                first_line, _, _ = bytes(running.output.stdout).partition(b"\n")
+                return SshHeld(first_line.decode("utf-8", "replace"), running.channel, self.link)
             self._finish(running, check=True, took=0.0)
             raise CommandFailed(
                 self.name, command.about, 0, "the command exited, but should have kept running"
@@ -135,7 +135,7 @@ class SshHost:
         if self._unrecorded or not self.sudo:
             return
         recorded = recording(self.run(LOOK).text.splitlines())
-        if recorded and recorded.given:
+        if recorded and recorded.records_input:
             raise Refused(f"{self.name}: {recorded}", recorded.fix)
         self._unrecorded = True
 
@@ -163,44 +163,48 @@ class SshHost:
         """Close the connection; what still runs on the host ends with it or by its own limit."""
         self.link.close()
 
-    def _begin(self, command: Command, text: bytes, limit: float | None) -> RunningCommand:
-        """Start a command, as root if it needs that. The first one also finds out how this host's sudo works."""
+    def _begin(self, command: Command, script_text: bytes, limit: float | None) -> RunningCommand:
+        """Start a command, as root if it needs that. The first such command finds out whether sudo needs a password."""
         if self.read_only and command.writes:
             raise Refused(
                 f"{self.name}: {command.about or command.script}: not allowed on a read-only connection",
                 "this is a bug in etcdctl-remote: a dry run tried to write",
             )
         if not command.root or not self.sudo:
-            return self._start(command, text, "plain", limit)
+            return self._start(command, script_text, "plain", limit)
         if command.secret:
             self.refuse_recorded()
         if self._mode == "free":
-            return self._start(command, text, "free", limit)
-        running = None if self._mode == "password" else self._start_without_password(command, text, limit)
-        return running or self._start_with_password(command, text, limit)
+            return self._start(command, script_text, "free", limit)
+        running = (
+            None if self._mode == "password" else self._start_without_password(command, script_text, limit)
+        )
+        return running or self._start_with_password(command, script_text, limit)
 
-    def _start(self, command: Command, text: bytes, mode: Mode, limit: float | None) -> RunningCommand:
+    def _start(self, command: Command, script_text: bytes, mode: Mode, limit: float | None) -> RunningCommand:
         nonce = secrets.token_hex(8)
         deadline = time.monotonic() + command.timeout + GRACE
-        command_line = line(mode, nonce, len(text), limit, detects_log=command.detects_log)
+        command_line = line(mode, nonce, len(script_text), limit, detects_log=command.detects_log)
         running = RunningCommand(self.name, command, self.link.shell(command_line), nonce, deadline)
         if mode != "password":
             with suppress(OSError, EOFError):  # the exit code reports the failure
-                running.channel.sendall(text)
+                running.channel.sendall(script_text)
         return running
 
     def _start_without_password(
-        self, command: Command, text: bytes, limit: float | None
+        self, command: Command, script_text: bytes, limit: float | None
     ) -> RunningCommand | None:
-        """Start by `sudo -n`, which either works or runs nothing at all."""
-        running = self._start(command, text, "free", limit)
+        """Start by `sudo -n`, which either works or runs nothing at all. Return None if it ran nothing."""
+        running = self._start(command, script_text, "free", limit)
         if self._read_until(running, lambda: running.ready):
             self._mode = "free"
             return running
         hang_up(running.channel)
         status = self._read_exit_code(running)
         if status == 127:
-            raise refused(self.name, self.link.server.user, running.output_tail, missing=not self._has_sudo())
+            raise sudo_error(
+                self.name, self.link.server.user, running.output_tail, missing=not self._has_sudo()
+            )
         return None
 
     def _has_sudo(self) -> bool:
@@ -208,22 +212,24 @@ class SshHost:
         command = Command(scripts.load("ssh/has_sudo"), about="look for sudo", root=False, writes=False)
         return self.run(command, check=False).exit == 0
 
-    def _start_with_password(self, command: Command, text: bytes, limit: float | None) -> RunningCommand:
+    def _start_with_password(
+        self, command: Command, script_text: bytes, limit: float | None
+    ) -> RunningCommand:
         """Start by `sudo --stdin`: the password goes out only after our own prompt was seen."""
-        running = self._start(command, text, "password", limit)
+        running = self._start(command, script_text, "password", limit)
         try:
             self._read_until(running, lambda: running.ready or running.password_prompts > 0)
             if running.password_prompts and not running.ready:
                 self._type_password(running)
             if not running.ready:
                 self._read_exit_code(running)
-                raise refused(self.name, self.link.server.user, running.output_tail, missing=False)
+                raise sudo_error(self.name, self.link.server.user, running.output_tail, missing=False)
         except BaseException:
             hang_up(running.channel)
             raise
         self._mode = "password"
         with suppress(OSError, EOFError):
-            running.channel.sendall(text)
+            running.channel.sendall(script_text)
         return running
 
     def _type_password(self, running: RunningCommand) -> None:
@@ -251,7 +257,7 @@ class SshHost:
             raise self.password.reject(self.name, f"sudo rejected the password of {user}")
         self._read_exit_code(running)
         if NOT_ALLOWED.search(running.output_tail):
-            raise refused(self.name, user, running.output_tail, missing=False)
+            raise sudo_error(self.name, user, running.output_tail, missing=False)
         raise self.password.reject(
             self.name, f"sudo did not accept the password of {user} ({running.output_tail})"
         )
@@ -326,7 +332,7 @@ class SshHeld:
     """What the command has written to standard error so far."""
 
     def ended(self) -> str:
-        """Say why the command has ended; see `Held.ended`."""
+        """Say why the command has ended; see `HeldCommand.ended`."""
         if not self.link.alive:
             return f"the SSH connection was lost: {self.link.ending or 'it was closed'}"
         if self.channel.status_event.is_set():
@@ -337,12 +343,12 @@ class SshHeld:
         return "its session was closed" if self.channel.closed else ""
 
     def beat(self) -> None:
-        """Send the command a heartbeat; see `Held.beat`."""
+        """Send the command a heartbeat; see `HeldCommand.beat`."""
         with suppress(Exception):  # `ended` reports why the command is gone
             self.channel.sendall(b"\n")
 
     def close(self, patience: float = 2.0) -> None:
-        """End the command by closing its input; see `Held.close`."""
+        """End the command by closing its input; see `HeldCommand.close`."""
         with suppress(OSError, EOFError):
             self.channel.shutdown_write()
         if self.link.alive:

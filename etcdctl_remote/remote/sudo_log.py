@@ -26,7 +26,7 @@ LOOK = Command(
 class Recording:
     """What sudo records."""
 
-    given: bool = False
+    records_input: bool = False
     """Whether sudo records the input, which includes keys."""
     printed: bool = False
     """Whether sudo records the output, which includes all data of a backup."""
@@ -34,7 +34,7 @@ class Recording:
     """The sudoers line that stops recording for us only. The last matching rule wins, and its tags override `Defaults`."""
 
     def __str__(self) -> str:
-        if self.given:
+        if self.records_input:
             return "sudo records the input of commands on this host, so its log would contain private keys and passwords"
         return "sudo records the output of commands on this host, so its log would contain the data of every backup"
 
@@ -45,7 +45,7 @@ class Recording:
 
 
 def recording(lines: Iterable[str]) -> Recording | None:
-    """Parse the output of `recorded`; None if sudo records nothing."""
+    """Parse the output of `LOOK`; None if sudo records nothing."""
     rows = [line.split(" ", 2) for line in lines if line.count(" ") >= 2]
     if not rows:
         return None

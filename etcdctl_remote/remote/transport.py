@@ -29,7 +29,7 @@ CHANNEL_MESSAGES = frozenset({93, 94, 95, 96, 98, 99, 100})
 """Messages that need an open channel (RFC 4254, 9): window, data, extended data, end, request, success, failure."""
 
 
-AGREED = {
+NEGOTIATED_SETTINGS = {
     "KexAlgorithms": ("kex_algo_list", "preferred_kex"),
     "HostKeyAlgorithms": ("server_key_algo_list", "preferred_keys"),
     "Ciphers": ("server_encrypt_algo_list", "preferred_ciphers"),
@@ -82,9 +82,11 @@ class CloseSafeTransport(paramiko.Transport):
     def _parse_kex_init(self, m: paramiko.Message) -> None:
         """Check the server's offer ourselves: paramiko's error does not say what was offered."""
         offer = self._really_parse_kex_init(paramiko.Message(m.asbytes()))  # type: ignore[attr-defined]
-        for setting, (theirs, ours) in AGREED.items():
-            if not set(offer[theirs]) & set(getattr(self, ours)):
-                raise NoCommonAlgorithm(setting, offer[theirs], getattr(self, ours))
+        for setting, (offer_key, our_attribute) in NEGOTIATED_SETTINGS.items():
+            offered = offer[offer_key]
+            supported = getattr(self, our_attribute)
+            if not set(offered) & set(supported):
+                raise NoCommonAlgorithm(setting, offered, supported)
         super()._parse_kex_init(m)  # type: ignore[misc]
 
     def _send_message(self, data: paramiko.Message) -> None:
@@ -104,7 +106,7 @@ class CloseSafeTransport(paramiko.Transport):
 class BoundedPacketizer(Packetizer):
     """Reads from a server, with limits on the size of a packet and of the greeting."""
 
-    _greeting = 0
+    _greeting_bytes = 0
 
     def read_all(self, n: int, check_rekey: bool = False) -> bytes:
         """Read `n` bytes, up to a limit: paramiko would trust a packet that claims to have 4 GiB."""
@@ -115,8 +117,8 @@ class BoundedPacketizer(Packetizer):
     def _read_timeout(self, timeout: float) -> bytes:
         """Read a piece of the greeting. A real greeting is short."""
         data: bytes = super()._read_timeout(timeout)  # type: ignore[misc]
-        self._greeting += len(data)
-        if self._greeting > GREETING:
+        self._greeting_bytes += len(data)
+        if self._greeting_bytes > GREETING:
             raise EndlessGreeting
         return data
 
@@ -185,7 +187,7 @@ class SharedTransport(CloseSafeTransport):
 
 
 def transport(sock: Any, server: Server, patience: Timeouts, options: dict[str, Any]) -> paramiko.Transport:
-    """Prefer what is quick and safe, and the kind of host key we can verify."""
+    """Build a transport that prefers fast and safe algorithms, and the kinds of host key that we can verify."""
     ssh_transport = CloseSafeTransport(sock, packetizer_class=BoundedPacketizer, **options)
     ssh_transport.handshake_timeout = patience.connect
     algorithms = ssh_transport.get_security_options()
@@ -197,9 +199,11 @@ def transport(sock: Any, server: Server, patience: Timeouts, options: dict[str, 
 
 
 def ordered(offered: Any, first: tuple[str, ...]) -> tuple[str, ...]:
-    """Put the preferred first and leave the weak out."""
+    """Return the algorithms without the weak ones, and with those of `first` in front."""
     strong = [name for name in offered if not any(weak in name for weak in WEAK)]
-    return tuple([name for name in first if name in strong] + [name for name in strong if name not in first])
+    preferred = [name for name in first if name in strong]
+    rest = [name for name in strong if name not in first]
+    return (*preferred, *rest)
 
 
 def host_key_types(server: Server) -> tuple[str, ...]:

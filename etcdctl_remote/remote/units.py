@@ -82,9 +82,9 @@ def forget_unit(path: str) -> Command:
 
 
 def journal(lines: int, unit: str = UNIT, *, follow: bool = False, since: int = 0) -> Command:
-    """Read the end of a unit's journal as JSON, one entry a line, what systemd says of the unit included.
+    """Read the end of a unit's journal as JSON, one entry a line. It includes systemd's own messages about the unit.
 
-    `since` is in seconds before now, by the host's clock. Following has no end, so it gets a week.
+    `since` is in seconds before now, by the host's clock. Following has no end, so its timeout is a week.
     """
     fields = "--output-fields=MESSAGE,PRIORITY,_PID,_SYSTEMD_INVOCATION_ID,INVOCATION_ID"
     options: tuple[str, ...] = ("-q", "--no-pager", "-u", unit, "-n", str(lines), "-o", "json", fields)

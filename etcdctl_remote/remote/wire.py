@@ -20,7 +20,7 @@ class Timeouts:
     """How long we wait, in seconds."""
 
     connect: float = 10.0
-    """For the TCP connection, the banner, the key exchange and the login, each."""
+    """The limit for each of these: the TCP connection, the banner, the key exchange and the login."""
     ask_after: float = 3.0
     """Silence after which the peer is sent a keepalive."""
     lost_after: float = 15.0
@@ -36,7 +36,7 @@ class EndlessGreeting(Exception):
     """The server's first line never ends."""
 
 
-def endless(error: BaseException) -> bool:
+def is_endless_greeting(error: BaseException) -> bool:
     """Whether a connection failed on an endless greeting. paramiko wraps what is raised while it reads the greeting."""
     return isinstance(error.__context__, EndlessGreeting)
 
@@ -108,17 +108,20 @@ def dial(server: Server, patience: Timeouts) -> socket.socket:
 
 
 def start_proxy_command(server: Server) -> socket.socket:
-    """Run ProxyCommand in the user's shell, with a socket for input and output, and hang up on it, as OpenSSH does."""
+    """Run ProxyCommand in the user's shell, and return a socket for its input and output.
+
+    Closing the socket sends the command SIGHUP, as OpenSSH does.
+    """
     argv = [os.environ.get("SHELL") or "/bin/sh", "-c", f"exec {server.proxy_command}"]
-    pair, theirs = socket.socketpair()
-    ours = SocketWithCleanup(fileno=pair.detach())
-    with theirs:
-        proxy = subprocess.Popen(argv, stdin=theirs.fileno(), stdout=theirs.fileno())  # noqa: S603
-    ours.ending = partial(proxy.send_signal, signal.SIGHUP)
-    return ours
+    plain_socket, proxy_end = socket.socketpair()
+    our_end = SocketWithCleanup(fileno=plain_socket.detach())
+    with proxy_end:
+        proxy = subprocess.Popen(argv, stdin=proxy_end.fileno(), stdout=proxy_end.fileno())  # noqa: S603
+    our_end.ending = partial(proxy.send_signal, signal.SIGHUP)
+    return our_end
 
 
-def stalled(server: Server, host: str, patience: Timeouts, *, greeted: bool) -> Unreachable:
+def stalled_error(server: Server, host: str, patience: Timeouts, *, greeted: bool) -> Unreachable:
     """Say that the connection was accepted and then stalled, and how far it got."""
     reason = (
         "sshd sent its banner, then did not respond"
@@ -157,10 +160,10 @@ def not_connected(error: Exception, server: Server, host: str) -> Unreachable:
         hint = (
             "check `journalctl -u ssh -u sshd` on the host (MaxStartups, PerSourcePenalties), and `ssh.port`"
         )
-    if endless(error):
+    if is_endless_greeting(error):
         cause = "the server sends an endless banner"
-    if endless(error) or "protocol version" in cause:
+    if is_endless_greeting(error) or "protocol version" in cause:
         hint = "the program on that port is not sshd: check `ssh.port`"
-    silent = isinstance(error, OSError | EOFError) or "banner" in str(error) or endless(error)
+    silent = isinstance(error, OSError | EOFError) or "banner" in str(error) or is_endless_greeting(error)
     kind = Unanswered if silent and not server.proxy_command else Unreachable
     return kind(f"{host}: cannot connect to {server}: {cause}", hint)
