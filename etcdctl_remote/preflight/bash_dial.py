@@ -36,14 +36,14 @@ def dial(
     for conn in conns:
         by_source.setdefault(conn.source, []).append(conn)
 
-    def look(host: Host) -> dict[Connection, str]:
+    def dial_from(host: Host) -> dict[Connection, str]:
         outgoing = by_source[host.name]
-        args = [f"{number} {conn.host} {conn.port}" for number, conn in enumerate(outgoing)]
+        targets = [f"{number} {conn.host} {conn.port}" for number, conn in enumerate(outgoing)]
         limit = f"{DIAL_SECONDS + 1:.0f}"
-        words = (str(TTL), limit, *args)
+        arguments = (str(TTL), limit, *targets)
         command = Command(
             scripts.load("preflight/dial"),
-            words,
+            arguments,
             about="test connections",
             root=False,
             writes=False,
@@ -59,10 +59,12 @@ def dial(
                 results[outgoing[index]] = untrusted.line(text, 200)
         return results
 
-    answers = fleet.spread({name: hosts[name] for name in by_source}, look, HOSTS) if by_source else {}
-    return {
-        conn: text for answer in answers.values() if isinstance(answer, dict) for conn, text in answer.items()
-    }
+    answers = fleet.spread({name: hosts[name] for name in by_source}, dial_from, HOSTS) if by_source else {}
+    all_results: dict[Connection, str] = {}
+    for answer in answers.values():
+        if isinstance(answer, dict):
+            all_results |= answer
+    return all_results
 
 
 def judge(trial: Trial, result: str | None) -> Trial:

@@ -28,7 +28,7 @@ class CheckedHost:
 
     @property
     def deployed(self) -> bool:
-        """Whether this host was deployed for this very cluster: by its marker, or the unit's token."""
+        """Whether this host was deployed for this very cluster: its marker or its unit's token says so."""
         return self.facts.marker == self.cluster.name or self.facts.token == self.generation.token
 
     @property
@@ -38,11 +38,11 @@ class CheckedHost:
 
     @property
     def has_our_log(self) -> bool:
-        """Whether the data here is this cluster's, even if nothing else is, as after a reinstall of the host."""
+        """Whether the write-ahead log here is this cluster's. It may be the only trace after the host was reinstalled."""
         formed = self.generation.formed
         return formed is not None and self.facts.written_by == formed.cluster_id
 
-    def says(self, check: str, result: Grade, message: str) -> Finding:
+    def finding(self, check: str, result: Grade, message: str) -> Finding:
         """Make a finding for this node."""
         return Finding(self.node.name, check, result, message)
 

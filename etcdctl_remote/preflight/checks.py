@@ -14,11 +14,11 @@ from ..observed.host.findings import Finding, Grade
 from ..pki.generation import Generation
 from ..remote.fleet import HOSTS, Fleet
 from ..remote.host import Host
-from . import facts as look
 from . import firewall
 from .connections import Connection, Trial, among
 from .disk import measure
 from .facts import Facts
+from .facts import ask as ask_for_facts
 from .host_checks import RECORDED, judge
 from .latency import latency
 from .names import names
@@ -65,34 +65,40 @@ def run(
     A host that fails to answer is a finding.
     """
     with scope.part("inspect the hosts", len(fleet.hosts)) as sent:
-        hosts = _gather_facts(cluster, fleet, sent)
-    findings = [*hosts.failed, *judge(cluster, generation, hosts.facts)]
-    findings += names(cluster, hosts.facts)
-    for name in scope.joining.keys() & hosts.facts.keys():
-        findings += room_to_join(cluster, hosts.facts[name], scope.joining[name])
-    to_lint = {name: host for name, host in hosts.facts.items() if name in scope.units}
+        gathered = _gather_facts(cluster, fleet, sent)
+    findings = [*gathered.failed, *judge(cluster, generation, gathered.facts)]
+    findings += names(cluster, gathered.facts)
+    for name in scope.joining.keys() & gathered.facts.keys():
+        findings += room_to_join(cluster, gathered.facts[name], scope.joining[name])
+    to_lint = {name: host for name, host in gathered.facts.items() if name in scope.units}
     if to_lint:
         with scope.part("verify the systemd unit", len(to_lint)) as sent:
             findings += lint(cluster, generation, fleet, to_lint, progress_counter(sent))
-    if scope.network and hosts.facts and not _untrusted(cluster, generation, hosts.facts.values()):
-        facts = {
-            name: replace(host_facts, etcd_on_other_ports=scope.moving)
-            for name, host_facts in hosts.facts.items()
-        }
-        with scope.part("test the connections between the hosts", len(list(among(cluster, facts)))) as sent:
-            probed = probe(cluster, generation, fleet, facts, progress_counter(sent))
-        facts = _with_rules(fleet, facts, probed.trials)
-        findings += [*network_findings(cluster, generation, facts, probed), *latency(cluster, probed.trips)]
+    if scope.network and gathered.facts and not _untrusted(cluster, generation, gathered.facts.values()):
+        findings += _check_network(cluster, generation, fleet, gathered.facts, scope)
     if scope.disk:
-        answering = {name: host for name, host in fleet.hosts.items() if name in hosts.facts}
+        answering = {name: host for name, host in fleet.hosts.items() if name in gathered.facts}
         with scope.part("measure the disks", len(answering)) as sent:
             findings += measure(cluster, replace(fleet, hosts=answering), progress_counter(sent))
     if scope.cache and cluster.release.distribution:
-        findings += check_offers(cluster, fleet, hosts.facts)
+        findings += check_offers(cluster, fleet, gathered.facts)
     elif scope.cache:
-        findings += check_archives(cluster, hosts.facts.values(), scope.cache)
+        findings += check_archives(cluster, gathered.facts.values(), scope.cache)
     order = {node.name: number for number, node in enumerate(cluster.nodes)}
     return tuple(sorted(dict.fromkeys(findings), key=lambda finding: order.get(finding.node, len(order))))
+
+
+def _check_network(
+    cluster: ClusterSpec, generation: Generation, fleet: Fleet, facts: Mapping[str, Facts], scope: Scope
+) -> list[Finding]:
+    """Test the connections between the hosts of `facts`, and judge their round-trip times."""
+    facts = {
+        name: replace(host_facts, etcd_on_other_ports=scope.moving) for name, host_facts in facts.items()
+    }
+    with scope.part("test the connections between the hosts", len(list(among(cluster, facts)))) as sent:
+        probed = probe(cluster, generation, fleet, facts, progress_counter(sent))
+    facts = _with_rules(fleet, facts, probed.trials)
+    return [*network_findings(cluster, generation, facts, probed), *latency(cluster, probed.trips)]
 
 
 def _untrusted(cluster: ClusterSpec, generation: Generation, facts: Iterable[Facts]) -> bool:
@@ -119,13 +125,7 @@ def refuse_failing(
     `cleared` nodes, whose data is about to be moved aside. For `leaving` nodes only the network check counts.
     """
     findings = run(cluster, generation, fleet, scope)
-    failures = [
-        finding
-        for finding in blocking(findings)
-        if finding.check != RECORDED
-        and not (finding.check == "data" and finding.node in cleared)
-        and (finding.check == NETWORK or finding.node not in leaving)
-    ]
+    failures = [finding for finding in blocking(findings) if not _is_ignored(finding, cleared, leaving)]
     if failures:
         by_node: dict[str, list[str]] = {}
         for finding in failures:
@@ -136,6 +136,15 @@ def refuse_failing(
             {node: "\n      ".join(lines) for node, lines in by_node.items()},
         )
     return findings
+
+
+def _is_ignored(failure: Finding, cleared: Collection[str], leaving: Collection[str]) -> bool:
+    """Whether a failed check does not forbid the deploy; see `refuse_failing`."""
+    if failure.check == RECORDED:
+        return True
+    if failure.check == "data" and failure.node in cleared:
+        return True
+    return failure.node in leaving and failure.check != NETWORK
 
 
 def find_blocked_peers(
@@ -163,27 +172,26 @@ def find_blocked_peers(
 
 
 def explain_blocked(cluster: ClusterSpec, fleet: Fleet, trials: Collection[Trial]) -> tuple[Finding, ...]:
-    """Say why these connections failed, by the names and firewall rules of their hosts."""
+    """Say why these connections failed, from their hosts' name resolution and firewall rules."""
     facts = _gather_facts(cluster, fleet, network_only=True).facts
     return tuple(blocked_findings(cluster, _with_rules(fleet, facts, trials), trials))
 
 
 def _with_rules(fleet: Fleet, facts: Mapping[str, Facts], trials: Iterable[Trial]) -> dict[str, Facts]:
     """Read the firewall rules at both ends of each blocked connection."""
-    closed = [trial.conn for trial in trials if trial.outcome in ("refused", "lost")]
-    rules = (
-        firewall.look(fleet, [end for conn in closed for end in (conn.target, conn.source)]) if closed else {}
-    )
+    blocked = [trial.conn for trial in trials if trial.outcome in ("refused", "lost")]
+    ends = [end for conn in blocked for end in (conn.target, conn.source)]
+    rules = firewall.read_rules(fleet, ends) if ends else {}
     return {
         name: replace(host_facts, rules=rules.get(name, host_facts.rules))
         for name, host_facts in facts.items()
     }
 
 
-def _joins(conn: Connection, nodes: Set[str], others: Set[str]) -> bool:
-    """Whether a connection has one end in `nodes` and both ends in `others`."""
+def _joins(conn: Connection, nodes: Set[str], allowed_ends: Set[str]) -> bool:
+    """Whether a connection has one end in `nodes` and both ends in `allowed_ends`."""
     ends = {conn.source, conn.target}
-    return bool(ends & nodes) and ends <= others
+    return bool(ends & nodes) and ends <= allowed_ends
 
 
 @dataclass(frozen=True)
@@ -208,13 +216,13 @@ def _gather_facts(
 ) -> _Gathered:
     """Collect every host's facts. A host that denies root or does not respond becomes a finding."""
 
-    done = progress_counter(sent)
+    count_host = progress_counter(sent)
 
     def ask(host: Host) -> Facts:
         try:
-            return look.ask(cluster, cluster.node(host.name), host, network_only=network_only)
+            return ask_for_facts(cluster, cluster.node(host.name), host, network_only=network_only)
         finally:
-            done()
+            count_host()
 
     answers = fleet.spread(fleet.hosts, ask, HOSTS)
     facts = {name: answer for name, answer in answers.items() if isinstance(answer, Facts)}

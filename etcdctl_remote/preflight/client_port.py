@@ -1,4 +1,7 @@
-"""Find healthy members whose client port no other host reaches. Tasks ask a member on its own host, and would not notice."""
+"""Find healthy members whose client port no other host reaches.
+
+Tasks ask each member from its own host, so they would not notice a blocked port otherwise.
+"""
 
 from __future__ import annotations
 
@@ -19,10 +22,10 @@ from .network_checks import CHECK
 def find_suspect_ports(cluster: ClusterSpec, fleet: Fleet) -> list[str]:
     """Name the nodes whose port the next host does not reach at once. That takes one round trip, and no command."""
     names = list(fleet.hosts)
-    following = dict(zip(names, (*names[1:], *names[:1]), strict=True))
+    next_host = dict(zip(names, (*names[1:], *names[:1]), strict=True))
 
     def connect(name: str) -> None:
-        source = fleet.hosts[following[name]]
+        source = fleet.hosts[next_host[name]]
         source.dial(cluster.node(name).advertised, cluster.ports.client, LINK_SECONDS).close()
 
     answers = fleet.spread({name: name for name in names}, connect)
@@ -32,7 +35,7 @@ def find_suspect_ports(cluster: ClusterSpec, fleet: Fleet) -> list[str]:
 def check_client_ports(
     cluster: ClusterSpec, fleet: Fleet, state: ClusterState, names: Collection[str]
 ) -> Iterator[str]:
-    """Try these members from all other healthy ones. Warn of those that none reaches, and say what helps."""
+    """Try these members from all other healthy ones. Warn of each that no host reaches, and say what helps."""
     urls = {
         state.node_of(member): urlsplit(member.client_urls[0])
         for member in state.members
@@ -48,12 +51,15 @@ def check_client_ports(
         results = dial(fleet, fleet.hosts, conns, stack)
     trials = [trial_from_bash(conn, results.get(conn)) for conn in conns]
     reached = {trial.conn.target for trial in trials if trial.outcome not in ("refused", "lost")}
-    closed = [trial for trial in trials if trial.conn.target not in reached]
-    findings = explain_blocked(cluster, fleet, closed) if closed else ()
-    if fixes := {each.node: f"{each.node}: {each.message}" for each in findings if each.check == CHECK}:
-        targets = ", ".join(dict.fromkeys(trial.conn.target for trial in closed))
+    blocked = [trial for trial in trials if trial.conn.target not in reached]
+    findings = explain_blocked(cluster, fleet, blocked) if blocked else ()
+    fixes = {
+        finding.node: f"{finding.node}: {finding.message}" for finding in findings if finding.check == CHECK
+    }
+    if fixes:
+        targets = ", ".join(dict.fromkeys(trial.conn.target for trial in blocked))
         yield (
-            f"no other host of the cluster reaches port {closed[0].conn.port} of {targets}, so clients may not reach it "
+            f"no other host of the cluster reaches port {blocked[0].conn.port} of {targets}, so clients may not reach it "
             "either. Open it for their addresses too"
         )
         yield from fixes.values()

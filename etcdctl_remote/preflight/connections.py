@@ -39,10 +39,20 @@ class Trial:
 
     conn: Connection
     outcome: str
-    """`tls`, `connected` (TLS was not tried), `tcp` (connected, TLS could not be
-    tried), `waiting` (etcd holds the port and does not answer yet), `refused`, `lost`, `certificate`, `broken` or
-    `unknown`."""
+    """One of:
+
+    - `tls`: the TLS handshake succeeded.
+    - `connected`: TCP works, and TLS was not tried.
+    - `tcp`: TCP works, but TLS could not be tried.
+    - `waiting`: etcd holds the port, but does not answer yet.
+    - `refused`: the connection failed with an error.
+    - `lost`: the connection got no response.
+    - `certificate`: the TLS handshake failed.
+    - `broken`: TCP works, but the handshake got no response or was cut off.
+    - `unknown`: the connection could not be tested.
+    """
     seen: str = ""
+    """The reason for a failure, for the operator."""
     tunnel: Tunnel | None = field(default=None, repr=False, compare=False)
 
 
@@ -59,7 +69,11 @@ def among(cluster: ClusterSpec, nodes: Collection[str]) -> Iterator[Connection]:
 
 
 def split(conns: Sequence[Connection], nodes: Sequence[str]) -> tuple[list[Connection], list[Connection]]:
-    """Choose the connections to test over TLS: all, or with many nodes each node's own and those from two others."""
+    """Split the connections into those to test over TLS, and the rest.
+
+    All are tested over TLS, unless there are many nodes. Then only those are that a node makes to itself, or that it
+    gets from the `WITNESSES` nodes before it.
+    """
     if len(nodes) <= MAX_HOSTS_FOR_ALL_PAIRS:
         return list(conns), []
     position = {name: number for number, name in enumerate(nodes)}

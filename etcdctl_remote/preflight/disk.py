@@ -1,7 +1,7 @@
 """Measure what etcd waits for at every write: fdatasync on the data disk, without fio.
 
 `dd` writes one entry after the other into a preallocated file, each followed by fdatasync, and
-prints its own time from open to the end of the sync; starting the program is not in it.
+prints the time from opening the file to the end of the sync. That time does not include the start of `dd`.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ SIZE = 2300
 """Bytes in one write: what etcd's WAL writes on average (etcd's documentation, `fio`)."""
 SECONDS = 2.0
 """The probe stops after this time, even if it made only a few writes."""
-GOOD = 10.0
+GOAL_MS = 10.0
 """Milliseconds at the 99th percentile, etcd's own goal (op-guide, "disk_wal_fsync_duration")."""
 
 
@@ -55,13 +55,15 @@ def measure(cluster: ClusterSpec, fleet: Fleet, done: Callable[[], None] = lambd
     return [as_finding(name, "fsync", answer) for name, answer in answers.items()]
 
 
-def judge(node: str, path: str, writes: Sequence[float]) -> Finding:
+def judge(node: str, path: str, write_times: Sequence[float]) -> Finding:
     """Compare the 99th percentile with etcd's goal. A slow disk is only a warning."""
-    if not writes:
+    if not write_times:
         return Finding(node, "fsync", Grade.WARN, f"cannot be measured: no write to {path} finished in time")
-    percentile = sorted(writes)[math.ceil(0.99 * len(writes)) - 1]  # by nearest rank: one of the writes
-    measured = f"99 % of {len(writes)} fdatasync writes at {path} took at most {percentile:.3g} ms"
-    if percentile <= GOOD:
-        return Finding(node, "fsync", Grade.PASS, f"{measured} (etcd recommends at most {GOOD:g} ms)")
-    advice = f"etcd recommends at most {GOOD:g} ms: put {path} on a dedicated SSD (`paths.wal` can be another disk)"
+    percentile = sorted(write_times)[
+        math.ceil(0.99 * len(write_times)) - 1
+    ]  # by nearest rank: one of the writes
+    measured = f"99 % of {len(write_times)} fdatasync writes at {path} took at most {percentile:.3g} ms"
+    if percentile <= GOAL_MS:
+        return Finding(node, "fsync", Grade.PASS, f"{measured} (etcd recommends at most {GOAL_MS:g} ms)")
+    advice = f"etcd recommends at most {GOAL_MS:g} ms: put {path} on a dedicated SSD (`paths.wal` can be another disk)"
     return Finding(node, "fsync", Grade.WARN, f"{measured}; {advice}")

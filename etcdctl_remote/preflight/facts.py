@@ -33,7 +33,7 @@ class Process:
 
 @dataclass(frozen=True)
 class FileSystem:
-    """The file system a path of ours is on, or will be. Sizes in bytes."""
+    """The file system that one of our paths is on, or will be on. Sizes are in bytes."""
 
     path: str
     mount: str
@@ -73,13 +73,13 @@ class OccupiedDirectory:
 
 @dataclass(frozen=True)
 class Facts:
-    """The facts of one host. Empty or None means: not seen."""
+    """The facts of one host. An empty value or None means that the fact was not found."""
 
     node: str
     clock: float = 0.0
     """Unix time on the host."""
     asked_at: float = 0.0
-    """Unix time on the laptop when the host read its clock, about."""
+    """The approximate Unix time on this computer when the host read its clock."""
     slack: float = 0.0
     """Seconds by which `asked_at` may be off."""
     uid: int | None = None
@@ -96,7 +96,9 @@ class Facts:
     init: str = ""
     systemd: int | None = None
     missing: tuple[str, ...] = ()
+    """The required commands that are not installed."""
     have: frozenset[str] = frozenset()
+    """The optional commands that are installed."""
     unit: UnitState = field(default_factory=UnitState)
     installed: bool = False
     """Whether the wanted release is unpacked there already."""
@@ -116,10 +118,11 @@ class Facts:
     """Paths in the data directories that belong to another user."""
     listening: tuple[Socket, ...] = ()
     owners: Mapping[int, Process] = field(default_factory=dict)
-    """By the socket's inode."""
+    """The process of each listening socket, by the socket's inode."""
     places: Mapping[str, FileSystem] = field(default_factory=dict)
+    """The file system of each path that a deploy writes to."""
     links: Mapping[str, str] = field(default_factory=dict)
-    """Where paths of ours lead, links resolved."""
+    """The real path of each path that etcd uses, with links resolved."""
     closed: tuple[str, ...] = ()
     """Directories at or above our paths that etcd's user cannot pass, links resolved."""
     dropins: tuple[tuple[str, str], ...] = ()
@@ -140,6 +143,7 @@ class Facts:
     proxies: tuple[str, ...] = ()
     fapolicyd: bool = False
     enforcing: bool | None = None
+    """Whether SELinux is enforcing."""
     etcd_on_other_ports: bool = False
     """Whether the free ports are certain to stay free, because etcd already runs on other ports."""
 
@@ -207,7 +211,7 @@ def _read(cluster: ClusterSpec, node: str, raw: Mapping[str, list[str]]) -> Fact
     ids = lines("id", [])
     system = lines("os", [])
     init = lines("init", [])
-    active = dict(zip(FIREWALLS, lines("firewalls", []), strict=False))
+    firewall_states = dict(zip(FIREWALLS, lines("firewalls", []), strict=False))
     enforce = _first_line(by_section, "selinux")
     version_words = init[1].split() if len(init) > 1 else []  # systemd 252 (252.38-1)
     marker = None
@@ -235,10 +239,7 @@ def _read(cluster: ClusterSpec, node: str, raw: Mapping[str, list[str]]) -> Fact
         foreign=tuple(lines("foreign", [])),
         occupied=tuple(_occupied(line) for line in lines("config", [])),
         token=_first_line(by_section, "token"),
-        data_dir_overrides=tuple(
-            DataDirOverride(by, path, what == "member")
-            for by, what, path in _override_fields(lines("sent", []))
-        ),
+        data_dir_overrides=_data_dir_overrides(lines("sent", [])),
         marker=marker,
         data=state.data,
         wal=state.wal,
@@ -254,20 +255,29 @@ def _read(cluster: ClusterSpec, node: str, raw: Mapping[str, list[str]]) -> Fact
         files=_number(_first_line(by_section, "files") or ""),
         addresses=tuple((words[0], words[1]) for words in _words(by_section, "addresses") if len(words) > 1),
         names={words[0]: tuple(dict.fromkeys(words[1:])) for words in _words(by_section, "names")},
-        hosts=tuple(
-            (untrusted.digits(number), text)
-            for number, text in (_split_once(line, ":") for line in lines("hosts", []))
-        ),
-        firewalls=frozenset(name for name, how in active.items() if how == "active"),
+        hosts=tuple(_numbered_line(line) for line in lines("hosts", [])),
+        firewalls=frozenset(name for name, activity in firewall_states.items() if activity == "active"),
         proxies=tuple(lines("proxies", [])),
         fapolicyd=_first_line(by_section, "fapolicyd") == "active",
         enforcing=None if enforce is None else enforce == "1",
     )
 
 
-def _override_fields(lines: list[str]) -> list[list[str]]:
-    """Read `FILE member /srv/etcd`."""
-    return [words for line in lines if len(words := line.split(" ", 2)) == 3]
+def _data_dir_overrides(lines: list[str]) -> tuple[DataDirOverride, ...]:
+    """Read lines such as `FILE member /srv/etcd`: the file that sets a directory, what the directory holds, its path."""
+    overrides = []
+    for line in lines:
+        words = line.split(" ", 2)
+        if len(words) == 3:
+            file, content, path = words
+            overrides.append(DataDirOverride(by=file, path=path, holds=content == "member"))
+    return tuple(overrides)
+
+
+def _numbered_line(line: str) -> tuple[int, str]:
+    """Read `NUMBER:TEXT`."""
+    number, text = _split_once(line, ":")
+    return untrusted.digits(number), text
 
 
 def _split_once(line: str, by: str) -> tuple[str, str]:
@@ -317,18 +327,25 @@ def _places(cluster: ClusterSpec, by_section: Mapping[str, list[str]]) -> dict[s
         block_fields = blocks.split()
         mount = blocks.partition("% ")[2]
         _, kind, options = mounts.get(mount, ["", type_, ""])
-        inode_fields = inodes.split()
         by_path[path] = FileSystem(
             path=path,
             mount=mount,
             free=untrusted.digits(block_fields[3]) * 1024,
-            inodes=untrusted.digits(inode_fields[3])
-            if inode_fields[3] != "-" and inode_fields[1] != "0"
-            else None,
+            inodes=_free_inodes(inodes),
             type=kind,
             options=frozenset(options.partition(" ")[0].split(",")),
         )
     return by_path
+
+
+def _free_inodes(line: str) -> int | None:
+    """Read the free inodes from a line of `df -i`; None if the file system does not count inodes."""
+    columns = line.split()
+    total = columns[1]
+    free = columns[3]
+    if free == "-" or total == "0":
+        return None
+    return untrusted.digits(free)
 
 
 def _memory(lines: list[str]) -> dict[str, int]:

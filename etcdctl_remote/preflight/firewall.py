@@ -17,7 +17,9 @@ from ..remote.host import Command, Host
 
 Side = Literal["INPUT", "OUTPUT"]
 
-LOOK = Command(scripts.load("preflight/firewall"), about="read the firewall rules", writes=False, timeout=10)
+READ_RULES = Command(
+    scripts.load("preflight/firewall"), about="read the firewall rules", writes=False, timeout=10
+)
 
 _NAME = re.compile(r"[A-Za-z_][A-Za-z0-9_-]{0,63}")
 _TARGET = re.compile(r" -[jg] (\S+)")
@@ -63,14 +65,14 @@ class HostRules:
     rules: Rules = Rules()
 
 
-def look(fleet: Fleet, nodes: Iterable[str]) -> dict[str, Rules]:
+def read_rules(fleet: Fleet, nodes: Iterable[str]) -> dict[str, Rules]:
     """Read the rules of these hosts. A host that fails is left out."""
 
     def ask(host: Host) -> Rules:
-        return read(host.run(LOOK).text.splitlines())
+        return read(host.run(READ_RULES).text.splitlines())
 
     hosts = {name: fleet.hosts[name] for name in dict.fromkeys(nodes) if name in fleet.hosts}
-    return {name: found for name, found in fleet.spread(hosts, ask).items() if isinstance(found, Rules)}
+    return {name: rules for name, rules in fleet.spread(hosts, ask).items() if isinstance(rules, Rules)}
 
 
 def read(lines: Iterable[str]) -> Rules:
@@ -78,25 +80,26 @@ def read(lines: Iterable[str]) -> Rules:
     tables: dict[str, list[str]] = {}
     chains = []
     for line in lines:
-        first, _, rest = line.partition(" ")
-        if first in ("iptables", "ip6tables"):
-            tables.setdefault(first, []).append(rest)
-        elif first == "nft" and len(words := rest.split()) == 4 and all(map(_NAME.fullmatch, words)):
-            chains.append((words[0], words[1], words[2], words[3]))
-    return Rules({name: tuple(found) for name, found in tables.items()}, tuple(chains))
+        program, _, rest = line.partition(" ")
+        if program in ("iptables", "ip6tables"):
+            tables.setdefault(program, []).append(rest)
+        elif program == "nft" and len(words := rest.split()) == 4 and all(map(_NAME.fullmatch, words)):
+            family, table, chain, side = words
+            chains.append((family, table, chain, side))
+    return Rules({name: tuple(rules) for name, rules in tables.items()}, tuple(chains))
 
 
 def opening_commands(source: HostRules, target: HostRules, port: int) -> Iterator[tuple[str, str]]:
     """Yield node and command for each chain that may keep `source` from that port of `target`."""
-    first = Packet(source.address, target.address, port)
-    back = Packet(target.address, source.address, port, answer=True)
-    passed: tuple[tuple[HostRules, Side, Packet], ...] = (
-        (target, "INPUT", first),
-        (source, "OUTPUT", first),
-        (target, "OUTPUT", back),
-        (source, "INPUT", back),
+    request = Packet(source.address, target.address, port)
+    answer = Packet(target.address, source.address, port, answer=True)
+    checkpoints: tuple[tuple[HostRules, Side, Packet], ...] = (
+        (target, "INPUT", request),
+        (source, "OUTPUT", request),
+        (target, "OUTPUT", answer),
+        (source, "INPUT", answer),
     )
-    for end, side, packet in passed:
+    for end, side, packet in checkpoints:
         if may_drop(end, side, packet):
             yield end.node, f"sudo {packet.tables} -I {side} {_iptables_match(packet)} -j ACCEPT"
         elif not packet.answer and not end.services & _SERVICES:
@@ -120,7 +123,7 @@ def _nft_commands(end: HostRules, side: Side, packet: Packet) -> Iterator[str]:
 
 
 def may_drop(end: HostRules, side: Side, packet: Packet) -> bool:
-    """Whether a chain of iptables may drop a packet; the chains of ufw and firewalld are left to them.
+    """Whether a chain of iptables may drop a packet. Chains that ufw or firewalld manages do not count.
 
     The conditions of a rule are not evaluated: one ACCEPT too many opens only what etcd needs anyway.
     """

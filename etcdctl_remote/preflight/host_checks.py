@@ -15,13 +15,13 @@ from ..pki.generation import Generation
 from ..pki.profiles import Kind
 from ..values.quantities import size
 from .checked_host import GIB, MIB, Check, CheckedHost
-from .facts import Facts
+from .facts import Facts, Process
 from .facts_command import ports
 from .sockets import as_address
 from .storage import access, config, data, disk, mounts, sandbox_findings
 
 OLDEST_SYSTEMD = 239
-"""The version in RHEL 8. It ignores the options of our unit that it does not know: see `unit`."""
+"""The version in RHEL 8. It ignores the options of our unit that it does not know: see `preflight.unit`."""
 RECORDED = "sudo log"
 """This check blocks only changes that upload keys: see `plan.key_uploads`."""
 LISTENER = "systemd-socket-"
@@ -29,7 +29,7 @@ LISTENER = "systemd-socket-"
 SKEW_WARN = 0.5
 """Seconds off the median. etcd warns above one; two nodes may be off in opposite directions."""
 SKEW_FAIL = 60.0
-"""Seconds. Certificates are dated back five minutes, so this one leaves time to drift further."""
+"""Seconds off the median. Certificates are dated back five minutes, so a clock can drift further before they fail."""
 MEMORY_FAIL = 128 * MIB
 """An empty etcd takes 30 to 60 MiB."""
 MEMORY_WARN = 2 * GIB
@@ -43,9 +43,9 @@ UNLIMITED = 1 << 30
 def judge(cluster: ClusterSpec, generation: Generation, facts: Mapping[str, Facts]) -> list[Finding]:
     """Run every check on every host we have facts of, in the inventory's order."""
     offsets = {name: host_facts.clock - host_facts.asked_at for name, host_facts in facts.items()}
-    middle = median(offsets.values()) if offsets else 0.0
+    median_offset = median(offsets.values()) if offsets else 0.0
     hosts = [
-        CheckedHost(cluster, node, facts[node.name], generation, offsets[node.name] - middle)
+        CheckedHost(cluster, node, facts[node.name], generation, offsets[node.name] - median_offset)
         for node in cluster.nodes
         if node.name in facts
     ]
@@ -54,20 +54,20 @@ def judge(cluster: ClusterSpec, generation: Generation, facts: Mapping[str, Fact
 
 def login(host: CheckedHost) -> Iterator[Finding]:
     user = host.node.ssh.user or "the login user"
-    yield host.says("ssh", Grade.PASS, f"logged in to {host.node.host}")
+    yield host.finding("ssh", Grade.PASS, f"logged in to {host.node.host}")
     if host.facts.uid == 0:
         how = "root" if host.node.ssh.user == "root" else f"{user} can become root with sudo"
-        yield host.says("sudo", Grade.PASS, how)
+        yield host.finding("sudo", Grade.PASS, how)
     else:
         fix = "let the login user become root with sudo, or set `ssh: {user: root}`"
-        yield host.says("sudo", Grade.FAIL, f"commands run as uid {host.facts.uid}, not as root: {fix}")
+        yield host.finding("sudo", Grade.FAIL, f"commands run as uid {host.facts.uid}, not as root: {fix}")
 
 
 def recorded(host: CheckedHost) -> Iterator[Finding]:
     """Report what sudo would record in its log, where others may read it."""
     if sudo_log := host.facts.recorded:
-        yield host.says(
-            RECORDED, Grade.FAIL if sudo_log.given else Grade.WARN, f"{sudo_log} → {sudo_log.fix}"
+        yield host.finding(
+            RECORDED, Grade.FAIL if sudo_log.records_input else Grade.WARN, f"{sudo_log} → {sudo_log.fix}"
         )
 
 
@@ -79,19 +79,17 @@ def certificates(host: CheckedHost) -> Iterator[Finding]:
             f"this host is a member, but there is no {folder} next to the inventory: put back the folder that the cluster "
             "was deployed with. If you have no copy, run `certs.restore --from-hosts`"
         )
-        yield host.says("certificates", Grade.FAIL, text)
+        yield host.finding("certificates", Grade.FAIL, text)
 
 
 def system(host: CheckedHost) -> Iterator[Finding]:
-    yield host.says("os", Grade.PASS, f"{host.facts.os}, kernel {host.facts.kernel}")
+    yield host.finding("os", Grade.PASS, f"{host.facts.os}, kernel {host.facts.kernel}")
     if arch := ARCHES.get(host.facts.machine):
-        yield host.says("architecture", Grade.PASS, arch)
+        yield host.finding("architecture", Grade.PASS, arch)
     else:
-        known = ", ".join(ARCHES.values())
-        text = (
-            f"{host.facts.machine or 'unknown'} is not supported: etcd has release archives only for {known}"
-        )
-        yield host.says("architecture", Grade.FAIL, text)
+        supported = ", ".join(ARCHES.values())
+        text = f"{host.facts.machine or 'unknown'} is not supported: etcd has release archives only for {supported}"
+        yield host.finding("architecture", Grade.FAIL, text)
 
 
 def init(host: CheckedHost) -> Iterator[Finding]:
@@ -100,22 +98,22 @@ def init(host: CheckedHost) -> Iterator[Finding]:
         text = (
             f"process 1 is {facts.init or 'unknown'}, not systemd: etcdctl-remote needs systemd to run etcd"
         )
-        yield host.says("systemd", Grade.FAIL, text)
+        yield host.finding("systemd", Grade.FAIL, text)
         return
     version = facts.systemd or 0
     if version < OLDEST_SYSTEMD:
         text = f"systemd {version} is too old: {OLDEST_SYSTEMD} (RHEL 8, Debian 10) or newer is required"
-        yield host.says("systemd", Grade.FAIL, text)
+        yield host.finding("systemd", Grade.FAIL, text)
         return
-    yield host.says("systemd", Grade.PASS, f"systemd {version}")
+    yield host.finding("systemd", Grade.PASS, f"systemd {version}")
 
 
 def commands(host: CheckedHost) -> Iterator[Finding]:
     if missing := host.facts.missing:
         text = f"missing: {', '.join(missing)}; install the packages that provide them"
-        yield host.says("commands", Grade.FAIL, text)
+        yield host.finding("commands", Grade.FAIL, text)
     else:
-        yield host.says("commands", Grade.PASS, "all required commands are installed")
+        yield host.finding("commands", Grade.PASS, "all required commands are installed")
 
 
 def clock(host: CheckedHost) -> Iterator[Finding]:
@@ -131,14 +129,14 @@ def clock(host: CheckedHost) -> Iterator[Finding]:
                 f"the host's time is {now:%Y-%m-%d %H:%M:%S} UTC, but the {kind.value} certificate is valid "
                 f"from {span}: {fix}"
             )
-            yield host.says("clock", Grade.FAIL, text)
+            yield host.finding("clock", Grade.FAIL, text)
             return
-    off = abs(host.offset)
-    skew = f"{off:.1f} s {'ahead of' if host.offset > 0 else 'behind'} the median of the nodes"
-    if off > SKEW_WARN + host.facts.slack:
-        yield host.says("clock", Grade.FAIL if off > SKEW_FAIL else Grade.WARN, f"{skew}: {fix}")
+    distance = abs(host.offset)
+    skew = f"{distance:.1f} s {'ahead of' if host.offset > 0 else 'behind'} the median of the nodes"
+    if distance > SKEW_WARN + host.facts.slack:
+        yield host.finding("clock", Grade.FAIL if distance > SKEW_FAIL else Grade.WARN, f"{skew}: {fix}")
     else:
-        yield host.says("clock", Grade.PASS, "in sync with the other nodes" if off < 0.1 else skew)
+        yield host.finding("clock", Grade.PASS, "in sync with the other nodes" if distance < 0.1 else skew)
 
 
 def _laptop_clock_advice(host: CheckedHost) -> str:
@@ -160,18 +158,18 @@ def address(host: CheckedHost) -> Iterator[Finding]:
     interfaces = [(name, as_address(text.partition("/")[0]), text) for name, text in facts.addresses]
     interface = next((name for name, ip, _ in interfaces if ip == bind), None)
     if bind is not None and bind.is_unspecified:
-        yield host.says("address", Grade.PASS, f"{bind}: all of the host's addresses")
+        yield host.finding("address", Grade.PASS, f"{bind}: all of the host's addresses")
     elif interface:
-        on = "" if interface == "-" else f" on {interface}"
-        other = f", advertised as {host.node.advertise}" if host.node.advertise else ""
-        yield host.says("address", Grade.PASS, f"{bind}{on}{other}")
+        on_interface = "" if interface == "-" else f" on {interface}"
+        advertised_as = f", advertised as {host.node.advertise}" if host.node.advertise else ""
+        yield host.finding("address", Grade.PASS, f"{bind}{on_interface}{advertised_as}")
     else:
         listed = ", ".join(f"{name} {text}" for name, ip, text in interfaces if ip and not ip.is_loopback)
         name = host.node.name
         text = f"{host.node.bind} is not an address of this host, which has {listed or 'none'}: fix nodes.{name}.address"
         if not host.node.advertise:
             text += f". If {host.node.bind} reaches the host through NAT, put it in nodes.{name}.advertise"
-        yield host.says("address", Grade.FAIL, text)
+        yield host.finding("address", Grade.FAIL, text)
 
 
 def listeners(host: CheckedHost) -> Iterator[Finding]:
@@ -184,21 +182,27 @@ def listeners(host: CheckedHost) -> Iterator[Finding]:
             taken = True
             address = socket.local.address
             where = "all addresses" if address.is_unspecified else f"{address}"
-            fix = f"stop that process, or choose another port with `ports: {{{kind}: …}}`"
-            if owner.name.startswith("etcd"):
-                fix = f"leave it running, and choose another port with `ports: {{{kind}: …}}`"
-                if host.deployed and owner.pid:
-                    fix += f". If it is this cluster's member, started by hand, run `sudo kill {owner.pid}`, then `start`"
-            if owner.name.startswith(LISTENER):
-                fix = f"another check or deploy holds the port for a few seconds, so try again. If it stays in use, {fix}"
+            fix = _port_in_use_advice(host, kind, owner)
             text = f"port {port} ({kind}) is in use by {owner.name} (pid {owner.pid}) on {where}: {fix}"
-            yield host.says("ports", Grade.FAIL, text)
+            yield host.finding("ports", Grade.FAIL, text)
     if not taken:
         in_use = [str(port) for port in ports(host.cluster).values() if facts.on(port)]
         free = [str(port) for port in ports(host.cluster).values() if not facts.on(port)]
         groups = {"in use by this member": in_use, "free": free}
         parts = [f"{', '.join(numbers)} {state}" for state, numbers in groups.items() if numbers]
-        yield host.says("ports", Grade.PASS, "; ".join(parts))
+        yield host.finding("ports", Grade.PASS, "; ".join(parts))
+
+
+def _port_in_use_advice(host: CheckedHost, kind: str, owner: Process) -> str:
+    """Say what to do about another process that listens on etcd's port of this kind."""
+    fix = f"stop that process, or choose another port with `ports: {{{kind}: …}}`"
+    if owner.name.startswith("etcd"):
+        fix = f"leave it running, and choose another port with `ports: {{{kind}: …}}`"
+        if host.deployed and owner.pid:
+            fix += f". If it is this cluster's member, started by hand, run `sudo kill {owner.pid}`, then `start`"
+    if owner.name.startswith(LISTENER):
+        fix = f"another check or deploy holds the port for a few seconds, so try again. If it stays in use, {fix}"
+    return fix
 
 
 def service(host: CheckedHost) -> Iterator[Finding]:
@@ -207,32 +211,32 @@ def service(host: CheckedHost) -> Iterator[Finding]:
     fragment = host.facts.unit.fragment
     if unit.running and not host.facts.runs_our_etcd and not host.deployed:
         text = f"an etcd that etcdctl-remote did not install runs from {fragment}: {STAYS}"
-        yield host.says("service", Grade.FAIL, text)
+        yield host.finding("service", Grade.FAIL, text)
     elif Layout.UNIT in host.facts.foreign and not host.deployed:
         text = (
             f"etcdctl-remote did not install {Layout.UNIT} and would overwrite it: if it is not needed, run "
             "`systemctl disable etcd` (`systemctl unmask etcd` if it is masked), then move the file aside"
         )
-        yield host.says("service", Grade.FAIL, text)
+        yield host.finding("service", Grade.FAIL, text)
     elif fragment and fragment != Layout.UNIT:
-        yield host.says(
+        yield host.finding(
             "service",
             Grade.WARN,
             f"{fragment} already exists; this cluster's unit at {Layout.UNIT} overrides it",
         )
     elif host.deployed and not unit.running:
-        yield host.says(
+        yield host.finding(
             "service", Grade.WARN, "the member is not running: run `start`; `logs` shows why it stopped"
         )
     else:
-        yield host.says("service", Grade.PASS, unit.active if unit.load else "not installed")
+        yield host.finding("service", Grade.PASS, unit.active if unit.load else "not installed")
 
 
 def packages(host: CheckedHost) -> Iterator[Finding]:
     """Warn of packages that would act on our etcd. If a package's own etcd is running, `service` reports it."""
     if not host.facts.unit.running or host.facts.runs_our_etcd or host.deployed:
         for package in host.facts.packages:
-            yield host.says("package", Grade.WARN, f"{package} → {package.fix}")
+            yield host.finding("package", Grade.WARN, f"{package} → {package.fix}")
 
 
 def programs(host: CheckedHost) -> Iterator[Finding]:
@@ -243,33 +247,33 @@ def programs(host: CheckedHost) -> Iterator[Finding]:
             f"deploy would replace {', '.join(foreign)} with its own links: move each file aside, "
             "or choose another `paths.bin`"
         )
-        yield host.says("programs", Grade.FAIL, text)
+        yield host.finding("programs", Grade.FAIL, text)
     elif foreign:
-        yield host.says(
+        yield host.finding(
             "programs", Grade.WARN, f"deploy will replace {', '.join(foreign)} with its own links"
         )
     else:
-        yield host.says("programs", Grade.PASS, f"no other etcd binaries in {host.cluster.paths.bin}")
+        yield host.finding("programs", Grade.PASS, f"no other etcd binaries in {host.cluster.paths.bin}")
 
 
 def memory(host: CheckedHost) -> Iterator[Finding]:
     total = host.facts.memory.get("MemTotal")
     free = host.facts.memory.get("MemAvailable")
     if total is None or free is None:
-        yield host.says("memory", Grade.WARN, "cannot be determined")
+        yield host.finding("memory", Grade.WARN, "cannot be determined")
         return
     sizes = f"{size(total)}, {size(free)} available"
     quota = int(host.node.settings.get("quota-backend-bytes", "0") or 0)
     if free < MEMORY_FAIL and not host.has_member:
-        yield host.says("memory", Grade.FAIL, f"{sizes}: etcd needs at least {size(MEMORY_FAIL)} to start")
+        yield host.finding("memory", Grade.FAIL, f"{sizes}: etcd needs at least {size(MEMORY_FAIL)} to start")
     elif total < max(MEMORY_WARN, quota):
         text = (
             f"{sizes}: the database should fit in memory. Use at least {size(max(MEMORY_WARN, quota))}; "
             "etcd recommends 8 GiB"
         )
-        yield host.says("memory", Grade.WARN, text)
+        yield host.finding("memory", Grade.WARN, text)
     else:
-        yield host.says("memory", Grade.PASS, sizes)
+        yield host.finding("memory", Grade.PASS, sizes)
 
 
 def limits(host: CheckedHost) -> Iterator[Finding]:
@@ -282,13 +286,13 @@ def limits(host: CheckedHost) -> Iterator[Finding]:
         files = min(files, host.facts.files)
     if files <= NOFILE_FATAL:
         text = f"the limit is only {files} open files: etcd does not start with {NOFILE_FATAL} or fewer; raise LimitNOFILE"
-        yield host.says("limits", Grade.FAIL, text)
+        yield host.finding("limits", Grade.FAIL, text)
     elif files < NOFILE_WARN:
         text = f"the limit is only {files} open files: etcd reserves {NOFILE_FATAL}, and each client connection needs one"
-        yield host.says("limits", Grade.WARN, text)
+        yield host.finding("limits", Grade.WARN, text)
     else:
         bound = "no limit on" if files == UNLIMITED else f"up to {files}"
-        yield host.says("limits", Grade.PASS, f"{bound} open files")
+        yield host.finding("limits", Grade.PASS, f"{bound} open files")
 
 
 def surroundings(host: CheckedHost) -> Iterator[Finding]:
@@ -296,22 +300,22 @@ def surroundings(host: CheckedHost) -> Iterator[Finding]:
     facts = host.facts
     if facts.proxies:
         text = f"{', '.join(facts.proxies)} set for all services: etcd's unit unsets them, so peers connect directly"
-        yield host.says("proxy", Grade.PASS, text)
+        yield host.finding("proxy", Grade.PASS, text)
     if facts.fapolicyd:
         text = (
             f"fapolicyd is active, and by default runs only the programs of packages. To trust all programs below "
             f"{Layout.RELEASES}, run `echo 'allow perm=any all : dir={Layout.RELEASES}/' | "
             "sudo tee /etc/fapolicyd/rules.d/15-etcd.rules && sudo systemctl restart fapolicyd`"
         )
-        yield host.says("fapolicyd", Grade.WARN, text)
+        yield host.finding("fapolicyd", Grade.WARN, text)
     if facts.enforcing:
         text = "SELinux is enforcing: if it denies etcd something, `ausearch -m avc -ts recent` shows it"
-        yield host.says("selinux", Grade.PASS, text)
+        yield host.finding("selinux", Grade.PASS, text)
     if facts.firewalls:
         peer = host.cluster.ports.peer
         client = host.cluster.ports.client
         text = f"{', '.join(sorted(facts.firewalls))} is active: it must allow ports {client} and {peer} (see network)"
-        yield host.says("firewall", Grade.PASS, text)
+        yield host.finding("firewall", Grade.PASS, text)
 
 
 CHECKS: tuple[Check, ...] = (

@@ -53,14 +53,14 @@ def latency(cluster: ClusterSpec, trips: Trips) -> Iterator[Finding]:
     (source, target), round_trip = max(trips.items(), key=lambda trip: trip[1])
     if not too_far(cluster, round_trip):
         return
-    beat, election = timeouts(cluster)
-    better = heartbeat_for(round_trip)
+    heartbeat, election = timeouts(cluster)
+    proposed = heartbeat_for(round_trip)
     text = (
-        f"a round trip to {target} takes {round_trip:.0f} ms: with heartbeat-interval {beat} "
+        f"a round trip to {target} takes {round_trip:.0f} ms: with heartbeat-interval {heartbeat} "
         f"and election-timeout {election}, "
         "healthy members may lose their leader. Copy the `settings` below this table into the inventory"
     )
-    lines = ("settings:", f"  heartbeat-interval: {better}", f"  election-timeout: {better * 10}")
+    lines = ("settings:", f"  heartbeat-interval: {proposed}", f"  election-timeout: {proposed * 10}")
     yield Finding(source, CHECK, Grade.WARN, text, lines)
 
 

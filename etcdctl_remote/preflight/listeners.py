@@ -26,13 +26,14 @@ TLS_SECONDS = 3.0
 
 @dataclass
 class Listeners:
-    """The open ports of one node. `why` says why each other port cannot be probed."""
+    """The open ports of one node."""
 
     node: str
     open: dict[str, str] = field(default_factory=dict)
     """By port kind: `tls` (ends at our TLS server), `plain` (TCP only), `etcd` (our running etcd), `http` (the
     same without TLS), or `former` (our running etcd, whose certificates do not have its new names yet)."""
     why: dict[str, str] = field(default_factory=dict)
+    """By port kind: why a port that is not in `open` cannot be probed."""
     _resources: list[HeldCommand | Listener | Tunnel] = field(default_factory=list)
     _closed: threading.Event = field(default_factory=threading.Event)
 
@@ -54,32 +55,33 @@ def open_listeners(
     listeners = Listeners(host.name)
     tls = facts.unit.tls
     for kind, port in ports.items():
-        if facts.serves(port, bind) and tls and (tls.plain_peers if kind == "peer" else tls.plain_clients):
+        without_tls = tls and (tls.plain_peers if kind == "peer" else tls.plain_clients)
+        if facts.serves(port, bind) and without_tls:
             listeners.open[kind] = "http"
         elif facts.serves(port, bind):
             listeners.open[kind] = "former" if facts.etcd_on_other_ports else "etcd"
         elif facts.other_listeners(port):
             listeners.why[kind] = "the port is in use"
-    wanted = {
+    free_ports = {
         kind: port for kind, port in ports.items() if kind not in listeners.open and kind not in listeners.why
     }
-    if wanted and facts.etcd_needs_ports:
+    if free_ports and facts.etcd_needs_ports:
         why = "etcd is installed and not listening now, but may start at any moment"
         if facts.unit.running:
             why = "etcd is running but not listening on it: it is still starting, or uses other ports than the inventory"
-        if any(facts.serves(port) for port in wanted.values()):
+        if any(facts.serves(port) for port in free_ports.values()):
             why = f"etcd is running but not listening at {bind}: `readdress` moves it to the address in the inventory"
-        listeners.why |= dict.fromkeys(wanted, why)
+        listeners.why |= dict.fromkeys(free_ports, why)
         return listeners
     if "systemd-socket-activate" not in facts.have:
         listeners.why |= dict.fromkeys(
-            wanted, "the test needs systemd-socket-activate, which is not installed"
+            free_ports, "the test needs systemd-socket-activate, which is not installed"
         )
         return listeners
     try:
-        _listen(listeners, host, bind, wanted=wanted, facts=facts, contexts=contexts)
+        _listen(listeners, host, bind, free_ports=free_ports, facts=facts, contexts=contexts)
     except Problem as problem:
-        listeners.why |= dict.fromkeys(wanted, problem.message)
+        listeners.why |= dict.fromkeys(free_ports, problem.message)
     return listeners
 
 
@@ -87,28 +89,28 @@ def _listen(
     listeners: Listeners,
     host: Host,
     bind: str,
-    wanted: Mapping[str, int],
+    free_ports: Mapping[str, int],
     facts: Facts,
     contexts: Contexts | None,
 ) -> None:
-    targets = dict.fromkeys(wanted, "-")
+    targets = dict.fromkeys(free_ports, "-")
     if contexts and "systemd-socket-proxyd" in facts.have:
         with suppress(PermissionError):  # sshd forbids forwarding: TCP only
-            for kind in wanted:
+            for kind in free_ports:
                 listener = host.listen_back()
                 listeners._resources.append(listener)
                 targets[kind] = f"127.0.0.1:{listener.port}"
                 _serve(listeners, listener, contexts, kind)
     address = f"[{bind}]" if ":" in bind else bind
-    args = (str(TTL), *(f"{address}:{port} {targets[kind]}" for kind, port in wanted.items()))
-    if not wanted:
+    args = (str(TTL), *(f"{address}:{port} {targets[kind]}" for kind, port in free_ports.items()))
+    if not free_ports:
         return
     command = Command(scripts.load("preflight/listen"), args, about=f"listen on {address}", timeout=10)
     process = host.hold(command)
     listeners._resources.insert(0, process)
     # The lines come in any order, so each failure is matched by its port.
     failed = [untrusted.line(text, 200) for text in process.first_line.split("|")[1:] if text]
-    for kind, port in wanted.items():
+    for kind, port in free_ports.items():
         why = next((text for text in failed if text.startswith(f"{address}:{port}:")), None)
         if why is None:
             listeners.open[kind] = "plain" if targets[kind] == "-" else "tls"

@@ -21,16 +21,15 @@ AddressSet = frozenset[Address]
 
 def names(cluster: ClusterSpec, facts: Mapping[str, Facts]) -> Iterator[Finding]:
     """Check what the advertised names resolve to on each host."""
-    wanted = host_names(cluster)
-    members = [node for node in cluster.nodes if node.advertised in wanted]
+    advertised_names = host_names(cluster)
+    members = [node for node in cluster.nodes if node.advertised in advertised_names]
     for host, host_facts in facts.items():
-        by_name = {name: addresses(host_facts.names.get(name, ())) for name in wanted}
-        problems = [
-            *_unresolved(host, by_name),
-            *(one for node in members for one in _loopback(host_facts, node)),
-        ]
+        by_name = {name: addresses(host_facts.names.get(name, ())) for name in advertised_names}
+        problems = list(_unresolved(host, by_name))
+        for node in members:
+            problems += _loopback(host_facts, node)
         yield from problems
-        if not wanted:
+        if not advertised_names:
             yield Finding(host, NAMES, Grade.PASS, "not needed: all URLs use IP addresses")
         elif not problems:
             text = "; ".join(f"{name} resolves to {_listed(resolved)}" for name, resolved in by_name.items())
@@ -38,7 +37,7 @@ def names(cluster: ClusterSpec, facts: Mapping[str, Facts]) -> Iterator[Finding]
 
 
 def explain_by_name(cluster: ClusterSpec, facts: Mapping[str, Facts], conn: Connection) -> Finding | None:
-    """Explain a failed connection by the name that it used; None if that leads to the right host."""
+    """Explain a failed connection by the name that it used; None if the name is not the cause."""
     host_facts = facts.get(conn.source)
     node = cluster.node(conn.target)
     if (
@@ -103,9 +102,9 @@ def _listed(resolved: AddressSet) -> str:
 def _hosts_file_line(host_facts: Facts, name: str, resolved: AddressSet) -> str:
     """Name the line of /etc/hosts with this entry; empty if the answer came from DNS."""
     for number, text in host_facts.hosts:
-        address, *known = text.partition("#")[0].split() or [""]
-        if name.casefold() in map(str.casefold, known) and addresses([address]) <= resolved:
-            return f" (line {number} of /etc/hosts: `{' '.join([address, *known])}`)"
+        address, *line_names = text.partition("#")[0].split() or [""]
+        if name.casefold() in map(str.casefold, line_names) and addresses([address]) <= resolved:
+            return f" (line {number} of /etc/hosts: `{' '.join([address, *line_names])}`)"
     return ""
 
 

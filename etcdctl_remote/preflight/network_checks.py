@@ -17,7 +17,7 @@ from .network_probe import Probe
 from .sockets import Source, admitted
 
 CHECK = "network"
-UNREAD = "ALERT_INTERNAL_ERROR"
+UNREADABLE_CERTIFICATE = "ALERT_INTERNAL_ERROR"
 """OpenSSL's name for the alert of an etcd that cannot read its own certificate, which it reads at each handshake."""
 _REJECTED = ("ALERT_UNKNOWN_CA", "ALERT_BAD_CERTIFICATE")
 
@@ -40,7 +40,7 @@ def network_findings(
 
 
 def _awaits_signature(generation: Generation, trial: Trial) -> bool:
-    """Whether a member, whose own certificate was right, has rejected the placeholder of a new node."""
+    """Whether a member rejected the placeholder that a new node has until its certificate is signed."""
     slot = trial.conn.source, Kind.PEER if trial.conn.kind == "peer" else Kind.CLIENT
     return slot in generation.pending and slot not in generation.present and trial.seen.endswith(_REJECTED)
 
@@ -52,12 +52,12 @@ def _tried(node: str, probe: Probe) -> bool:
 def _pass_finding(node: str, probe: Probe) -> Finding:
     """For a node whose connections all work, say which nodes it reaches and with which source address."""
     outgoing = [trial for trial in probe.trials if trial.conn.source == node and trial.conn.target != node]
-    others = dict.fromkeys(trial.conn.target for trial in outgoing if trial.outcome in ("tls", "connected"))
+    reached = dict.fromkeys(trial.conn.target for trial in outgoing if trial.outcome in ("tls", "connected"))
     handshakes = dict.fromkeys(trial.conn.target for trial in outgoing if trial.outcome == "tls")
     sources = [source for (dialler, _), source in probe.sources.items() if dialler == node]
     addresses = {str(address) for source in sources for address in source.addresses}
-    where = f"both ports of {' '.join(others)}" if others else "its own client port"
-    if len(handshakes) == len(others):
+    where = f"both ports of {' '.join(reached)}" if reached else "its own client port"
+    if len(handshakes) == len(reached):
         where += " over TLS"
     elif handshakes:
         where += f", {' '.join(handshakes)} over TLS"
@@ -80,22 +80,22 @@ def blocked_findings(
         if trial.outcome in ("refused", "lost")
     }
     yield from dict.fromkeys(filter(None, failed.values()))
-    closed = [trial for trial, by_name in failed.items() if not by_name]
-    commands = _commands(cluster, facts, [trial.conn for trial in closed])
-    for trial in closed:
+    unexplained = [trial for trial, name_finding in failed.items() if not name_finding]
+    commands = _commands(cluster, facts, [trial.conn for trial in unexplained])
+    for trial in unexplained:
         key = (trial.conn.target, trial.conn.port, trial.outcome, trial.seen)
         groups.setdefault(key, []).append(trial.conn)
     for (target, port, outcome, error), conns in groups.items():
         sources = [cluster.node(conn.source) for conn in conns]
         who = ", ".join(f"{node.name} ({node.bind})" for node in sources)
-        what = (
+        effect = (
             "drops the packets"
             if outcome == "lost"
             else "rejects the connection, or the address belongs to another machine"
         )
         text = (
             f"port {port} of {target} ({conns[0].host}) cannot be reached from {who}: {error.lower()}; a firewall "
-            f"{what}. "
+            f"{effect}. "
         )
         for node, hint in _opening_hints(cluster, facts, conns, commands).items():
             yield Finding(node, CHECK, Grade.FAIL, text + hint)
@@ -135,22 +135,20 @@ def _commands(
 def _host_rules(cluster: ClusterSpec, facts: Mapping[str, Facts], name: str) -> HostRules:
     host_facts = facts.get(name)
     address = cluster.node(name).bind
-    return (
-        HostRules(name, address, host_facts.firewalls, host_facts.rules)
-        if host_facts
-        else HostRules(name, address)
-    )
+    if host_facts is None:
+        return HostRules(name, address)
+    return HostRules(name, address, host_facts.firewalls, host_facts.rules)
 
 
 def open_port(target: Facts | None, sources: Iterable[NodeSpec], port: int) -> str:
     """Give the ufw or firewalld commands that open a port, if one of the two is active."""
     addresses = [node.bind for node in sources]
     active = target.firewalls if target else frozenset()
-    rich = "firewall-cmd --permanent --add-rich-rule='rule family={} source address={} port port={} protocol=tcp accept'"
+    rule = "firewall-cmd --permanent --add-rich-rule='rule family={} source address={} port port={} protocol=tcp accept'"
     commands = {
         "ufw": [f"ufw allow from {address} to any port {port} proto tcp" for address in addresses],
         "firewalld": [
-            *(rich.format("ipv6" if ":" in address else "ipv4", address, port) for address in addresses),
+            *(rule.format("ipv6" if ":" in address else "ipv4", address, port) for address in addresses),
             "firewall-cmd --reload",
         ],
     }
@@ -170,7 +168,7 @@ def open_port(target: Facts | None, sources: Iterable[NodeSpec], port: int) -> s
 def handshake_findings(trials: Iterable[Trial]) -> Iterator[Finding]:
     """Find connections that reach another process, or an etcd whose certificates are rejected."""
     for trial in trials:
-        if trial.outcome == "certificate" and UNREAD in trial.seen.upper():
+        if trial.outcome == "certificate" and UNREADABLE_CERTIFICATE in trial.seen.upper():
             text = (
                 f"{trial.conn}: etcd responds without a certificate: its certificate files on {trial.conn.target} are "
                 "missing or unreadable. Do not restart it. Run `deploy` to restore them"
@@ -195,16 +193,16 @@ def handshake_findings(trials: Iterable[Trial]) -> Iterator[Finding]:
 
 def _sources(cluster: ClusterSpec, generation: Generation, probe: Probe) -> Iterator[Finding]:
     """Compare each node's source address with its peer certificate, by etcd's own rule."""
-    for name in dict.fromkeys(client for client, _ in probe.sources):
+    for name in dict.fromkeys(dialler for dialler, _ in probe.sources):
         names = generation.leaf(name, Kind.PEER).names
-        unknown: dict[str, list[str]] = {}
-        for (client, acceptor), source in probe.sources.items():
-            if client == name and not _skips_address_check(cluster.node(acceptor)):
-                for text in _refused(source, names, probe, acceptor):
-                    unknown.setdefault(text, []).append(acceptor)
-        for address, acceptors in unknown.items():
+        acceptors_by_address: dict[str, list[str]] = {}
+        for (dialler, acceptor), source in probe.sources.items():
+            if dialler == name and not _skips_address_check(cluster.node(acceptor)):
+                for address in _rejected_addresses(source, names, probe, acceptor):
+                    acceptors_by_address.setdefault(address, []).append(acceptor)
+        for address, acceptors in acceptors_by_address.items():
             certain = all(probe.sources[name, acceptor].certain for acceptor in acceptors)
-            listed = ", ".join(sorted(one for one in names if not one.startswith("urn:")))
+            listed = ", ".join(sorted(san for san in names if not san.startswith("urn:")))
             text = (
                 f"{', '.join(acceptors)} {'sees' if len(acceptors) == 1 else 'see'} {name} as {address}"
                 f"{'' if certain else ' (uncertain)'}, which is not in its peer certificate ({listed}), so etcd "
@@ -215,9 +213,12 @@ def _sources(cluster: ClusterSpec, generation: Generation, probe: Probe) -> Iter
             yield Finding(name, CHECK, Grade.FAIL if certain else Grade.WARN, text)
 
 
-def _refused(source: Source, names: Iterable[str], probe: Probe, acceptor: str) -> list[str]:
-    known = probe.resolved.get(acceptor, frozenset())
-    return sorted(str(one) for one in source.addresses if not admitted(one, tuple(names), known))
+def _rejected_addresses(source: Source, names: Iterable[str], probe: Probe, acceptor: str) -> list[str]:
+    """List the source addresses that the acceptor's etcd would reject for a certificate with these names."""
+    resolved = probe.resolved.get(acceptor, frozenset())
+    return sorted(
+        str(address) for address in source.addresses if not admitted(address, tuple(names), resolved)
+    )
 
 
 def _skips_address_check(node: NodeSpec) -> bool:
@@ -254,10 +255,10 @@ def _unprobed(cluster: ClusterSpec, facts: Mapping[str, Facts], probe: Probe) ->
 
 def _warnings(probe: Probe, outcome: str, text: str) -> Iterator[Finding]:
     """Give one warning for each source node, naming all its connections with this outcome."""
-    conns: dict[str, list[Trial]] = {}
+    trials_by_source: dict[str, list[Trial]] = {}
     for trial in probe.trials:
         if trial.outcome == outcome:
-            conns.setdefault(trial.conn.source, []).append(trial)
-    for source, trials in conns.items():
-        to = ", ".join(f"{trial.conn.target}:{trial.conn.port}" for trial in trials)
-        yield Finding(source, CHECK, Grade.WARN, f"to {to}: {text}")
+            trials_by_source.setdefault(trial.conn.source, []).append(trial)
+    for source, trials in trials_by_source.items():
+        targets = ", ".join(f"{trial.conn.target}:{trial.conn.port}" for trial in trials)
+        yield Finding(source, CHECK, Grade.WARN, f"to {targets}: {text}")

@@ -74,15 +74,15 @@ def probe(
 ) -> Probe:
     """Test every connection between the nodes that we have facts of. Takes about 0.3 s, and 2 s more if some fail.
 
-    `done` is called after each.
+    `done` is called after each connection.
     """
     hosts = {name: host for name, host in fleet.hosts.items() if name in facts}
-    roles = contexts(generation, hosts)
+    tls_contexts = contexts(generation, hosts)
 
     def shake_hands(
         conns: Sequence[Connection], listeners: Mapping[str, Listeners], stack: ExitStack
     ) -> list[Trial]:
-        trials = _try_all(fleet, conns, listeners, roles, done)
+        trials = _try_all(fleet, conns, listeners, tls_contexts, done)
         stack.callback(_close, trials)
         return retry_with_bash(fleet, hosts, trials, stack)
 
@@ -95,12 +95,12 @@ def probe(
     conns = list(among(cluster, hosts))
     with_tls, without_tls = split(conns, list(hosts))
     network = _Network(cluster, fleet, hosts, facts)
-    result = network.look(with_tls, roles, shake_hands)
+    result = network.test(with_tls, tls_contexts, shake_hands)
     if without_tls:
-        result |= network.look(without_tls, {}, connect)
-        if again := _unconfirmed(result):
-            others = tuple(trial for trial in result.trials if trial.conn not in again)
-            result = replace(result, trials=others) | network.look(again, roles, shake_hands)
+        result |= network.test(without_tls, {}, connect)
+        if unconfirmed := _unconfirmed(result):
+            confirmed = tuple(trial for trial in result.trials if trial.conn not in unconfirmed)
+            result = replace(result, trials=confirmed) | network.test(unconfirmed, tls_contexts, shake_hands)
         position = {conn: number for number, conn in enumerate(conns)}
         result = replace(result, trials=tuple(sorted(result.trials, key=lambda trial: position[trial.conn])))
     return replace(result, resolved=source_addresses.resolve(generation, fleet, hosts, result.sources))
@@ -119,34 +119,40 @@ class _Network:
     hosts: Mapping[str, Host]
     facts: Mapping[str, Facts]
 
-    def look(self, conns: Sequence[Connection], roles: Mapping[str, Contexts], attempt: Attempt) -> Probe:
+    def test(
+        self, conns: Sequence[Connection], tls_contexts: Mapping[str, Contexts], attempt: Attempt
+    ) -> Probe:
         """Open all ports, try these connections, and read the hosts' TCP tables while the connections are open."""
         with ExitStack() as stack:
-            listeners = self._open(roles, stack)
+            listeners = self._open(tls_contexts, stack)
             trials = attempt(
                 [conn for conn in conns if conn.kind in listeners[conn.target].open], listeners, stack
             )
             result = self._read_tables(trials)
         unprobed = {
-            (name, kind): why for name, of_node in listeners.items() for kind, why in of_node.why.items()
+            (name, kind): why
+            for name, node_listeners in listeners.items()
+            for kind, why in node_listeners.why.items()
         }
         return replace(result, trials=tuple(trials), unprobed=unprobed)
 
-    def _open(self, roles: Mapping[str, Contexts], stack: ExitStack) -> dict[str, Listeners]:
+    def _open(self, tls_contexts: Mapping[str, Contexts], stack: ExitStack) -> dict[str, Listeners]:
         ports = {"client": self.cluster.ports.client, "peer": self.cluster.ports.peer}
 
         def open_one(host: Host) -> Listeners:
             bind = self.cluster.node(host.name).bind
-            return open_listeners(host, bind, ports, self.facts[host.name], roles.get(host.name))
+            return open_listeners(host, bind, ports, self.facts[host.name], tls_contexts.get(host.name))
 
         answers = self.fleet.spread(self.hosts, open_one, HOSTS)
-        listeners = {
-            name: Listeners(name, why=dict.fromkeys(ports, reason(opened)))
-            if isinstance(opened, Exception)
-            else opened
-            for name, opened in answers.items()
-        }
-        stack.callback(lambda: self.fleet.spread(listeners, lambda one: one.close(), HOSTS))
+        listeners: dict[str, Listeners] = {}
+        for name, answer in answers.items():
+            if isinstance(answer, Exception):
+                listeners[name] = Listeners(name, why=dict.fromkeys(ports, reason(answer)))
+            else:
+                listeners[name] = answer
+        stack.callback(
+            lambda: self.fleet.spread(listeners, lambda node_listeners: node_listeners.close(), HOSTS)
+        )
         return listeners
 
     def _read_tables(self, trials: Sequence[Trial]) -> Probe:
@@ -161,7 +167,7 @@ class _Network:
 
 
 def reason(error: Exception) -> str:
-    """Say in one line what went wrong, whatever it was."""
+    """Describe any error in one line."""
     return error.message if isinstance(error, Problem) else f"{type(error).__name__}: {error}"
 
 
@@ -169,13 +175,16 @@ def _try_all(
     fleet: Fleet,
     conns: Sequence[Connection],
     listeners: Mapping[str, Listeners],
-    roles: Mapping[str, Contexts],
+    tls_contexts: Mapping[str, Contexts],
     done: Callable[[], None],
 ) -> list[Trial]:
     def try_and_count(conn: Connection) -> Trial:
         try:
             return _try(
-                conn, fleet.hosts[conn.source], listeners[conn.target].open[conn.kind], roles[conn.source]
+                conn,
+                fleet.hosts[conn.source],
+                listeners[conn.target].open[conn.kind],
+                tls_contexts[conn.source],
             )
         finally:
             done()
@@ -187,7 +196,7 @@ def _try_all(
     ]
 
 
-def _try(conn: Connection, host: Host, listener: str, role: Contexts) -> Trial:
+def _try(conn: Connection, host: Host, listener: str, tls_contexts: Contexts) -> Trial:
     """Connect, then do the TLS handshake. The tunnel stays open so that the tables can be read."""
     began = time.monotonic()
     try:
@@ -205,7 +214,7 @@ def _try(conn: Connection, host: Host, listener: str, role: Contexts) -> Trial:
     if listener in ("plain", "http"):
         return Trial(conn, "tcp" if listener == "plain" else "connected", "", tunnel)
     try:
-        call(tunnel, role.dial[conn.kind], conn.host, TLS_SECONDS)
+        call(tunnel, tls_contexts.dial[conn.kind], conn.host, TLS_SECONDS)
     except ssl.SSLCertVerificationError as error:
         if listener == "former" and error.verify_code in _OTHER_NAME:
             return Trial(conn, "tls", "", tunnel)

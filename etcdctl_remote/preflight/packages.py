@@ -32,7 +32,7 @@ class Package:
     name: str
     restarts: bool = False
     deletes: tuple[str, ...] = ()
-    """Directories of ours, and `the user NAME`."""
+    """What the package would delete: this cluster's directories, and `the user NAME`."""
 
     def __str__(self) -> str:
         effects = []
@@ -57,12 +57,12 @@ class Package:
 
 def read_packages(cluster: ClusterSpec, lines: Iterable[str]) -> tuple[Package, ...]:
     """Parse the `packaged` section: what each package would do to this cluster's etcd."""
-    scripts: dict[tuple[str, str], list[str]] = {}
+    script_lines: dict[tuple[str, str], list[str]] = {}
     for line in lines:
         manager, _, rest = line.partition(" ")
         name, _, script = rest.partition(" ")
         if manager in ("dpkg", "rpm") and _NAME.fullmatch(name):
-            scripts.setdefault((manager, name), []).append(script)
+            script_lines.setdefault((manager, name), []).append(script)
     packages = (
         Package(
             manager,
@@ -70,7 +70,7 @@ def read_packages(cluster: ClusterSpec, lines: Iterable[str]) -> tuple[Package, 
             restarts=any(map(_CALLS.search, script)),
             deletes=tuple(dict.fromkeys(_deleted(cluster, script))),
         )
-        for (manager, name), script in scripts.items()
+        for (manager, name), script in script_lines.items()
     )
     return tuple(package for package in packages if package.restarts or package.deletes)
 
@@ -80,11 +80,9 @@ def _deleted(cluster: ClusterSpec, script: Iterable[str]) -> Iterator[str]:
     for line in script:
         if re.search(r"\brm\s", line):
             removed = [path.rstrip("/*") for path in re.findall(r"(?<![\w.])/[^\s;'\"|&)]+", line)]
-            yield from (
-                path
-                for path in (*cluster.paths.directories, cluster.paths.config)
-                if any(f"{path}/".startswith(f"{parent}/") for parent in removed if parent)
-            )
+            for path in (*cluster.paths.directories, cluster.paths.config):
+                if any(f"{path}/".startswith(f"{parent}/") for parent in removed if parent):
+                    yield path
         if _DELETES.search(line) and re.search(rf"\s{re.escape(cluster.user)}(\s|;|$)", line):
             yield f"the user {cluster.user}"
 
@@ -97,15 +95,18 @@ def with_package_warnings(
 
 
 def package_warnings(cluster: ClusterSpec, fleet: Fleet, names: Collection[str] | None = None) -> list[str]:
-    """Return a note for each package that would act on etcd on these hosts (default: all). Hosts share a note."""
+    """Return a note for each package that would act on etcd on these hosts (default: all). It names its hosts."""
     about = "look for etcd packages"
     command = Command(scripts.load("preflight/packages"), (cluster.paths.data,), about=about, writes=False)
     asked = {name: host for name, host in fleet.hosts.items() if names is None or name in names}
     answers = fleet.spread(asked, lambda host: read_packages(cluster, host.run(command).text.splitlines()))
-    hosts: dict[Package, list[str]] = {}
+    hosts_by_package: dict[Package, list[str]] = {}
     for name, packages in answers.items():
         if not isinstance(packages, tuple):
             continue
         for package in packages:
-            hosts.setdefault(package, []).append(name)
-    return [f"{', '.join(on)}: {package}. {package.fix}" for package, on in hosts.items()]
+            hosts_by_package.setdefault(package, []).append(name)
+    return [
+        f"{', '.join(host_names)}: {package}. {package.fix}"
+        for package, host_names in hosts_by_package.items()
+    ]

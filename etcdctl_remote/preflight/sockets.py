@@ -32,7 +32,7 @@ class Socket:
 
 
 def parse(lines: Iterable[str]) -> tuple[Socket, ...]:
-    """Read lines of /proc/net/tcp and tcp6; whatever is not a socket's is left out."""
+    """Read lines of /proc/net/tcp and tcp6; lines that describe no socket are left out."""
     return tuple(_socket(match) for line in lines if (match := _LINE.match(line)))
 
 
@@ -70,9 +70,9 @@ def as_address(text: str) -> Address | None:
 def grep(ports: Iterable[int], state: str = ESTABLISHED) -> str:
     """Build the extended regular expression for sockets in this state whose local or remote port is given."""
     wanted = "|".join(f"{port:04X}" for port in sorted(set(ports)))
-    ours = f"[0-9A-F]+:({wanted})"
-    other = "[0-9A-F]+:[0-9A-F]+"
-    return f": ({ours} {other}|{other} {ours}) {state} "
+    matching_end = f"[0-9A-F]+:({wanted})"
+    any_end = "[0-9A-F]+:[0-9A-F]+"
+    return f": ({matching_end} {any_end}|{any_end} {matching_end}) {state} "
 
 
 @dataclass(frozen=True)
@@ -104,8 +104,8 @@ def source_of(dialled: Collection[End], accepted: Collection[End], explained: Co
 def admitted(source: Address, names: Collection[str], resolved: Collection[Address] = ()) -> bool:
     """Whether etcd admits a peer from this address with these names in its certificate.
 
-    etcd's `checkCertSAN`: no IP and no DNS name passes; an IP name that is the source passes;
-    else a DNS name must resolve to it (`resolved`: what they resolve to on the acceptor).
+    This follows etcd's `checkCertSAN`. A certificate without any IP address or DNS name passes. Otherwise it must list
+    the source address, or a DNS name that resolves to it. `resolved` is what its DNS names resolve to on the acceptor.
     """
     listed = [name for name in names if not name.startswith("urn:")]
     if not listed:

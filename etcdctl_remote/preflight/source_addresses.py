@@ -17,7 +17,7 @@ from .latency import Trips, round_trips
 from .sockets import Socket, Source, as_address
 
 Sources = Mapping[tuple[str, str], Source]
-"""Under which address a node (first) is seen by another (second) on its peer port."""
+"""By dialler and acceptor: the address under which the acceptor sees the dialler on its peer port."""
 
 
 def read_tables(fleet: Fleet, hosts: Mapping[str, Host], port: int) -> dict[str, list[str] | Exception]:
@@ -51,8 +51,12 @@ def read(
 
 def _live(table: Collection[Socket], facts: Facts) -> list[Socket]:
     """Drop connections from an address that the host has lost: both kernels list them for minutes."""
-    own = {as_address(text.partition("/")[0]) for _, text in facts.addresses}
-    return [one for one in table if not own or one.local.address in own or one.local.address.is_loopback]
+    host_addresses = {as_address(text.partition("/")[0]) for _, text in facts.addresses}
+    return [
+        entry
+        for entry in table
+        if not host_addresses or entry.local.address in host_addresses or entry.local.address.is_loopback
+    ]
 
 
 def _addresses(conn: Connection, facts: Mapping[str, Facts]) -> set[Address]:
@@ -90,16 +94,16 @@ def sources(
 def resolve(
     generation: Generation, fleet: Fleet, hosts: Mapping[str, Host], by_pair: Sources
 ) -> dict[str, frozenset[Address]]:
-    """Ask an acceptor for the DNS names of peers whose address no certificate names."""
-    wanted: dict[str, set[str]] = {}
-    for (client, acceptor), source in by_pair.items():
-        names = generation.leaf(client, Kind.PEER).names
+    """Have each acceptor resolve the DNS names in the certificates of peers whose source address is not listed there."""
+    names_by_acceptor: dict[str, set[str]] = {}
+    for (dialler, acceptor), source in by_pair.items():
+        names = generation.leaf(dialler, Kind.PEER).names
         if not all(sockets.admitted(address, names) for address in source.addresses):
             dns = {name for name in names if as_address(name) is None and ":" not in name}
-            wanted.setdefault(acceptor, set()).update(dns)
+            names_by_acceptor.setdefault(acceptor, set()).update(dns)
 
     def ask(host: Host) -> frozenset[Address]:
-        names = tuple(sorted(wanted[host.name]))
+        names = tuple(sorted(names_by_acceptor[host.name]))
         command = Command(
             scripts.load("preflight/resolve"),
             names,
@@ -113,7 +117,7 @@ def resolve(
         return frozenset(filter(None, map(as_address, first_words)))
 
     try:
-        answers = fleet.spread({name: hosts[name] for name in wanted}, ask)
+        answers = fleet.spread({name: hosts[name] for name in names_by_acceptor}, ask)
     except Problem:
         return {}
     return {name: answer for name, answer in answers.items() if isinstance(answer, frozenset)}

@@ -31,21 +31,19 @@ def data(host: CheckedHost) -> Iterator[Finding]:
     """The data directory must hold no other cluster's data, nor must a separate WAL directory."""
     facts = host.facts
     paths = host.cluster.paths
-    marked = facts.marker is not None
-    overrides = (
-        sent for sent in facts.data_dir_overrides if host.deployed and (sent.holds or facts.data == "member")
-    )
-    if override := next(overrides, None):
-        yield _other_data_dir(host, override)
-        return
-    for path, holds in ((paths.data, facts.data), (paths.wal, facts.wal)):
+    has_marker = facts.marker is not None
+    for override in facts.data_dir_overrides:
+        if host.deployed and (override.holds or facts.data == "member"):
+            yield _other_data_dir(host, override)
+            return
+    for path, content in ((paths.data, facts.data), (paths.wal, facts.wal)):
         if path is None:
             continue
-        if holds is Data.OTHER and (path in facts.misowned or not facts.user_exists):
-            yield host.says("data", Grade.FAIL, shared_with_others(host.cluster, path))
-        elif holds is Data.NO_LOG and not host.deployed:
-            yield host.says("data", Grade.FAIL, f"{path} {HOLDS[holds]}, {NOT_OURS}")
-        elif holds == "member" and not (host.deployed or host.has_our_log):
+        if content is Data.OTHER and (path in facts.misowned or not facts.user_exists):
+            yield host.finding("data", Grade.FAIL, shared_with_others(host.cluster, path))
+        elif content is Data.NO_LOG and not host.deployed:
+            yield host.finding("data", Grade.FAIL, f"{path} {HOLDS[content]}, {NOT_OURS}")
+        elif content == "member" and not (host.deployed or host.has_our_log):
             whose = (
                 f"of the cluster {facts.marker}"
                 if facts.marker
@@ -56,20 +54,22 @@ def data(host: CheckedHost) -> Iterator[Finding]:
                 text += (
                     ". If the data is this cluster's and the host was reinstalled, `plan` shows what to do"
                 )
-            yield host.says("data", Grade.FAIL, text)
-        elif marked and holds != "member" and path == paths.data:
+            yield host.finding("data", Grade.FAIL, text)
+        elif has_marker and content != "member" and path == paths.data:
             fix = f"mount its disk, or run {command_for_lost_member(facts.node, len(host.cluster.nodes))}"
-            text = f"{path} {HOLDS[holds]}, but this host had a member: {fix}. Never start the member without its data"
-            yield host.says("data", Grade.FAIL, text)
-        elif facts.misowned and facts.user_exists and holds == "member":
+            text = f"{path} {HOLDS[content]}, but this host had a member: {fix}. Never start the member without its data"
+            yield host.finding("data", Grade.FAIL, text)
+        elif facts.misowned and facts.user_exists and content == "member":
             user = host.cluster.user
-            places = " ".join(f"{each}/" for each in paths.directories)
+            places = " ".join(f"{directory}/" for directory in paths.directories)
             fix = f"run `sudo chown {user}: {places} && {chown_command(user, paths)}`, then `deploy`"
             text = f"{facts.misowned[0]} is not owned by {user}: {fix}"
             # A running member works with these files, so a deploy may continue. Its next start may fail.
-            yield host.says("data", Grade.WARN if facts.runs_our_etcd else Grade.FAIL, text)
+            yield host.finding("data", Grade.WARN if facts.runs_our_etcd else Grade.FAIL, text)
         else:
-            yield host.says("data", Grade.PASS, f"{path} {HOLDS.get(holds, 'holds the data of this member')}")
+            yield host.finding(
+                "data", Grade.PASS, f"{path} {HOLDS.get(content, 'holds the data of this member')}"
+            )
 
 
 def _other_data_dir(host: CheckedHost, override: DataDirOverride) -> Finding:
@@ -80,9 +80,9 @@ def _other_data_dir(host: CheckedHost, override: DataDirOverride) -> Finding:
     if has_data and override.holds:
         text = f"{override.by} points etcd to the data in {override.path}, but {path} holds data too"
     if has_data:
-        return host.says("data", Grade.WARN, f"{text}: `deploy` fixes this, or shows what to do")
+        return host.finding("data", Grade.WARN, f"{text}: `deploy` fixes this, or shows what to do")
     text = f"{override.by} points etcd to the data in {override.path}, but the inventory says {path}"
-    return host.says("data", Grade.FAIL, f"{text}: change `paths.data` back, or move the data first")
+    return host.finding("data", Grade.FAIL, f"{text}: change `paths.data` back, or move the data first")
 
 
 def config(host: CheckedHost) -> Iterator[Finding]:
@@ -93,24 +93,24 @@ def config(host: CheckedHost) -> Iterator[Finding]:
         names = ", ".join(place.names[:3]) + (" and more" if len(place.names) > 3 else "")
         text = f"{place.path} also holds other files ({names}), so it stays {place.rights}"
         if place.state.holds_files_for(user):
-            yield host.says("config", Grade.PASS, text)
+            yield host.finding("config", Grade.PASS, text)
         else:
             why = f"This cluster's files there must be controlled by root and readable by {user}"
-            yield host.says(
+            yield host.finding(
                 "config", Grade.FAIL, f"{text}. {why}: choose a separate directory for `paths.config`"
             )
     if not host.facts.occupied:
-        yield host.says("config", Grade.PASS, f"{path} is not used by anything else")
+        yield host.finding("config", Grade.PASS, f"{path} is not used by anything else")
 
 
 def access(host: CheckedHost) -> Iterator[Finding]:
-    """etcd's user must pass every directory above its own. We change only the directories that we manage."""
+    """etcd's user must be able to enter every directory above its own. We change only the directories that we manage."""
     cluster = host.cluster
     facts = host.facts
-    ours = {facts.links.get(path, path) for path in sandbox_paths(cluster) if path != cluster.paths.bin}
-    closed = [path for path in facts.closed if path not in ours]
+    managed = {facts.links.get(path, path) for path in sandbox_paths(cluster) if path != cluster.paths.bin}
+    closed = [path for path in facts.closed if path not in managed]
     if not closed:
-        yield host.says("access", Grade.PASS, f"the user {cluster.user} can reach its directories")
+        yield host.finding("access", Grade.PASS, f"the user {cluster.user} can reach its directories")
         return
     text = (
         f"the user {cluster.user} cannot pass {', '.join(closed)}, so etcd would not start: run "
@@ -118,7 +118,7 @@ def access(host: CheckedHost) -> Iterator[Finding]:
     )
     # The unit may give etcd a group that can pass.
     unsure = "SupplementaryGroups" in (*cluster.service, *dict(facts.dropins))
-    yield host.says("access", Grade.WARN if unsure else Grade.FAIL, text)
+    yield host.finding("access", Grade.WARN if unsure else Grade.FAIL, text)
 
 
 def disk(host: CheckedHost) -> Iterator[Finding]:
@@ -126,23 +126,19 @@ def disk(host: CheckedHost) -> Iterator[Finding]:
     paths = host.cluster.paths
     places = host.facts.places
     quota = int(host.node.settings.get("quota-backend-bytes", "0") or 0) or QUOTA
-    needs = [
-        (
-            paths.data,
-            DATA_SPACE,
-            quota + GIB // 2,
-            f"for a database of {size(quota)} (quota-backend-bytes) and the log",
-        )
-    ]
+    # Each need is a path, the bytes required there, the bytes recommended, and their purpose.
+    needs = []
     if not host.facts.installed:
-        needs.insert(0, (Layout.RELEASES, INSTALL_SPACE, INSTALL_SPACE, "to install etcd"))
+        needs.append((Layout.RELEASES, INSTALL_SPACE, INSTALL_SPACE, "to install etcd"))
+    for_database = f"for a database of {size(quota)} (quota-backend-bytes) and the log"
+    needs.append((paths.data, DATA_SPACE, quota + GIB // 2, for_database))
     if paths.wal:
         needs.append((paths.wal, DATA_SPACE, GIB // 2, "for the write-ahead log"))
     problems = [finding for need in needs for finding in _room(host, *need)]
     yield from problems
     if not problems:
         free = dict.fromkeys((places[path].mount, places[path].free) for path, *_ in needs)
-        yield host.says(
+        yield host.finding(
             "disk", Grade.PASS, ", ".join(f"{size(left)} free on {mount}" for mount, left in free)
         )
 
@@ -150,10 +146,10 @@ def disk(host: CheckedHost) -> Iterator[Finding]:
 def room_to_join(cluster: ClusterSpec, facts: Facts, database: int) -> Iterator[Finding]:
     """A new member receives the whole database. Without room for it, the leader sends it again and again."""
     place = facts.places.get(cluster.paths.data)
-    least = database + DATA_SPACE
-    if place and place.free < least:
+    needed = database + DATA_SPACE
+    if place and place.free < needed:
         text = (
-            f"only {size(place.free)} free on {place.mount}, but a new member needs {size(least)} for the database of "
+            f"only {size(place.free)} free on {place.mount}, but a new member needs {size(needed)} for the database of "
             f"{size(database)} and its log: free up space, or shrink the database with `defrag`"
         )
         if facts.data == "member":
@@ -161,25 +157,25 @@ def room_to_join(cluster: ClusterSpec, facts: Facts, database: int) -> Iterator[
         yield Finding(facts.node, "disk", Grade.FAIL, text)
 
 
-def _room(host: CheckedHost, path: str, least: int, enough: int, purpose: str) -> Iterator[Finding]:
+def _room(host: CheckedHost, path: str, required: int, recommended: int, purpose: str) -> Iterator[Finding]:
     place = host.facts.places.get(path)
     if place is None:
-        yield host.says("disk", Grade.WARN, f"the free space at {path} cannot be determined")
-    elif place.free < least and path != Layout.RELEASES and host.has_member:
+        yield host.finding("disk", Grade.WARN, f"the free space at {path} cannot be determined")
+    elif place.free < required and path != Layout.RELEASES and host.has_member:
         # Only a warning: the member already has its log, and a deploy may free the space or start it, as `start` would.
         text = f"only {size(place.free)} free on {place.mount} for {path}: free up space {purpose}"
-        yield host.says("disk", Grade.WARN, text)
-    elif place.free < least:
-        text = f"only {size(place.free)} free on {place.mount} for {path}: {size(least)} are needed {purpose}"
-        yield host.says("disk", Grade.FAIL, text)
+        yield host.finding("disk", Grade.WARN, text)
+    elif place.free < required:
+        text = (
+            f"only {size(place.free)} free on {place.mount} for {path}: {size(required)} are needed {purpose}"
+        )
+        yield host.finding("disk", Grade.FAIL, text)
     elif place.inodes is not None and place.inodes < 100:
         result = Grade.WARN if path != Layout.RELEASES and host.has_member else Grade.FAIL
-        yield host.says("disk", result, f"only {place.inodes} inodes free on {place.mount} for {path}")
-    elif place.free < enough:
-        text = (
-            f"{size(place.free)} free on {place.mount} for {path}: {size(enough)} are recommended {purpose}"
-        )
-        yield host.says("disk", Grade.WARN, text)
+        yield host.finding("disk", result, f"only {place.inodes} inodes free on {place.mount} for {path}")
+    elif place.free < recommended:
+        text = f"{size(place.free)} free on {place.mount} for {path}: {size(recommended)} are recommended {purpose}"
+        yield host.finding("disk", Grade.WARN, text)
 
 
 def sandbox_findings(host: CheckedHost) -> Iterator[Finding]:
@@ -206,9 +202,9 @@ def sandbox_findings(host: CheckedHost) -> Iterator[Finding]:
             fix = "choose another directory under `paths`"
             if restriction.option != "PrivateTmp":  # systemd-tmpfiles deletes unused files there
                 fix += f", or change {restriction.option} {by}"
-            yield host.says("sandbox", Grade.FAIL, f"{where}{restriction}; {fix}")
+            yield host.finding("sandbox", Grade.FAIL, f"{where}{restriction}; {fix}")
     if not restricted:
-        yield host.says("sandbox", Grade.PASS, "the unit lets etcd use its directories")
+        yield host.finding("sandbox", Grade.PASS, "the unit lets etcd use its directories")
 
 
 def mounts(host: CheckedHost) -> Iterator[Finding]:
@@ -219,7 +215,7 @@ def mounts(host: CheckedHost) -> Iterator[Finding]:
     yield from problems
     if not problems and places:
         data_mount = f"{places[paths.data].type} at {paths.data}" if paths.data in places else ""
-        yield host.says("mounts", Grade.PASS, f"writable, binaries can run; {data_mount}")
+        yield host.finding("mounts", Grade.PASS, f"writable, binaries can run; {data_mount}")
 
 
 def _mount(host: CheckedHost, place: FileSystem) -> Iterator[Finding]:
@@ -227,17 +223,17 @@ def _mount(host: CheckedHost, place: FileSystem) -> Iterator[Finding]:
     if "ro" in place.options:
         other = "" if host.deployed else ", or choose another directory under `paths`"
         text = f"{place.mount} is mounted read-only, so {place.path} is not writable: repair and remount it{other}"
-        yield host.says("mounts", Grade.FAIL, text)
+        yield host.finding("mounts", Grade.FAIL, text)
     if "noexec" in place.options and place.path == Layout.RELEASES:
         text = f"{place.mount} is mounted noexec, so etcd in {Layout.RELEASES} cannot run: mount it with exec"
-        yield host.says("mounts", Grade.FAIL, text)
+        yield host.finding("mounts", Grade.FAIL, text)
     if "noexec" in place.options and place.path == paths.bin:
         text = f"{place.mount} is mounted noexec, so etcdctl.sh in {paths.bin} cannot run: choose another `paths.bin`"
-        yield host.says("mounts", Grade.WARN, text)
+        yield host.finding("mounts", Grade.WARN, text)
     if place.path in paths.directories:
         if place.type in ("tmpfs", "ramfs"):
             text = f"{place.path} is in memory ({place.type}): this member loses its data at every reboot"
-            yield host.says("mounts", Grade.WARN, text)
+            yield host.finding("mounts", Grade.WARN, text)
         elif place.type.startswith(("nfs", "cifs", "smb", "fuse", "9p")):
             text = f"{place.path} is on {place.type}, where etcd's locks and syncs are not safe: use a local disk"
-            yield host.says("mounts", Grade.WARN, text)
+            yield host.finding("mounts", Grade.WARN, text)

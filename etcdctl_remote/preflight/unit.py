@@ -39,7 +39,7 @@ def lint(
 ) -> list[Finding]:
     """Lint the unit on each host that we have facts of, by the same rules as when it is written. One finding each.
 
-    `done` is called after each.
+    `done` is called after each host.
     """
 
     def lint_host(host: Host) -> Finding:
@@ -52,12 +52,12 @@ def lint(
             done()
         return _success_finding(host.name, facts[host.name].systemd, output.splitlines())
 
-    able = {
+    lintable_hosts = {
         name: fleet.hosts[name]
         for name, host_facts in facts.items()
         if host_facts.init == "systemd" and "systemd-analyze" not in host_facts.missing
     }
-    answers = fleet.spread(able, lint_host, HOSTS)
+    answers = fleet.spread(lintable_hosts, lint_host, HOSTS)
     return [as_finding(name, "unit", answer) for name, answer in answers.items()]
 
 
@@ -65,9 +65,8 @@ def _success_finding(node: str, systemd: int | None, output: Collection[str]) ->
     """Report the lines that systemd ignores: a drop-in's, or ours that an old systemd does not know."""
     if ignored := [untrusted.line(line) for line in output if line.startswith("/")]:
         return Finding(node, "unit", Grade.WARN, f"systemd ignores lines of a drop-in: {'; '.join(ignored)}")
-    if missing := dict.fromkeys(
-        line.removeprefix(units.WITHOUT).partition("=")[0] for line in output if line
-    ):
+    missing = dict.fromkeys(line.removeprefix(units.WITHOUT).partition("=")[0] for line in output if line)
+    if missing:
         text = (
             f"systemd {systemd} does not support {untrusted.line(', '.join(missing))}: etcd runs without them"
         )
