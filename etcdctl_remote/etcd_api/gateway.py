@@ -31,7 +31,7 @@ OFF = "the member's JSON gateway is disabled (`enable-grpc-gateway`)"
 
 
 STATUS = "/v3/maintenance/status"
-"""What a member answers by itself, without a quorum."""
+"""The path of a request that a member answers by itself, without a quorum."""
 ALARM = "/v3/maintenance/alarm"
 AUTHENTICATE = "/v3/auth/authenticate"
 NO_USER = "CommonName of client"
@@ -55,7 +55,7 @@ class Closing(ConnectionError):
 
 @dataclass
 class Token:
-    """A login, and the token that etcd last gave for it. Connections share it: a learner accepts one, but gives none."""
+    """A login, and the token that etcd last gave for it. Connections share it, because a learner issues no token."""
 
     login: Login
     text: str = field(default="", repr=False)
@@ -162,7 +162,7 @@ def _http_error(status: int, text: str) -> OSError:
 
 
 def refusal(message: str) -> OSError:
-    """Turn etcd's error into ours."""
+    """Turn etcd's error message into Denied if its auth refuses the request, and otherwise into a ConnectionError."""
     denial = DENIAL.search(message) or _STALE.search(message)
     return Denied(f"etcd's auth denies the request: {denial[0]}") if denial else ConnectionError(message)
 

@@ -1,7 +1,7 @@
 """etcd's gRPC API through SSH, for a cluster whose JSON gateway refuses us.
 
 With auth on, the gateway takes no user from a certificate, and refuses every certificate that has a name. This class
-is asked as `Gateway` is, one request at a time.
+has the same interface as `Gateway`, and makes one request at a time.
 """
 
 from __future__ import annotations
@@ -65,7 +65,8 @@ class Grpc:
         self._stream = stream_over(tunnel, context, address, DIAL_SECONDS)
         began = time.monotonic()
         self._stream.handshake()
-        self._patience = max(wait, ROUNDS * (time.monotonic() - began) if context else DIAL_SECONDS)
+        handshake_seconds = time.monotonic() - began
+        self._patience = max(wait, ROUNDS * handshake_seconds if context else DIAL_SECONDS)
         self._http = h2.connection.H2Connection(h2.config.H2Configuration(header_encoding=None))
         self._http.initiate_connection()
         self._http.increment_flow_control_window(WINDOW)
@@ -89,7 +90,7 @@ class Grpc:
             if self._token is None or path == AUTHENTICATE:
                 raise
         if self._token.text == used_token:
-            # A new learner knows only later tokens, and the next voter's login makes one.
+            # Drop the token: a new learner accepts only tokens issued after it joined. The next login at a voter gets one.
             self._token.text = ""
         login = self._token.login
         answer = self._call(AUTHENTICATE, {"name": login.user, "password": login.password})
@@ -118,9 +119,8 @@ class Grpc:
         }
         if token:
             headers["token"] = token
-        upload_seconds = (
-            len(request) / MIN_BYTES_PER_SECOND
-        )  # the member may be silent until it has the whole request
+        # The member may be silent until it has the whole request.
+        upload_seconds = len(request) / MIN_BYTES_PER_SECOND
         login_seconds = LOGIN_SECONDS if path == AUTHENTICATE else 0
         self._tunnel.settimeout(upload_seconds + max(self._patience, login_seconds))
         try:
@@ -171,10 +171,12 @@ class Grpc:
                         return response_headers, bytes(data)
                     case h2.events.ConnectionTerminated() | h2.events.StreamReset():
                         raise Closing(CLOSED)
-            allowed = max(self._patience, DEADLINE_FACTOR * DIAL_SECONDS) + transferred / MIN_BYTES_PER_SECOND
-            if time.monotonic() - began > allowed:
+            allowed_seconds = (
+                max(self._patience, DEADLINE_FACTOR * DIAL_SECONDS) + transferred / MIN_BYTES_PER_SECOND
+            )
+            if time.monotonic() - began > allowed_seconds:
                 raise TimeoutError(
-                    f"not finished after {allowed:.0f} s: it sends less than {MIN_BYTES_PER_SECOND} bytes a second"
+                    f"not finished after {allowed_seconds:.0f} s: it sends less than {MIN_BYTES_PER_SECOND} bytes a second"
                 )
         raise ConnectionError(f"its response is larger than {self._limit >> 20} MiB")
 
@@ -203,7 +205,7 @@ class Grpc:
 
 
 def _pass_on(data: bytearray, receive: Receiver) -> None:
-    """Take the whole messages out of `data`."""
+    """Take the whole messages out of `data`, and give each to `receive`."""
     while len(data) >= (end := _MESSAGE_HEADER + int.from_bytes(data[1:_MESSAGE_HEADER])):
         receive(bytes(data[_MESSAGE_HEADER:end]))
         del data[:end]

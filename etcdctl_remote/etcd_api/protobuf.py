@@ -56,12 +56,13 @@ def bytes_at(values: Mapping[int, int | bytes], field: int) -> bytes:
 
 def message(values: Mapping[int, int | bytes]) -> bytes:
     """Write a message from its fields, by number."""
-    return b"".join(
-        varint(number << 3) + varint(value)
-        if isinstance(value, int)
-        else varint(number << 3 | 2) + varint(len(value)) + value
-        for number, value in values.items()
-    )
+    return b"".join(_field(number, value) for number, value in values.items())
+
+
+def _field(number: int, value: int | bytes) -> bytes:
+    if isinstance(value, int):
+        return varint(number << 3) + varint(value)
+    return varint(number << 3 | 2) + varint(len(value)) + value
 
 
 def _read_varint(data: bytes, offset: int) -> tuple[int, int]:

@@ -12,7 +12,7 @@ from .stream import AnyStream
 DIAL_SECONDS = 3.0
 """Seconds for the connection, and again for the handshake; both stay within one host."""
 LIMIT = 8 << 20
-"""Bytes of an answer that are read: the metrics of a large member are below one million."""
+"""The most bytes that are read of an answer. The metrics of a large member take less than 1 MB."""
 
 
 class Incoming(io.RawIOBase):
@@ -28,10 +28,10 @@ class Incoming(io.RawIOBase):
     def readinto(self, buffer: Any) -> int:
         view = memoryview(buffer).cast("B")
         data = self._rest or self._stream.receive()
-        given = data[: len(view)]
+        piece = data[: len(view)]
         self._rest = data[len(view) :]
-        view[: len(given)] = given
-        return len(given)
+        view[: len(piece)] = piece
+        return len(piece)
 
     def makefile(self, mode: str) -> io.BufferedReader:
         return io.BufferedReader(self)

@@ -22,7 +22,7 @@ class Stream:
     """One TLS connection over a tunnel. Raises ssl.SSLError, TimeoutError and OSError."""
 
     def __init__(self, tunnel: Tunnel, context: ssl.SSLContext, host: str | None, timeout: float) -> None:
-        """With `host` we are the client and want the server's certificate to name it."""
+        """With `host`, this is the client's side, and the server's certificate must name that host."""
         self._plain = PlainStream(tunnel, timeout)
         self._in = ssl.MemoryBIO()
         self._out = ssl.MemoryBIO()

@@ -37,7 +37,7 @@ BUCKET_HEAD = struct.Struct("<Q8x")
 PAGE_SIZES = (4096, 8192, 16384, 32768, 65536)
 
 Entry = tuple[bytes, bytes, int]
-"""Key, value, and its share of its page's bytes."""
+"""An entry's key, its value, and its share of its page's bytes."""
 
 
 class Malformed(ValueError):
@@ -66,10 +66,10 @@ def read_states(file: BinaryIO) -> list[DatabaseState]:
     states = []
     for offset in (0, *PAGE_SIZES):
         data = os.pread(file.fileno(), _META.size, offset + PAGE.size).ljust(_META.size, b"\0")
-        magic, version, size, root, _, pages, transaction, checksum = _META.unpack(data)
-        placed = size in PAGE_SIZES and offset in (0, size)
-        if placed and (magic, version, checksum) == (MAGIC, VERSION, _fnv(data[:-8])):
-            states.append(DatabaseState(transaction, size, root, pages))
+        magic, version, page_size, root, _, pages, transaction, checksum = _META.unpack(data)
+        is_at_its_place = page_size in PAGE_SIZES and offset in (0, page_size)
+        if is_at_its_place and (magic, version, checksum) == (MAGIC, VERSION, _fnv(data[:-8])):
+            states.append(DatabaseState(transaction, page_size, root, pages))
     if not states:
         raise Malformed("it has no valid meta page")
     return sorted(states, reverse=True)
@@ -87,9 +87,9 @@ class Database:
     """One state of an open file, by default the newest. Each bucket can be read once."""
 
     def __init__(self, file: BinaryIO, state: DatabaseState | None = None) -> None:
-        self._file = file.fileno()
+        self._descriptor = file.fileno()
         self.state = state or read_states(file)[0]
-        if self.state.pages * self.state.page_size > os.fstat(self._file).st_size:
+        if self.state.pages * self.state.page_size > os.fstat(self._descriptor).st_size:
             raise Malformed("it ends before its last page")
         self._page_is_read = bytearray(self.state.pages)
         self.used = 2 * self.state.page_size
@@ -101,7 +101,10 @@ class Database:
             if len(value) < BUCKET_HEAD.size:
                 raise Malformed("a bucket has no header")
             (root,) = BUCKET_HEAD.unpack_from(value)
-            yield name, self.tree(root) if root else entries(value[BUCKET_HEAD.size :], flags=0, room=0)
+            if root:
+                yield name, self.tree(root)
+            else:  # a small bucket has its only leaf inside this entry
+                yield name, entries(value[BUCKET_HEAD.size :], flags=0, room=0)
 
     def tree(self, root: int, flags: int = 0) -> Iterator[Entry]:
         for _, page in self.pages(root):
@@ -124,7 +127,7 @@ class Database:
         if not 2 <= number < len(self._page_is_read):
             raise Malformed(f"page {number} lies outside the file")
         page_size = self.state.page_size
-        page = os.pread(self._file, page_size, number * page_size)
+        page = os.pread(self._descriptor, page_size, number * page_size)
         stored_number, _, _, overflow = PAGE.unpack_from(page)
         end = number + 1 + overflow
         size = (1 + overflow) * page_size
@@ -134,7 +137,7 @@ class Database:
             raise Malformed(f"page {number} is used twice")
         self._page_is_read[number:end] = b"\1" * (1 + overflow)
         self.used += size
-        return os.pread(self._file, size, number * page_size) if overflow else page
+        return os.pread(self._descriptor, size, number * page_size) if overflow else page
 
 
 def is_branch(page: bytes) -> bool:
@@ -143,16 +146,19 @@ def is_branch(page: bytes) -> bool:
 
 
 def entries(page: bytes, flags: int, room: int) -> Iterator[Entry]:
-    """List a leaf's entries, which must have these flags, and divide `room` among them by their sizes."""
+    """List a leaf's entries, which must have these flags.
+
+    The `room` in bytes is divided among them by their sizes. If it is 0, each entry's share is its own size.
+    """
     _, kind, count, _ = PAGE.unpack_from(page.ljust(PAGE.size))
     if kind != LEAF:
         raise Malformed("a page is neither a branch nor a leaf")
     table = list(ELEMENT.iter_unpack(elements(page)))
     filled = sum(ELEMENT.size + key_size + value_size for _, _, key_size, value_size in table) if room else 0
     end = PAGE.size + count * ELEMENT.size
-    for number, (own_flags, offset, key_size, value_size) in enumerate(table):
+    for number, (entry_flags, offset, key_size, value_size) in enumerate(table):
         start = PAGE.size + number * ELEMENT.size + offset
-        if own_flags != flags or start < end or start + key_size + value_size > len(page):
+        if entry_flags != flags or start < end or start + key_size + value_size > len(page):
             raise Malformed("an entry lies outside its place")
         end = start + key_size + value_size
         size = ELEMENT.size + key_size + value_size

@@ -14,6 +14,7 @@ _Child = tuple[bytes, int]
 """The first key of a page, and its number."""
 _PAGE_SIZE = PAGE_SIZES[0]
 _CHILDREN = 100
+"""The most children that one branch gets."""
 
 
 def write_database(path: Path, buckets: Mapping[bytes, Iterable[Pair]]) -> DatabaseState:
@@ -60,7 +61,7 @@ def _write_leaf(file: BinaryIO, pairs: Sequence[Pair], flags: int) -> _Child:
     for key, value in pairs:
         table.append(ELEMENT.pack(flags, offset, len(key), len(value)))
         offset += len(key) + len(value) - ELEMENT.size
-    first_key = pairs[0][0] if pairs else b""
+    first_key, _ = pairs[0] if pairs else (b"", b"")
     return first_key, _write_page(file, LEAF, table, chain(*pairs))
 
 

@@ -34,7 +34,7 @@ REVISION = re.compile(rb".{8}_.{8}t?", re.DOTALL)
 _SECTOR = 512
 _ZERO_SECTOR = bytes(_SECTOR)
 _END_OF_REVISION = b"_" + bytes(8)
-"""In etcd 3.4, the revision of a compaction ends the root page."""
+"""In etcd 3.4 the root page ends with the revision of a compaction. The zeros at its end are no damage."""
 _FEW_ZEROS = bytes(64)
 """Python finds a short run of zeros much faster than a whole sector."""
 _ZEROS = re.compile(rb"\0*")
@@ -42,6 +42,7 @@ _KEY = 1
 _MODIFIED = 3
 _VALUE = 5
 _PUT_NAME = 17
+"""Bytes of the name of a put. A deletion's name has a `t` after them."""
 _NUMBER = rb"[\x80-\xff]{0,9}[\0-\x7f]"
 _AFTER_KEY = re.compile(rb"\x10%b\x18(%b)\x20%b\x2a(%b)" % (4 * (_NUMBER,)))
 """The fields of a put behind its key: the revision of creation, this revision, the version, and the value's size."""
@@ -147,11 +148,12 @@ class _History:
 
 
 def _require_order(bucket: Iterable[Entry]) -> Iterator[Entry]:
-    previous = b""
+    previous_key = b""
     for entry in bucket:
-        if entry[0] <= previous:
+        key, _, _ = entry
+        if key <= previous_key:
             raise Malformed("its entries are out of order")
-        previous = entry[0]
+        previous_key = key
         yield entry
 
 
@@ -174,8 +176,8 @@ class _CheckedDatabase(Database):
                     first_key = next(iter(children.values()))
                 else:
                     leaf = list(entries(page, flags, 0))
-                    first_key = leaf[0][0] if leaf else b""
-                    zeros.look_at(number, page, leaf)
+                    first_key, _, _ = leaf[0] if leaf else (b"", b"", 0)
+                    zeros.note_leaf(number, page, leaf)
                     yield from leaf
             except Malformed as error:
                 raise Malformed(f"page {number}: {error}") from error
@@ -200,15 +202,16 @@ def _children(branch: bytes) -> dict[int, bytes]:
 
 
 class _ZeroRuns:
-    """Tells a lost sector from zeros that a client has written: only a lost one keeps to the borders of sectors."""
+    """Tells a lost sector from zeros that a client has written: a lost one begins or ends at a sector's border."""
 
     def __init__(self) -> None:
         self._longest_written = 0
         self._longest_on_border = 0
         self._page = 0
 
-    def look_at(self, number: int, page: bytes, leaf: Sequence[Entry]) -> None:
-        filled = page[: PAGE.size + sum(map(itemgetter(2), leaf))]
+    def note_leaf(self, number: int, page: bytes, leaf: Sequence[Entry]) -> None:
+        entry_sizes = map(itemgetter(2), leaf)
+        filled = page[: PAGE.size + sum(entry_sizes)]
         if not leaf or (filled[-1] and _FEW_ZEROS not in filled):
             return
         for start, end in _zero_runs(filled.removesuffix(_END_OF_REVISION)):

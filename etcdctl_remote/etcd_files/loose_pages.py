@@ -1,4 +1,4 @@
-"""Make a database of whatever pages of a damaged one can be read. The result is no state that the cluster ever had.
+"""Make a database of whatever pages of a damaged one can be read. The cluster may never have had the resulting state.
 
 Free pages are read too, because without the branches nothing tells them from those in use.
 """
@@ -21,22 +21,27 @@ _Buckets = dict[bytes, list[Pair]]
 
 
 def collect_pages(damaged: Path, into: Path, sent: Callable[[int], None]) -> int:
-    """Keep the newest readable value of each key. Return the last log entry in the damaged file; 0 if unknown."""
+    """Keep the newest readable value of each key, in a new database at `into`.
+
+    Returns the index of the last log entry that the damaged file had applied; 0 if unknown.
+    """
     with damaged.open("rb") as file:
-        others = _other_buckets(file)
+        other_buckets = _other_buckets(file)
         # For each key: the name of its newest revision, and the offset of the leaf that has it.
         newest: dict[bytes, tuple[bytes, int]] = {}
         for offset, leaf in _leaves(file, sent):
             for name, _, key in _revisions(leaf):
                 newest[key] = max((name, offset), newest.get(key, (b"", 0)))
         leaf_offsets = dict(sorted(newest.values()))
-        buckets: dict[bytes, Iterable[Pair]] = {name: others.get(name, []) for name in (b"lease", b"cluster")}
-        if all(name in others for name in _AUTH):  # without its users, auth would lock everyone out
-            buckets |= {name: others[name] for name in _AUTH}
+        buckets: dict[bytes, Iterable[Pair]] = {
+            name: other_buckets.get(name, []) for name in (b"lease", b"cluster")
+        }
+        if all(name in other_buckets for name in _AUTH):  # without its users, auth would lock everyone out
+            buckets |= {name: other_buckets[name] for name in _AUTH}
         buckets[b"key"] = _values(file, leaf_offsets)
         buckets[b"meta"] = _compacted_at(max(leaf_offsets)) if leaf_offsets else []
         write_database(into, buckets)
-    meta = dict(others.get(b"meta", []))
+    meta = dict(other_buckets.get(b"meta", []))
     return int.from_bytes(meta.get(b"consistent_index", b"")[:8])
 
 
@@ -68,11 +73,11 @@ def _whole_buckets(database: Database) -> Iterator[tuple[bytes, list[Pair]]]:
 def _leaves(file: BinaryIO, sent: Callable[[int], None]) -> Iterator[tuple[int, bytes]]:
     """List the leaves with their offsets. A free page may claim an overflow that others use now, so none is skipped."""
     size = os.fstat(file.fileno()).st_size
-    budget = 8 * size
+    bytes_left = 8 * size
     for offset in range(0, size, PAGE_SIZES[0]):
         sent(PAGE_SIZES[0])
-        if budget > 0 and (leaf := _leaf_at(file, offset)):
-            budget -= len(leaf)
+        if bytes_left > 0 and (leaf := _leaf_at(file, offset)):
+            bytes_left -= len(leaf)
             yield offset, leaf
 
 

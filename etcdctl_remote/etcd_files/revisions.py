@@ -47,7 +47,7 @@ class Revision(NamedTuple):
         return bool(dict(protobuf.fields(self.encoded)).get(_LEASE))
 
     def content(self) -> tuple[bytes, bool]:
-        """Return its value, and whether it has a lease. Damaged unless etcd would have written just these bytes."""
+        """Return the key's value, and whether it has a lease. Raise Damaged unless etcd would have written these bytes."""
         fields = dict(protobuf.fields(self.encoded))
         value = fields.get(_VALUE, b"")
         if not isinstance(value, bytes) or protobuf.message(fields) != self.encoded:
@@ -129,9 +129,11 @@ class Revisions:
 
 def _revision(entry: Entry, previous_name: bytes) -> Revision:
     name, message, size = entry
-    number, key = next(protobuf.fields(message), (0, b""))
-    if name <= previous_name or name[8:9] != b"_" or len(name) < _NAME or name[_NAME:] not in (b"", b"t"):
+    first_field, key = next(protobuf.fields(message), (0, b""))
+    is_revision_name = name[8:9] == b"_" and len(name) >= _NAME and name[_NAME:] in (b"", b"t")
+    if name <= previous_name or not is_revision_name:
         raise Malformed("a revision is out of order")
-    if number != _KEY or not isinstance(key, bytes):
+    if first_field != _KEY or not isinstance(key, bytes):
         raise Malformed("a revision has no key")
-    return Revision(key, len(name) > _NAME, size, int.from_bytes(name[:8]), message)
+    deleted = len(name) > _NAME
+    return Revision(key, deleted, size, int.from_bytes(name[:8]), message)

@@ -77,17 +77,20 @@ class Tail:
         term = max(self.term, self.state.term)
         index = self.index + 1
         context = b'{"id":%d,"isPromote":true}' % self.member
-        promoted = protobuf.message(
-            {1: 1, 2: term, 3: index, 4: protobuf.message({3: self.member, 4: context})}
-        )
-        entry, crc = encode_record(ENTRY, promoted, self.crc)
-        state, _ = encode_record(STATE, protobuf.message({1: term, 2: self.state.vote, 3: index}), crc)
+        # The fields of a ConfChange: 3 is the member, 4 the context.
+        promotion = protobuf.message({3: self.member, 4: context})
+        # The fields of an Entry: 1 is the type (1: a ConfChange), 2 the term, 3 the index, 4 the data.
+        promoting_entry = protobuf.message({1: 1, 2: term, 3: index, 4: promotion})
+        entry, crc = encode_record(ENTRY, promoting_entry, self.crc)
+        # The fields of a HardState: 1 is the term, 2 the vote, 3 the commit index.
+        hard_state = protobuf.message({1: term, 2: self.state.vote, 3: index})
+        state, _ = encode_record(STATE, hard_state, crc)
         return entry + state + bytes(_FRAME)
 
 
 @dataclass
 class Reading:
-    """Reads a log file piece by piece. Only the last records, and those with a hole, are decoded."""
+    """Reads a log file piece by piece. Only the last records, and those with a sector of zeros, are decoded."""
 
     ended: bool = False
     """Whether the rest of the file can be ignored."""
@@ -98,6 +101,7 @@ class Reading:
     _begins: int = 0
     """Where the last record begins, with its frame."""
     _ends: int = 0
+    """Where the last record ends, with its padding."""
     _last_by_type: dict[int, bytes] = field(default_factory=dict)
     """The last record of each type, not counting `_last`."""
 
@@ -116,9 +120,7 @@ class Reading:
             if length and offset + frame_size > len(self._unread):
                 break
             record = bytes(self._unread[offset + _FRAME : offset + _FRAME + size])
-            if size < 2 or (
-                _has_zero_sector(record, self._ends + _FRAME) and not _follows(record, self._last)
-            ):
+            if size < 2 or self._is_torn(record):
                 self.ended = True
                 break
             if self._last:
@@ -129,6 +131,10 @@ class Reading:
             self._ends = self._ends + frame_size
             offset += frame_size
         del self._unread[:offset]
+
+    def _is_torn(self, record: bytes) -> bool:
+        """Whether the next record was only partly written: it has a sector of zeros, and a wrong checksum."""
+        return _has_zero_sector(record, self._ends + _FRAME) and not _follows(record, self._last)
 
     @property
     def tail(self) -> Tail:
@@ -168,8 +174,10 @@ def read_ids(head: bytes) -> tuple[int, int] | None:
         end = offset + _FRAME + (length & _SIZE_BITS)
         record = dict(protobuf.fields(head[offset + _FRAME : end]))
         if record.get(1) == METADATA and isinstance(data := record.get(3), bytes):
-            ids = dict(protobuf.fields(data))
-            return number_at(ids, 2), number_at(ids, 1)
+            metadata = dict(protobuf.fields(data))
+            member_id = number_at(metadata, 1)
+            cluster_id = number_at(metadata, 2)
+            return cluster_id, member_id
         padding = length >> 56 & 7 if length < 0 else 0
         offset = end + padding
     return None

@@ -1,4 +1,4 @@
-"""Which entries of a member's log can be read, from all its files. Only their places are kept in memory."""
+"""Which entries of a member's log can be read, from all its files. Only their positions are kept in memory."""
 
 from __future__ import annotations
 
@@ -63,9 +63,9 @@ class MemberLog:
         self._offsets = array("I")
         self.committed = 0
         self._committed_before_gap: int | None = None
-        """The commit index from before the records that are missing since the last entry; None if none are."""
+        """If records are missing after the last entry, the commit index from before that gap; otherwise None."""
         self._checksum = 0
-        self._last_read: int | None = None
+        self._last_file_read: int | None = None
         self._may_be_restored = False
         for number, path in enumerate(files):
             for record in read_records(path):
@@ -80,7 +80,7 @@ class MemberLog:
                 stretches[-1] = range(stretches[-1].start, index + 1)
             else:
                 stretches.append(range(index, index + 1))
-        last_was_open = self._last_read == len(self.files) - 1 and has_unused_end(self.files[-1])
+        last_was_open = self._last_file_read == len(self.files) - 1 and has_unused_end(self.files[-1])
         return LogExtent(
             tuple(stretches),
             reached=max([self.committed, *self._indexes[-1:]]),
@@ -124,7 +124,7 @@ class MemberLog:
         elif record.kind == ENTRY:
             self._take_entry(fields, file_number, record.offset)
         self._checksum = record.checksum
-        self._last_read = file_number
+        self._last_file_read = file_number
 
     def _note_gap(self) -> None:
         self._may_be_restored |= not self._had_leader

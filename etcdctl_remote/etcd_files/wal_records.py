@@ -1,4 +1,4 @@
-"""List the records of one log file that their checksums prove, also behind damage. `wal.py` describes the format.
+"""List the records of one log file that have a valid checksum, also after damage. `wal.py` describes the format.
 
 Each record is checked against the checksum that is stored in the one before. So changed bytes spoil one record, and a lost
 sector also spoils the first record after it.
