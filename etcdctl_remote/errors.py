@@ -51,8 +51,8 @@ class Problem(Exception):
     @property
     def details(self) -> tuple[str, ...]:
         """The lines below the message: one for each host, then the hint."""
-        hosts = tuple(f"  {host}: {seen}" for host, seen in self.hosts.items())
-        return (*hosts, f"  → {self.hint}") if self.hint else hosts
+        host_lines = tuple(f"  {host}: {text}" for host, text in self.hosts.items())
+        return (*host_lines, f"  → {self.hint}") if self.hint else host_lines
 
     def with_rerun(self, advice: str) -> str:
         """Return the hint with the advice to run the task again, unless it has such advice."""
@@ -106,7 +106,7 @@ class Refused(Problem):
 
 
 class NotOurs(Refused):
-    """The host is another cluster's, or has an etcd of another installation."""
+    """The host belongs to another cluster, or has an etcd that something else installed."""
 
     code = "not-ours"
 
@@ -141,7 +141,7 @@ def unwrapped(error: BaseException) -> BaseException:
 
 
 class LeftAtQuestion(KeyboardInterrupt):
-    """Ctrl-C instead of an answer: nothing was changed."""
+    """The operator pressed Ctrl-C instead of answering a question, so nothing was changed."""
 
 
 class HostKeyRefused(Unreachable):
@@ -174,8 +174,8 @@ class CommandFailed(Failed):
     code = "command-failed"
 
     def __init__(self, host: str, about: str, exit_status: int, stderr: str, hint: str = "") -> None:
-        seen = stderr.strip() or "no message"
-        super().__init__(f"{host}: {about}: exit {exit_status}: {seen}", hint)
+        reason = stderr.strip() or "no message"
+        super().__init__(f"{host}: {about}: exit {exit_status}: {reason}", hint)
         self.host = host
         self.about = about
         self.exit_status = exit_status
@@ -283,11 +283,9 @@ def bare(host: str, problem: Problem) -> Coded:
 
 def in_full(host: str, error: BaseException) -> str:
     """Render any error with its details, but without the host's name."""
-    return (
-        "\n".join((bare(host, error), *error.details))
-        if isinstance(error, Problem)
-        else describe_error(error)
-    )
+    if isinstance(error, Problem):
+        return "\n".join((bare(host, error), *error.details))
+    return describe_error(error)
 
 
 CLOSED = "it closed the connection"
@@ -331,15 +329,15 @@ _COMMAND = re.compile("`(?:mkdir|ssh)[^`]*`")
 
 def _hints(problems: Mapping[str, Problem]) -> str:
     """Join the hints without repeats. If hints differ only in their commands, show the first host's."""
-    hosts: dict[str, list[str]] = {}
+    hosts_by_hint: dict[str, list[str]] = {}
     for host, problem in problems.items():
         if problem.hint:
-            hosts.setdefault(_COMMAND.sub("", problem.hint), []).append(host)
+            hosts_by_hint.setdefault(_COMMAND.sub("", problem.hint), []).append(host)
     hints = []
-    for first, *others in hosts.values():
-        differ = any(problems[host].hint != problems[first].hint for host in others)
-        likewise = f" (for {first}; do the same for {', '.join(others)})" if differ else ""
-        hints.append(problems[first].hint + likewise)
+    for first_host, *other_hosts in hosts_by_hint.values():
+        differ = any(problems[host].hint != problems[first_host].hint for host in other_hosts)
+        likewise = f" (for {first_host}; do the same for {', '.join(other_hosts)})" if differ else ""
+        hints.append(problems[first_host].hint + likewise)
     return "; ".join(hints)
 
 

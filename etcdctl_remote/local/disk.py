@@ -54,7 +54,7 @@ def write_new_file(path: Path, content: bytes) -> None:
 
 
 def put(path: Path, content: bytes) -> None:
-    """Write a file of mode 0600 in one rename, durably, over one that may be there."""
+    """Write a file of mode 0600 durably, in one rename. An existing file is replaced."""
     partial = path.with_name(f"{PARTIAL}{path.name}")
     partial.unlink(missing_ok=True)
     with durable.atomic(path, partial=partial) as new:
@@ -113,7 +113,7 @@ def hold_lock(path: Path) -> Iterator[None]:
 
 @contextmanager
 def one_at_a_time(folder: Path) -> Iterator[None]:
-    """Wait until no other process is in this block for that folder. Two cron jobs may catch up in the same second."""
+    """Wait until no other process is in this block for that folder. Two cron jobs may start in the same second."""
     descriptor = os.open(folder, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
     try:
         with suppress(OSError):  # NFS locks no directory

@@ -1,4 +1,4 @@
-"""Keep a folder with keys, passwords or snapshots out of git, whenever `git init` is run above it."""
+"""Keep a folder with keys, passwords or snapshots out of git, even if `git init` is run above it later."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ CLIENT_FILES = ("[0-9a-f]" * 16, "current", "loaded")
 def ignore(folder: Path, ours: Sequence[str] = EVERYTHING) -> None:
     """Give a folder a .gitignore, unless it has one. If the operator keeps other files there, it lists only `ours`.
 
-    A folder that cannot take the file must not stop a backup or a repair.
+    Errors are ignored: a failure to write the file must not stop a backup or a repair.
     """
     with suppress(OSError), shared_files.open_folder(folder.absolute()) as descriptor:
         names = os.listdir(descriptor)  # noqa: PTH208 (by descriptor)

@@ -51,25 +51,30 @@ class ExistingFile:
 @contextmanager
 def open_folder(folder: Path, *, make: bool = False) -> Iterator[int]:
     """Open a folder; OSError if it is missing. `make` creates it, private to its owner, and any missing parents."""
-    mode = 0o700 if make else 0
-    descriptor = _open_as_root(folder, mode) if os.geteuid() == 0 else _open_as_user(folder, mode)
+    create_mode = 0o700 if make else 0
+    descriptor = (
+        _open_as_root(folder, create_mode) if os.geteuid() == 0 else _open_as_user(folder, create_mode)
+    )
     try:
         yield descriptor
     finally:
         os.close(descriptor)
 
 
-def _open_as_user(folder: Path, mode: int) -> int:
-    if mode:
-        folder.mkdir(mode, parents=True, exist_ok=True)
+def _open_as_user(folder: Path, create_mode: int) -> int:
+    if create_mode:
+        folder.mkdir(create_mode, parents=True, exist_ok=True)
     return os.open(folder, _FOLDER)
 
 
-def _open_as_root(folder: Path, mode: int) -> int:
-    """Open the path one component at a time. Follow a link only where no user but root can have created it."""
+def _open_as_root(folder: Path, create_mode: int) -> int:
+    """Open the path one component at a time. Follow a link only where no user but root can have created it.
+
+    A missing folder is created with `create_mode`, unless that is 0.
+    """
     if folder == folder.parent:
         return os.open(folder, _FOLDER)
-    parent = _open_as_root(folder.parent, 0o755 if mode else 0)
+    parent = _open_as_root(folder.parent, 0o755 if create_mode else 0)
     try:
         status = os.fstat(parent)
         others_can_write = status.st_uid != 0 or status.st_mode & 0o022
@@ -77,9 +82,9 @@ def _open_as_root(folder: Path, mode: int) -> int:
         try:
             return os.open(folder.name, flags, dir_fd=parent)
         except FileNotFoundError:
-            if not mode:
+            if not create_mode:
                 raise
-            os.mkdir(folder.name, mode, dir_fd=parent)
+            os.mkdir(folder.name, create_mode, dir_fd=parent)
             return os.open(folder.name, flags, dir_fd=parent)
         except NotADirectoryError as error:
             raise NotADirectoryError(
@@ -108,10 +113,10 @@ def replaceable(folder: Path, names: Iterable[str]) -> bool:
     try:
         with open_folder(folder) as descriptor:
             files = (read_existing(descriptor, name) for name in names)
-            kept = all(file is None or file.can_be_kept for file in files)
+            keeps_owners = all(file is None or file.can_be_kept for file in files)
     except OSError:
         return False
-    return kept and os.access(folder, os.W_OK | os.X_OK)
+    return keeps_owners and os.access(folder, os.W_OK | os.X_OK)
 
 
 def put(folder: int, files: Mapping[str, bytes], before: Mapping[str, ExistingFile]) -> None:

@@ -60,7 +60,10 @@ def acquire(release: ReleaseSpec, version: Version, arch: str, cache: Path, say:
 
 
 def acquire_for_hosts(release: ReleaseSpec, version: Version, arch: str, cache: Path, say: Say) -> Archive:
-    """Get the archive for an installation. If hosts download it themselves, get only its checksum until one cannot."""
+    """Get the archive for an installation.
+
+    If the hosts download it themselves, get only its checksum. This computer then downloads it only if a host cannot.
+    """
     if not release.fetched_by_hosts:
         return acquire(release, version, arch, cache, say)
     if release.archive:
@@ -83,7 +86,7 @@ def acquire_for_hosts(release: ReleaseSpec, version: Version, arch: str, cache: 
             download = start_download()
         try:
             return download.result()
-        except UsageError as error:  # the plan has begun
+        except UsageError as error:  # a UsageError would say that nothing was changed, but the plan has begun
             raise Failed(error.what, error.hint) from error
 
     origin = Origin(names.archive_url(release, version, arch), release.login, fallback)
@@ -133,8 +136,8 @@ def check_availability(release: ReleaseSpec, version: Version, arch: str, cache:
 
 def _prepare_cache_path(release: ReleaseSpec, version: Version, arch: str, cache: Path) -> Path:
     """Return an archive's path in the cache, and create its folder. Each mirror has its own."""
-    origin = hashlib.sha256(release.url.encode()).hexdigest()[:8]
-    path = cache / origin / f"v{version}" / names.archive_name(version, arch)
+    mirror_hash = hashlib.sha256(release.url.encode()).hexdigest()[:8]
+    path = cache / mirror_hash / f"v{version}" / names.archive_name(version, arch)
     try:
         path.parent.mkdir(parents=True, exist_ok=True)
     except OSError as error:
@@ -151,10 +154,10 @@ def _verify_local(release: ReleaseSpec, version: Version, arch: str) -> Archive:
         hint = "put the archive there, or fix `release.archive` ({version} and {arch} are filled in)"
         raise UsageError(f"{path}: there is no such archive (etcd {version}, {arch})", hint)
     expected = names.pinned(release, version, arch)
-    origin = "release.sha256"
+    sum_source = "release.sha256"
     if expected is None:
         expected = _cached_sum(path)
-        origin = str(path.with_name(names.SUMS))
+        sum_source = str(path.with_name(names.SUMS))
     if expected is None:
         hint = (
             f"put the release's {names.SUMS} beside the archive, or set `release.sha256: {{{path.name}: …}}`"
@@ -163,12 +166,12 @@ def _verify_local(release: ReleaseSpec, version: Version, arch: str) -> Archive:
     archive = _hash_archive(path)
     if archive.sha256 != expected:
         hint = "the file is damaged or incomplete, or the checksum belongs to another file: download it again"
-        raise Failed(f"{path}: wrong checksum\n{_describe_mismatch(expected, origin, archive)}", hint)
+        raise Failed(f"{path}: wrong checksum\n{_describe_mismatch(expected, sum_source, archive)}", hint)
     return archive
 
 
-def _describe_mismatch(expected: str, origin: str, archive: Archive) -> str:
-    return f"  expected {expected} ({origin})\n  seen     {archive.sha256} ({archive.size} bytes)"
+def _describe_mismatch(expected: str, sum_source: str, archive: Archive) -> str:
+    return f"  expected {expected} ({sum_source})\n  seen     {archive.sha256} ({archive.size} bytes)"
 
 
 def _cached_sum(path: Path) -> str | None:
@@ -221,9 +224,9 @@ def _fetch_sum(sums: Download, path: Path) -> str:
             f"{sums.url}: has no checksum for {path.name}; nothing was changed",
             f"check that this version exists for that architecture, {BY_HAND}",
         )
-    what = "may be cut off" if listed else "is cut off, or is not a list of checksums"
+    defect = "may be cut off" if listed else "is cut off, or is not a list of checksums"
     raise Failed(
-        f"{sums.url}: the answer ({content.tell()} bytes) {what}: {path.name} is not in it",
+        f"{sums.url}: the answer ({content.tell()} bytes) {defect}: {path.name} is not in it",
         f"run the task again; if it still fails, open that URL to see what the mirror or a proxy sends, {BY_HAND}",
     )
 
@@ -236,15 +239,12 @@ def _download(download: Download, path: Path, sha256: str) -> Archive:
         file.seek(0)
         archive = Archive(path, hashlib.file_digest(file, "sha256").hexdigest(), file.tell())
         if archive.sha256 != sha256:
-            origin = "from the inventory or SHA256SUMS"
-            cut_hint = (
-                ""
-                if download.measured
-                else "the transfer may have been cut, so run the task again; otherwise "
-            )
+            sum_source = "from the inventory or SHA256SUMS"
+            hint = WRONG_SUM
+            if not download.measured:
+                hint = f"the transfer may have been cut, so run the task again; otherwise {WRONG_SUM}"
             raise Failed(
-                f"{download.url}: wrong checksum\n{_describe_mismatch(sha256, origin, archive)}",
-                cut_hint + WRONG_SUM,
+                f"{download.url}: wrong checksum\n{_describe_mismatch(sha256, sum_source, archive)}", hint
             )
     return archive
 

@@ -71,13 +71,14 @@ def read_offer(output: str) -> Offer:
         return Offer(
             trouble=f"`from: distribution` supports only apt, and this host has {manager}; use `release.archive`"
         )
-    failed = ""
+    update_error = ""
     if fields.get("failed"):
-        failed = f"`apt-get update` failed: {untrusted.line(fields['failed'], 300)}"
+        update_error = f"`apt-get update` failed: {untrusted.line(fields['failed'], 300)}"
     if build := untrusted.matching(BUILD, fields.get("build")):
-        return Offer(build, newer="newer" in fields, trouble=failed)
+        return Offer(build, newer="newer" in fields, trouble=update_error)
     return Offer(
-        trouble=failed or "apt knows no package etcd-server; check its sources, and run `sudo apt-get update`"
+        trouble=update_error
+        or "apt knows no package etcd-server; check its sources, and run `sudo apt-get update`"
     )
 
 
@@ -86,22 +87,21 @@ def choose_packages(
 ) -> Packages:
     """Choose a build for each host that lacks the version, or has an older build of it.
 
-    `has` is each host's build: None without the version, and empty if that did not come from a package.
+    `has` is each host's build: None if the host lacks the version, and empty if its etcd did not come from a package.
     """
     offers = fleet.each(
         lambda host: ask_for_offer(host, has[host.name] or "", refresh=refresh),
         tuple(has),
         doing="look for etcd packages",
     )
-    matching = {name: host_offer for name, host_offer in offers.items() if host_offer.version == str(version)}
-    if lacking := {
-        name: str(host_offer)
-        for name, host_offer in offers.items()
-        if has[name] is None and name not in matching
-    }:
+    matching = {name: offer for name, offer in offers.items() if offer.version == str(version)}
+    lacking = {
+        name: str(offer) for name, offer in offers.items() if has[name] is None and name not in matching
+    }
+    if lacking:
         raise UsageError(
             f"the distribution does not offer etcd {version} on every host; nothing was changed",
             "choose the version that the hosts offer, or remove `release.from` to download etcd's own release",
             lacking,
         )
-    return Packages({name: host_offer.build for name, host_offer in matching.items() if host_offer.newer})
+    return Packages({name: offer.build for name, offer in matching.items() if offer.newer})

@@ -34,7 +34,7 @@ BY_HAND = (
 )
 ABSENT = (404, 410)
 """HTTP codes for a release that is not published there. Trying again does not help."""
-UNKNOWN = (401, 407)
+NEEDS_LOGIN = (401, 407)
 """HTTP codes of a server or proxy that needs a login, or rejects the one it got."""
 LOGIN_HINT = (
     "put the login in `release.url` (https://user:password@host/…; write an @ as %40) or in ~/.netrc "
@@ -72,6 +72,7 @@ class Download:
     measured: bool = field(default=False, init=False)
     """Whether the server marked the end of the file. Without that, a cut looks like the end."""
     _furthest: int = field(default=0, init=False)
+    """The most bytes that the file has had in any attempt."""
 
     def probe(self) -> None:
         """Request the file, and close the answer at once."""
@@ -84,21 +85,18 @@ class Download:
     def _run_with_retries(self, attempt: Callable[[], None]) -> None:
         failures = 0
         while True:
-            before = self._furthest
+            furthest_before = self._furthest
             try:
                 return attempt()
             except (OSError, http.client.HTTPException) as error:
                 if isinstance(error, OSError) and error.errno in (errno.ENOSPC, errno.EDQUOT):
                     raise
-                if self._furthest > before:
+                if self._furthest > furthest_before:
                     failures = 0
                 problem = self._problem(error)
                 requested_pause = _retry_after(error)
-                if (
-                    not (self.retry and self._is_temporary(error))
-                    or failures == len(PAUSES)
-                    or requested_pause > LONGEST_PAUSE
-                ):
+                may_retry = self.retry and self._is_temporary(error)
+                if not may_retry or failures == len(PAUSES) or requested_pause > LONGEST_PAUSE:
                     raise problem from error
             pause = max(PAUSES[failures], requested_pause)
             self.say(f"{problem.message}; trying again in {pause} s")
@@ -159,9 +157,9 @@ class Download:
         )
         if isinstance(cause, ssl.SSLCertVerificationError):
             return Failed(message, TRUST)
-        if code in UNKNOWN or (code in ABSENT and isinstance(error, HTTPError)):
+        if code in NEEDS_LOGIN or (code in ABSENT and isinstance(error, HTTPError)):
             login_hint = f"check the password in `release.url`, or {LOGIN_HINT}" if self.login else LOGIN_HINT
-            return unchanged(UsageError(message, login_hint if code in UNKNOWN else version_hint))
+            return unchanged(UsageError(message, login_hint if code in NEEDS_LOGIN else version_hint))
         if self._is_temporary(error):
             return Failed(message, f"run the task again later, {BY_HAND}")
         if other_host:

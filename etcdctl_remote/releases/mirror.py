@@ -39,8 +39,8 @@ def proxy_note(url: str) -> str:
         return ""
     _, _, without_login = proxy.rpartition("@")
     _, _, without_scheme = without_login.rpartition("//")
-    place = without_scheme.strip("/")
-    return f" (through the proxy {place} from ${parts.scheme}_proxy)"
+    proxy_address = without_scheme.strip("/")
+    return f" (through the proxy {proxy_address} from ${parts.scheme}_proxy)"
 
 
 class _BasicAuth(urllib.request.BaseHandler):

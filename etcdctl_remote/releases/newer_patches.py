@@ -41,9 +41,9 @@ def ask(release: ReleaseSpec, in_use: Collection[Version], seconds: float = SECO
         return PublishedPatches(
             release.url, error=f"{release.url} is not asked, because the inventory has `release.archive`"
         )
-    known = [_newest_known(line, in_use) for line in versions.SAFE]
-    first_candidates = [replace(newest, patch=newest.patch + 1) for newest in known]
-    first_candidates.append(replace(known[-1], minor=known[-1].minor + 1, patch=0))
+    newest_known = [_newest_known(line, in_use) for line in versions.SAFE]
+    first_candidates = [replace(newest, patch=newest.patch + 1) for newest in newest_known]
+    first_candidates.append(replace(newest_known[-1], minor=newest_known[-1].minor + 1, patch=0))
     deadline = time.monotonic() + seconds
     newest_by_line: dict[str, Version] = {}
     errors = dict.fromkeys(first_candidates, f"{release.url}: no complete answer in {seconds:g} s")
@@ -53,10 +53,10 @@ def ask(release: ReleaseSpec, in_use: Collection[Version], seconds: float = SECO
         misses = 0
         try:
             while misses < AHEAD:
-                if (left := deadline - time.monotonic()) <= 0:
+                if (seconds_left := deadline - time.monotonic()) <= 0:
                     return
                 misses += 1
-                if _exists(release, version, left + 1):
+                if _exists(release, version, seconds_left + 1):
                     newest_by_line[version.line] = version
                     misses = 0
                 version = replace(version, patch=version.patch + 1)

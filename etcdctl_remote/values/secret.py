@@ -30,8 +30,10 @@ class Login:
 HIDDEN = "…"
 """Replaces a secret."""
 
+# The login in a URL. The scheme has only one slash if the URL was read as a path. The literal `user:password@` is the
+# example in our hints, and is not hidden.
 _LOGIN = re.compile(
-    r"(?:://|(?<=http):/|(?<=https):/)(?!/|user:password@)(?:"  # one slash if it was read as a path; our example stays
+    r"(?:://|(?<=http):/|(?<=https):/)(?!/|user:password@)(?:"
     r"[^\s/?#@\[\],:]*:(?!\d{1,5}(?:[\s/?#,;'\"`)]|$))[^\s]{0,300}"  # user:password, also one that is not escaped
     r"|(?P<user>[^\s/?#@,'\"`]+)"
     r")@"
@@ -41,6 +43,7 @@ _SIGNED = re.compile(
 )
 """The signature in a URL, for example of cloud storage."""
 _QUOTED = re.compile(r"(['\"][^'\"@:]*(?:://[^'\"@:]*)?):(?!//)[^'\"]*@")
+"""A login inside quotes, with or without a scheme. The group is the part before the password."""
 _OPEN = ("sftp", "ssh", "scp")
 """Schemes whose user name is not a secret. In other URLs the user may be a token."""
 

@@ -34,7 +34,7 @@ SHA256 = re.compile(r"[0-9a-f]{64}")
 MOMENT = re.compile(r"[0-9]{1,10}(?:\.[0-9]{1,9})?")
 """Seconds since 1970, up to the year 2286. Larger values may not fit a date."""
 CONTROL = re.compile("[\x00-\x1f\x7f]")
-"""Characters that end a line, or do worse, in systemd, a shell or a terminal."""
+"""Control characters: they end a line or have a special meaning in systemd, a shell or a terminal."""
 
 _UNSEEN = re.compile("[\x00-\x1f\x7f-\x9f\u200b-\u200f\u2028-\u202e\u2060-\u206f\ud800-\udfff\ufeff]+")
 """Control characters, line separators, invisible characters, and those that change the writing direction."""
