@@ -22,7 +22,7 @@ PASSWORD_FILE = "/root/.password"  # noqa: S105 (a path)
 
 
 def make_key(folder: Path) -> None:
-    """Make a fresh ed25519 key pair; the folder is the owner's alone."""
+    """Make a fresh ed25519 key pair in a folder that only its owner can enter."""
     folder.mkdir(parents=True, exist_ok=True)
     status = folder.lstat()
     if not stat.S_ISDIR(status.st_mode) or status.st_uid != os.geteuid():
@@ -69,7 +69,7 @@ def write_inventory(lab: Lab, version: str) -> None:
 
 
 def inventory(lab: Lab, version: str) -> str:
-    """The inventory's text: the smallest that works.
+    """Return the text of the smallest inventory that works.
 
     A container without CAP_SYS_RESOURCE needs no `service:` overrides: systemd 252 and 257 give
     etcd the closest LimitNOFILE they may, and skip a negative OOMScoreAdjust (measured).

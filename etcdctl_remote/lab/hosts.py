@@ -30,7 +30,7 @@ from .scripts import script
 
 LABEL = "etcdctl-remote.lab"
 STATE = f"{LABEL}.state"
-"""The folder of the lab's files: with the name it says which lab this is."""
+"""The label with the folder of the lab's files. That folder and the name together identify a lab."""
 BOOT_SECONDS = 60.0
 NETWORK_TRIES = 5
 CAPABILITIES = ["SYS_ADMIN", "NET_ADMIN", "NET_RAW", "SYS_NICE", "SYS_PTRACE", "IPC_LOCK"]
@@ -87,24 +87,24 @@ def _host_config(client: DockerClient, shape: Shape, system: str) -> dict[str, A
     """Return the settings with which a container works as a host, without --privileged."""
     tmpfs = {"/run": "", "/run/lock": "", "/tmp": "exec"}  # noqa: S108 - inside the node
     tmpfs |= {path: f"exec,mode=755,size={size}m" for path, size in shape.disks.items()}
-    files = open_files()
+    open_files_limit = open_files()
     cgroups: dict[str, Any] = {"cgroupns": "private"} if shape.own_cgroups else _cgroups(client, system)
     config: dict[str, Any] = client.api.create_host_config(
         cap_add=CAPABILITIES,
         security_opt=["seccomp=unconfined", "apparmor=unconfined"],
         restart_policy={"Name": "unless-stopped"},  # a reboot ends the container
         tmpfs=tmpfs,
-        ulimits=[Ulimit(name="nofile", soft=files, hard=files)],
+        ulimits=[Ulimit(name="nofile", soft=open_files_limit, hard=open_files_limit)],
         **cgroups,
     )
     return config
 
 
 def _cgroups(client: DockerClient, os_name: str) -> dict[str, Any]:
-    """How the node sees cgroups, by the engine's generation and what its systemd accepts.
+    """Return the node's cgroup settings, which depend on the engine's cgroup version and on the node's systemd.
 
-    A node gets the machine's tree, in which each container is a branch. On v1, systemd 257 (Debian 13)
-    refuses that, but takes the v2 hierarchy that a hybrid machine has beside it.
+    A node gets the machine's cgroup tree, in which each container is a branch. systemd 257 (Debian 13)
+    refuses a v1 tree, but accepts the v2 tree that a hybrid machine also has.
     """
     tree = Path("/sys/fs/cgroup")
     if str(client.info().get("CgroupVersion", "1")) == "1" and os_name != "debian12":
@@ -117,7 +117,7 @@ def _cgroups(client: DockerClient, os_name: str) -> dict[str, Any]:
 def _create_network(
     client: DockerClient, name: str, labels: Mapping[str, str]
 ) -> tuple[str, ipaddress.IPv4Network, ipaddress.IPv6Network | None]:
-    """Make a bridge with fixed subnets, so that addresses survive reboots; dual-stack if it may be."""
+    """Make a bridge with fixed subnets, so that addresses survive reboots. It has IPv6 too, if possible."""
     seed = hashlib.sha256(name.encode()).digest()
     network = f"etcdctl-remote-{name}-{secrets.token_hex(3)}"
     last_error: Exception | None = None
@@ -146,7 +146,7 @@ def _create_network(
 
 
 def remove_network(network: Network) -> bool:
-    """Remove a lab's network, now free of containers; False if the engine will not.
+    """Remove a lab's network after its containers are gone; False if the engine refuses.
 
     When many containers end at once, engine 20.10 can lose count of a network's endpoints and
     keeps it, empty, until the engine itself restarts. It costs nothing but its subnet.
@@ -164,7 +164,7 @@ def remove_network(network: Network) -> bool:
 
 
 def _authorized_keys_archive(public: str) -> bytes:
-    """Pack the public key for the three users, as the engine takes files."""
+    """Pack the public key for the three users into a tar, which is how the engine takes files."""
     packed = io.BytesIO()
     homes = {"root": 0, "home/ops": image.OPS_UID, "home/admin": image.ADMIN_UID}
     with tarfile.open(fileobj=packed, mode="w") as tar:
@@ -197,9 +197,9 @@ def _require_running(node: LabNode) -> None:
     """Fail at once if the node's systemd has ended."""
     handle = node.handle()
     if handle.status == "exited":
-        last = handle.logs(tail=3).decode(errors="replace").strip()
+        last_lines = handle.logs(tail=3).decode(errors="replace").strip()
         hint = "the inotify limit is a common cause: run `sysctl fs.inotify.max_user_instances=1024`"
-        raise Failed(f"{node.name} stopped while booting: {last or 'no message'}", hint)
+        raise Failed(f"{node.name} stopped while booting: {last_lines or 'no message'}", hint)
 
 
 def execute(node: LabNode, script: str, *args: str) -> str:

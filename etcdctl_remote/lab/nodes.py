@@ -41,10 +41,10 @@ def up(
     `state` is the folder for all labs' files: the lab's are in `state/name`.
     """
     shape = shape or Shape()
-    _check(name, shape)
+    _require_valid(name, shape)
     images = {system: image.ensure(system, say) for system in shape.systems}
-    if present := find(name, state):
-        return _reuse(present, shape, version, say)
+    if existing := find(name, state):
+        return _reuse(existing, shape, version, say)
     make_room(say)
     say(f"starting {counted(shape.nodes, f'{shape.os} node')} for lab {name}")
     folder = (state / name).absolute()
@@ -79,7 +79,10 @@ def list_labs() -> list[Lab]:
 
 
 def belongs(state: Path, folder: Path) -> bool:
-    """Whether a lab belongs to this folder. A lab whose folder is not visible from here may still be in use."""
+    """Whether the lab with its files in `state` belongs to this folder.
+
+    A lab whose folder is not visible from here does not, because it may still be in use.
+    """
     return state.resolve() == folder
 
 
@@ -101,10 +104,10 @@ def down(name: str, say: Say = quiet, *, state: Path = DEFAULT_STATE) -> bool:
         if belongs(Path(network.attrs["Labels"][STATE]), folder)
     ]
     each(containers, _remove)
-    kept = [network for network in networks if not remove_network(network)]
+    unremoved = [network for network in networks if not remove_network(network)]
     if containers or networks:
         shutil.rmtree(folder, ignore_errors=True)
-    if kept:
+    if unremoved:
         say(f"the container engine keeps the empty network of lab {name} until the engine restarts")
     return bool(containers)
 
@@ -121,7 +124,7 @@ def _remove(container: Container) -> None:
 # -- starting ------------------------------------------------------------------------------
 
 
-def _check(name: str, shape: Shape) -> None:
+def _require_valid(name: str, shape: Shape) -> None:
     if not re.fullmatch(r"[a-z0-9][a-z0-9-]{0,30}", name):
         raise UsageError(f"not a valid lab name: {name!r}", "use lower-case letters, digits and dashes")
     if not 1 <= shape.nodes <= 50:

@@ -36,7 +36,7 @@ OFFICIAL_SECONDS = 3.0
 
 
 def cache() -> Path:
-    """Where releases are kept for this user."""
+    """Return the folder in which this user's releases are kept."""
     base = os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache"
     return Path(base) / "etcdctl-remote" / "lab-releases"
 
@@ -58,7 +58,7 @@ def pattern(dest: Path | None = None) -> str:
 def ensure(version: str, dest: Path | None = None, say: Say = quiet, machine: str = "") -> Path:
     """Give the archive of a release, from the cache or the first source that answers.
 
-    For this machine, or for another architecture by its official name: `amd64`, `arm64`.
+    `machine` is an architecture by its official name, such as `amd64` or `arm64`. The default is this machine's.
 
     Raises Failed if no source gives it; `hosts` then says why, source by source.
     """
@@ -117,14 +117,16 @@ def _obtain(version: str, archive: Path, say: Say) -> None:
 
 def _publish(work: Path, archive: Path) -> None:
     """Move the finished archive into place and write its sum last."""
-    made = work / archive.name
-    line = f"{_sha256(made)}  {archive.name}\n"
-    made.replace(archive)
+    new_archive = work / archive.name
+    line = f"{_sha256(new_archive)}  {archive.name}\n"
+    new_archive.replace(archive)
     published = archive.with_name("SHA256SUMS")
-    known = published.read_text(encoding="ascii").splitlines(keepends=True) if published.exists() else []
+    published_lines = (
+        published.read_text(encoding="ascii").splitlines(keepends=True) if published.exists() else []
+    )
     sums = work / "SHA256SUMS"
-    others = [other for other in known if not other.endswith(f"  {archive.name}\n")]
-    sums.write_text("".join([*others, line]), "ascii")
+    other_lines = [other for other in published_lines if not other.endswith(f"  {archive.name}\n")]
+    sums.write_text("".join([*other_lines, line]), "ascii")
     sums.replace(published)
 
 
@@ -168,7 +170,7 @@ def _build_with_go(version: str, name: str, work: Path, say: Say) -> None:
     sh([*nice, "get", *(f"{module}@v{version}" for module in modules)], cwd=source, env=env)
     tree = work / "tree"
     tree.mkdir()
-    # Debug information that the linker drops is not made at all: a quarter less work, with GOGC.
+    # Debug information is not generated, because the linker would drop it. Together with GOGC, that saves a quarter.
     flags = ["-trimpath", "-buildvcs=false", "-gcflags=all=-dwarf=false -c=1", "-ldflags=-s -w"]
     for program, module in zip(PROGRAMS, modules, strict=True):
         sh([*nice, "build", *flags, "-o", str(tree / program), module], cwd=source, env=env, timeout=1800)
