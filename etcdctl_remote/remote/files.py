@@ -78,9 +78,8 @@ def build_write_command(
         *script_arguments(files, dirs, links, temporary_dirs),
     ]
     has_secret = any(file.secret for file in files)
-    return replace(
-        by, args=(*by.args, *args), about=describe_write(files, dirs, links), secret=has_secret
-    ), payload
+    command = replace(by, args=(*by.args, *args), about=describe_write(files, dirs, links), secret=has_secret)
+    return command, payload
 
 
 def script_arguments(
