@@ -87,9 +87,9 @@ def unpack(content: Secret, place: str) -> StoreArchive:
             for entry in tar:
                 if entry.isdir():
                     continue
-                cluster, name = _split(entry.name)
+                cluster, name = _split_entry_name(entry.name)
                 clusters.add(cluster)
-                files[name] = _content(tar, entry, name)
+                files[name] = _read_entry(tar, entry, name)
                 if len(files) > MAX_FILES:
                     raise ValueError(f"more than {MAX_FILES} files")
     except (tarfile.TarError, ValueError, OverflowError, RecursionError) as error:
@@ -101,23 +101,24 @@ def unpack(content: Secret, place: str) -> StoreArchive:
     return StoreArchive(clusters.pop(), files)
 
 
-def _split(text: str) -> tuple[str, str]:
-    parts = PurePosixPath(text).parts
+def _split_entry_name(entry_name: str) -> tuple[str, str]:
+    """Return the cluster's name and the path in the store; ValueError if the entry does not belong in a store."""
+    parts = PurePosixPath(entry_name).parts
     below_link = len(parts) > 2 and parts[1] == _LINK
-    if len(parts) < 2 or text.startswith("/") or ".." in parts or "\0" in text or below_link:
-        raise ValueError(f"its entry {text!r} does not belong in a certificate store")
+    if len(parts) < 2 or entry_name.startswith("/") or ".." in parts or "\0" in entry_name or below_link:
+        raise ValueError(f"its entry {entry_name!r} does not belong in a certificate store")
     return parts[0], "/".join(parts[1:])
 
 
-def _content(tar: tarfile.TarFile, entry: tarfile.TarInfo, name: str) -> bytes | str:
-    """Read a file, or the link's target, which is forced into the store.
+def _read_entry(tar: tarfile.TarFile, entry: tarfile.TarInfo, name: str) -> bytes | str:
+    """Return the content of a file, or the target of the link `current`, cut down to `generations/NUMBER`.
 
     Sparse files are refused: they can unpack to any size.
     """
     if entry.issym() and name == _LINK:
-        folder, generation = ("", "", *PurePosixPath(entry.linkname).parts)[-2:]
-        if folder == "generations" and re.fullmatch("[0-9]{1,9}", generation):
-            return f"{folder}/{generation}"
+        target = PurePosixPath(entry.linkname)
+        if target.parent.name == "generations" and re.fullmatch("[0-9]{1,9}", target.name):
+            return f"generations/{target.name}"
     stream = tar.extractfile(entry) if entry.isreg() and not entry.issparse() else None
     if stream is None:
         raise ValueError(f"its entry {entry.name!r} is not a regular file or the link `{_LINK}`")
@@ -137,5 +138,6 @@ def write(archive: StoreArchive, root: Path) -> None:
             path.symlink_to(content)
         else:
             disk.write_new_file(path, content)
-    for folder in (*(path for path in root.rglob("*") if path.is_dir() and not path.is_symlink()), root):
+    subfolders = [path for path in root.rglob("*") if path.is_dir() and not path.is_symlink()]
+    for folder in (*subfolders, root):
         durable.sync_folder(folder)

@@ -1,4 +1,4 @@
-"""A certificate authority: created once, signs leaf certificates, and its key never leaves this machine."""
+"""A certificate authority (CA), which signs leaf certificates. No host ever gets its key."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ BACKDATE = timedelta(minutes=5)
 
 RESTORE = "restore the file from a backup of the certificate store"
 """The hint for a damaged file of the store."""
-_CA_NAME = 55  # with a blank and eight digits: the 64 that RFC 5280 allows
+_MAX_CA_NAME = 55  # a blank and eight digits follow, which makes the 64 characters that RFC 5280 allows
 
 USAGES: dict[Usage, x509.ObjectIdentifier] = {
     "server": ExtendedKeyUsageOID.SERVER_AUTH,
@@ -74,7 +74,7 @@ class Authority:
         """Create a self-signed CA that expires at `end`."""
         key = new_key(key_type)
         serial = x509.random_serial_number()
-        subject = named(f"{name[:_CA_NAME]} {serial % 16**8:08x}")
+        subject = named(f"{name[:_MAX_CA_NAME]} {serial % 16**8:08x}")
         start = _whole_seconds(now) - BACKDATE
         usage = _key_usage(key_cert_sign=True, crl_sign=True)
         identifier = x509.SubjectKeyIdentifier.from_public_key(key.public_key())
@@ -98,7 +98,7 @@ class Authority:
     def certify(self, profile: Profile, key: PublicKey, now: datetime, serial: int = 0) -> bytes:
         """Sign a leaf (PEM) for a given public key; it never outlives this CA."""
         self.refuse_outside_lifetime(now)
-        start = max(_whole_seconds(now) - BACKDATE, *(one.not_valid_before_utc for one in self.chain))
+        start = max(_whole_seconds(now) - BACKDATE, *(ca.not_valid_before_utc for ca in self.chain))
         end = min(_whole_seconds(now) + timedelta(days=profile.days), self.not_after)
         builder = x509.CertificateBuilder(
             self.parsed.subject, named(profile.common_name), key, serial or x509.random_serial_number()
@@ -130,6 +130,7 @@ class Authority:
     def refuse_outside_lifetime(self, now: datetime) -> None:
         """Refuse to sign while this CA, or one above it, is not valid yet or has expired."""
         for ca in self.chain:
+            # An external CA may have several roots, and counts as expired only when the last of them has expired.
             if now >= ca.not_valid_after_utc and (not self.outside or self.not_after <= now):
                 raise Refused(
                     f"the CA {plain_name(ca.subject)!r} expired on {ca.not_valid_after_utc:%Y-%m-%d %H:%M} UTC",
@@ -164,11 +165,11 @@ class Authority:
     @cached_property
     def intermediates(self) -> bytes:
         """PEM of the intermediates. Leaves must include them, because no bundle does."""
-        return chain.pem(one for one in self.chain if not chain.is_root(one))
+        return chain.pem(ca for ca in self.chain if not chain.is_root(ca))
 
     @property
     def common_name(self) -> str:
-        """The CA's common name: what an issuer line shows."""
+        """The CA's common name, which its leaves show as their issuer."""
         return plain_name(self.parsed.subject)
 
     @cached_property
@@ -180,7 +181,7 @@ class Authority:
     @property
     def not_after(self) -> datetime:
         """When this CA, or one above it, expires. Everything that it signed is invalid from then on."""
-        ends = [one.not_valid_after_utc for one in self.chain]
+        ends = [ca.not_valid_after_utc for ca in self.chain]
         return max(ends) if self.outside else min(ends)
 
     def signed(self, leaf: x509.Certificate, carried: Sequence[x509.Certificate] = ()) -> bool:
@@ -190,7 +191,7 @@ class Authority:
         """
         if self.outside:
             return chain.leads_to(leaf, carried, self.chain)
-        return any(chain.signed(leaf, one) for one in self.chain)
+        return any(chain.signed(leaf, ca) for ca in self.chain)
 
     @property
     def key_lost(self) -> bool:
@@ -242,14 +243,12 @@ class Authority:
 def requested_extensions(profile: Profile, key: PublicKey) -> list[tuple[x509.ExtensionType, bool]]:
     """Return the extensions of a leaf, each with its critical flag."""
     rsa_key = isinstance(key, rsa.RSAPublicKey)
+    names_are_critical = not profile.common_name  # RFC 5280, 4.2.1.6
     return [
         (x509.BasicConstraints(ca=False, path_length=None), True),
         (_key_usage(key_encipherment=rsa_key), True),
         (x509.ExtendedKeyUsage([USAGES[usage] for usage in profile.usages]), False),
-        (
-            x509.SubjectAlternativeName(alternative_names(profile)),
-            not profile.common_name,
-        ),  # RFC 5280, 4.2.1.6
+        (x509.SubjectAlternativeName(alternative_names(profile)), names_are_critical),
     ]
 
 

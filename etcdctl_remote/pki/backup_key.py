@@ -56,7 +56,7 @@ def read(root: Path) -> Signer:
     try:
         content = path.read_bytes()
         refuse_open(path, root)
-        keys = [load_pem_private_key(each, None) for each in _PEM.findall(content)]
+        keys = [load_pem_private_key(block, None) for block in _PEM.findall(content)]
     except FileNotFoundError:
         return Signer()
     except (OSError, ValueError, TypeError, UnsupportedAlgorithm) as error:

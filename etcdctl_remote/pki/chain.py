@@ -22,7 +22,7 @@ def load(pem: bytes) -> tuple[x509.Certificate, ...]:
 
 def pem(certificates: Iterable[x509.Certificate]) -> bytes:
     """Concatenate certificates as PEM, without any text between them."""
-    return b"".join(one.public_bytes(serialization.Encoding.PEM) for one in certificates)
+    return b"".join(certificate.public_bytes(serialization.Encoding.PEM) for certificate in certificates)
 
 
 def extension(certificate: x509.Certificate, kind: type[E]) -> E | None:
@@ -32,7 +32,7 @@ def extension(certificate: x509.Certificate, kind: type[E]) -> E | None:
 
 @lru_cache(maxsize=1024)
 def signed(certificate: x509.Certificate, issuer: x509.Certificate) -> bool:
-    """Whether `issuer` (not only one of the same name) signed `certificate`."""
+    """Whether `issuer` signed `certificate`. The signature is verified: an equal name is not enough."""
     try:
         certificate.verify_directly_issued_by(issuer)
     except (InvalidSignature, UnsupportedAlgorithm, TypeError, ValueError):
@@ -41,7 +41,7 @@ def signed(certificate: x509.Certificate, issuer: x509.Certificate) -> bool:
 
 
 WEAK = ("md2", "md4", "md5", "sha1")
-"""Hashes under which a signature proves nothing; Go refuses them too."""
+"""Hashes that are too weak for a signature. Go, and so etcd, refuses them too."""
 
 
 def weak_hash(certificate: x509.Certificate) -> str:
@@ -62,14 +62,16 @@ def is_root(certificate: x509.Certificate) -> bool:
 
 def roots(certificates: Iterable[x509.Certificate]) -> tuple[x509.Certificate, ...]:
     """Return the self-signed certificates."""
-    return tuple(one for one in certificates if is_root(one))
+    return tuple(certificate for certificate in certificates if is_root(certificate))
 
 
 def upwards(first: x509.Certificate, pool: Sequence[x509.Certificate]) -> tuple[x509.Certificate, ...]:
-    """Follow the issuers of `first` through `pool` as far as they go: `first` included, a root last."""
+    """Return `first` and its issuers from `pool`, in order. The last one is a root if the pool has the whole chain."""
     path = [first]
     while not is_root(path[-1]):
-        issuer = next((one for one in pool if one not in path and signed(path[-1], one)), None)
+        issuer = next(
+            (candidate for candidate in pool if candidate not in path and signed(path[-1], candidate)), None
+        )
         if issuer is None:
             break
         path.append(issuer)
@@ -80,4 +82,4 @@ def leads_to(
     leaf: x509.Certificate, carried: Iterable[x509.Certificate], trusted: Sequence[x509.Certificate]
 ) -> bool:
     """Whether one of `trusted` signed `leaf`, directly or through the intermediates in `carried`."""
-    return any(signed(one, ca) for one in upwards(leaf, (*carried, *trusted)) for ca in trusted)
+    return any(signed(link, ca) for link in upwards(leaf, (*carried, *trusted)) for ca in trusted)

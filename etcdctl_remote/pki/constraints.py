@@ -19,8 +19,8 @@ def forbidden(ca: x509.Certificate, profiles: Iterable[Profile]) -> Iterator[str
         return
     allowed = list(limits.permitted_subtrees or ())
     excluded = list(limits.excluded_subtrees or ())
-    wanted = dict.fromkeys(name for profile in profiles for name in alternative_names(profile))
-    if refused := [str(name.value) for name in wanted if not _is_permitted(name, allowed, excluded)]:
+    names = dict.fromkeys(name for profile in profiles for name in alternative_names(profile))
+    if refused := [str(name.value) for name in names if not _is_permitted(name, allowed, excluded)]:
         yield f"forbids the names {', '.join(refused)} (nameConstraints)"
 
 

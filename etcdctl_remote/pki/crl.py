@@ -42,7 +42,7 @@ class Revoked:
     until: datetime | None
     """When it expires and can be dropped from the list; None if unknown."""
     ports: tuple[Port, ...]
-    """The ports that would accept it otherwise."""
+    """The ports that would accept the certificate if it were not revoked."""
 
 
 @dataclass(frozen=True)
@@ -55,7 +55,7 @@ class ToRevoke:
     accounted: bool = True
     """Whether it is in the register of applications, which means that no node uses it."""
     known: bool = True
-    """Whether this serial is known here at all."""
+    """Whether this serial is known, from the certificate store or from a revocation list."""
 
     def __str__(self) -> str:
         return f"{self.revoked.name or 'the certificate'} (serial {self.revoked.serial})"
@@ -88,7 +88,7 @@ class Revocations:
         ]
 
     def listed(self, port: Port, now: datetime) -> dict[str, Revoked]:
-        """The entries that a port's list must contain: those that it would accept otherwise."""
+        """Return the entries that a port's list must contain: the certificates for that port that have not expired."""
         return {
             entry.serial: entry
             for entry in self.entries
@@ -96,7 +96,7 @@ class Revocations:
         }
 
     def forgotten(self, port: Port, on_node: frozenset[str]) -> frozenset[str]:
-        """Return the serials that a port refuses now, but would accept again with our list.
+        """Return the serials that a port refuses now, but would accept again with this store's list.
 
         This compares serials, not CRL numbers. An external CA numbers its lists differently, and a list with a
         higher number may come from a store that lacks a revocation.
@@ -175,8 +175,8 @@ def import_list(
 ) -> tuple[tuple[Port, ...], bytes]:
     """Import a list from the owner of the CA, PEM or DER; return its ports and its DER.
 
-    UsageError unless etcd can read it, and it is signed by one of our CAs or by an intermediate below one
-    that leaves include.
+    UsageError unless etcd can read the list, and it is signed by one of `signers` or by an intermediate below
+    them. `carried` has the intermediates that the leaves include.
     """
     try:
         pem = b"-----BEGIN" in content
@@ -198,9 +198,9 @@ def import_list(
 def _is_signed_by(
     revocation_list: x509.CertificateRevocationList, trusted: Authority, carried: Sequence[x509.Certificate]
 ) -> bool:
-    """Whether this CA signed a list, or an intermediate below it."""
-    below = (one for one in carried if is_ca(one) and chain.leads_to(one, carried, trusted.chain))
-    keys: list[Any] = [one.public_key() for one in (*trusted.chain, *below)]
+    """Whether the list was signed by this CA, or by an intermediate below it."""
+    intermediates = (ca for ca in carried if is_ca(ca) and chain.leads_to(ca, carried, trusted.chain))
+    keys: list[Any] = [ca.public_key() for ca in (*trusted.chain, *intermediates)]
     return any(map(revocation_list.is_signature_valid, keys))
 
 

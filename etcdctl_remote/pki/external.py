@@ -69,7 +69,8 @@ def _run(spec: ExternalSpec, request: Request, keyed_csr: KeyedCsr, home: Path) 
         "USAGES": ",".join(f"{usage}Auth" for usage in request.profile.usages),
         "DAYS": str(request.profile.days),
     }
-    # Two prefixes: etcdctl warns about variables that start with its own, and existing commands read the older one.
+    # etcdctl warns about unknown variables that start with ETCDCTL_, but existing commands read ETCDCTL_REMOTE_*.
+    # So each variable is set under both prefixes.
     variables = {
         f"{prefix}_{name}": value
         for prefix in ("ETCDCTLREMOTE", "ETCDCTL_REMOTE")
@@ -106,21 +107,23 @@ class RequestFolder:
         missing: dict[str, str] = {}
         unanswered: dict[str, KeyedCsr] = {}
         for request in requests:
-            pending = _read(self.store / PENDING / request.label)
+            pending = _read_pending(self.store / PENDING / request.label)
             keyed_csr = (
                 pending if pending and pending.fits(request.profile) else KeyedCsr.make(request.profile)
             )
             name = f"{request.label}.crt"
             try:
-                credential = self._answer(request, keyed_csr, now)
+                credential = self._read_answer(request, keyed_csr, now)
             except ValueError as error:
                 errors[name] = str(error)
                 continue
             if credential:
                 signed[request.label] = credential
             else:
-                earlier = f" (not signed yet: the existing {name} answers an earlier request)"
-                missing[f"{request.label}.csr"] = f"{request}{earlier if (self.path / name).exists() else ''}"
+                description = str(request)
+                if (self.path / name).exists():
+                    description += f" (not signed yet: the existing {name} answers an earlier request)"
+                missing[f"{request.label}.csr"] = description
                 unanswered[request.label] = keyed_csr
         if errors:
             raise UsageError(
@@ -131,7 +134,7 @@ class RequestFolder:
                 errors,
             )
         if missing:
-            self._write(unanswered)
+            self._write_requests(unanswered)
             raise self._refusal(requests, missing)
         return signed
 
@@ -145,13 +148,13 @@ class RequestFolder:
             missing,
         )
 
-    def _answer(self, request: Request, keyed_csr: KeyedCsr, now: datetime) -> Credential | None:
+    def _read_answer(self, request: Request, keyed_csr: KeyedCsr, now: datetime) -> Credential | None:
         """Read the answer to a request; None if there is none for this key. ValueError says what is wrong."""
         path = self.path / f"{request.label}.crt"
         answer = formats.read(path) if path.exists() else ()
         return accept_answer(keyed_csr, request, answer, now) if any(map(keyed_csr.is_for, answer)) else None
 
-    def _write(self, unanswered: Mapping[str, KeyedCsr]) -> None:
+    def _write_requests(self, unanswered: Mapping[str, KeyedCsr]) -> None:
         """Save each key before its request: a request is useless without its key."""
         with explain_write_errors("the requests", self.path, _DISK_HINT):
             for folder in (self.store / PENDING, self.path):
@@ -165,16 +168,16 @@ class RequestFolder:
 
     def tidy(self, saved: Collection[Credential]) -> None:
         """Remove answered requests and their pending keys, which are now stored with the certificates."""
-        keys = {each.key_pem for each in saved}
+        keys = {credential.key_pem for credential in saved}
         folder = self.store / PENDING
         with explain_write_errors("the requests", folder, _DISK_HINT):
             for path in sorted(folder.glob("*.key")):
                 if Secret(path.read_bytes()) in keys:
-                    for name in (self.path / f"{path.stem}.csr", path.with_suffix(".csr"), path):
-                        name.unlink(missing_ok=True)
+                    for file in (self.path / f"{path.stem}.csr", path.with_suffix(".csr"), path):
+                        file.unlink(missing_ok=True)
 
 
-def _read(place: Path) -> KeyedCsr | None:
+def _read_pending(place: Path) -> KeyedCsr | None:
     """Read a pending request and its key; None unless both are there."""
     try:
         key = Secret(place.with_name(f"{place.name}.key").read_bytes())

@@ -12,7 +12,7 @@ from .inspect import is_ca
 
 
 def read(spec: ExternalSpec) -> tuple[Authority, Authority | None]:
-    """Read the roots for clients and servers, and those for peers; UsageError says all that is wrong."""
+    """Read the roots for clients and servers, and those for peers; UsageError names each unusable file."""
     roots: dict[Path, Authority] = {}
     errors: dict[str, str] = {}
     for path in filter(None, (spec.trust, spec.peer_trust)):
@@ -32,10 +32,10 @@ def read(spec: ExternalSpec) -> tuple[Authority, Authority | None]:
 
 def _read_roots(path: Path) -> Authority:
     certificates = formats.read(path)
-    roots = [one for one in certificates if chain.is_root(one) and is_ca(one)]
-    below = [one for one in certificates if one not in roots]
+    roots = [ca for ca in certificates if chain.is_root(ca) and is_ca(ca)]
+    not_roots = [ca for ca in certificates if ca not in roots]
     unrelated = [
-        plain_name(one.subject) for one in below if not (is_ca(one) and chain.leads_to(one, below, roots))
+        plain_name(ca.subject) for ca in not_roots if not (is_ca(ca) and chain.leads_to(ca, not_roots, roots))
     ]
     if unrelated:
         raise ValueError(

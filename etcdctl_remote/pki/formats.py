@@ -41,7 +41,7 @@ def parse_certificates(content: bytes) -> tuple[x509.Certificate, ...]:
     """Read every certificate, each once, in the order of the file; ValueError if there is none."""
     content = as_ascii(content)
     try:
-        parsed = tuple(one for piece in _der_blocks(content) for one in _parse(piece))
+        parsed = tuple(certificate for piece in _der_blocks(content) for certificate in _parse(piece))
     except (ValueError, UnsupportedAlgorithm) as error:
         raise ValueError(_NO_CERTIFICATE) from error
     if not parsed:
@@ -52,7 +52,7 @@ def parse_certificates(content: bytes) -> tuple[x509.Certificate, ...]:
 def _der_blocks(content: bytes) -> Iterator[bytes]:
     """Split concatenated blocks and yield each as DER; text between them is skipped."""
     while content := content.lstrip():
-        if size := _size(content):
+        if size := _der_length(content):
             yield content[:size]
             content = content[size:]
         elif block := _BLOCK.search(content):
@@ -62,12 +62,18 @@ def _der_blocks(content: bytes) -> Iterator[bytes]:
             return
 
 
-def _size(content: bytes) -> int:
-    """The length of the DER sequence that starts here; 0 if none, or if too short (128 bytes) for a certificate."""
+def _der_length(content: bytes) -> int:
+    """Return the length of the DER sequence at the start of `content`.
+
+    The result is 0 if there is none, or if it has fewer than 128 bytes, which is too short for a certificate.
+    """
     if len(content) < 2 or content[0] != 0x30 or not 0x80 <= content[1] <= 0x84:
         return 0
-    head = 2 + content[1] - 0x80
-    return head + int.from_bytes(content[2:head]) if head > 2 else len(content)
+    length_bytes = content[1] - 0x80
+    if length_bytes == 0:  # BER's indefinite length
+        return len(content)
+    header = 2 + length_bytes
+    return header + int.from_bytes(content[2:header])
 
 
 def _parse(piece: bytes) -> list[x509.Certificate]:

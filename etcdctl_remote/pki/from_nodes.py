@@ -96,12 +96,12 @@ def _generation(cluster: ClusterSpec, token: str, nodes: Mapping[str, Files]) ->
         slot: read_leaf(credential.certificate_pem, credential.key_pem)
         for slot, credential in credentials.items()
     }
-    clients, peers = (_bundle(nodes, name) for name in BUNDLES)
+    client_bundle, peer_bundle = (_choose_bundle(nodes, name) for name in BUNDLES)
     return Generation(
         token=token,
-        authorities=_authorities(cluster, leaves, clients, peers),
-        ca_bundle=clients,
-        peer_ca_bundle=peers,
+        authorities=_authorities(cluster, leaves, client_bundle, peer_bundle),
+        ca_bundle=client_bundle,
+        peer_ca_bundle=peer_bundle,
         credentials=credentials,
         leaves=leaves,
         issued=("what the nodes hold",),
@@ -119,16 +119,16 @@ def _shared(nodes: Mapping[str, Files]) -> dict[str, Secret]:
     return {name: Secret(content) for (name, content), count in counts.items() if 2 * count > len(nodes)}
 
 
-def _bundle(nodes: Mapping[str, Files], name: str) -> bytes:
-    """Keep the CAs that most nodes trust.
+def _choose_bundle(nodes: Mapping[str, Files], name: str) -> bytes:
+    """Return a bundle of the CAs that most nodes trust: a node's own file if one matches.
 
     During a replacement the bundles differ, but a CA does not sign before all nodes trust it.
     """
-    kept = [ca for ca, holders in _holders(nodes, name).items() if _majority(holders, nodes)]
-    if not kept:
+    trusted = [ca for ca, holders in _holders(nodes, name).items() if _majority(holders, nodes)]
+    if not trusted:
         raise ValueError(f"no CA in {name} is trusted by a majority of these nodes")
-    same = (files[name] for files in nodes.values() if set(chain.load(files[name])) == set(kept))
-    return next(same, chain.pem(kept))
+    matching_files = (files[name] for files in nodes.values() if set(chain.load(files[name])) == set(trusted))
+    return next(matching_files, chain.pem(trusted))
 
 
 def _holders(nodes: Mapping[str, Files], name: str) -> dict[x509.Certificate, tuple[str, ...]]:
@@ -140,20 +140,22 @@ def _holders(nodes: Mapping[str, Files], name: str) -> dict[x509.Certificate, tu
     return holders
 
 
-def _majority(some: Sized, nodes: Sized) -> bool:
-    return 2 * len(some) > len(nodes)
+def _majority(holders: Sized, nodes: Sized) -> bool:
+    return 2 * len(holders) > len(nodes)
 
 
 def _authorities(
-    cluster: ClusterSpec, leaves: Mapping[Slot, Leaf], clients: bytes, peers: bytes
+    cluster: ClusterSpec, leaves: Mapping[Slot, Leaf], client_bundle: bytes, peer_bundle: bytes
 ) -> Authorities:
     if cluster.pki.external:
         return Authorities(*external_roots.read(cluster.pki.external))
-    client = authority_of([leaf for (_, kind), leaf in leaves.items() if kind is not Kind.PEER], clients)
-    if set(chain.load(clients)) == set(chain.load(peers)):
+    client = authority_of(
+        [leaf for (_, kind), leaf in leaves.items() if kind is not Kind.PEER], client_bundle
+    )
+    if set(chain.load(client_bundle)) == set(chain.load(peer_bundle)):
         return Authorities(client, None)
     return Authorities(
-        client, authority_of([leaf for (_, kind), leaf in leaves.items() if kind is Kind.PEER], peers)
+        client, authority_of([leaf for (_, kind), leaf in leaves.items() if kind is Kind.PEER], peer_bundle)
     )
 
 
@@ -161,10 +163,10 @@ def authority_of(leaves: Iterable[Leaf], bundle: bytes) -> Authority:
     """Build a CA from the signers of these leaves, followed by the other trusted roots."""
     roots = chain.load(bundle)
     paths = [chain.upwards(leaf.certificate, (*leaf.carried, *roots)) for leaf in leaves]
-    above = [ca for path in paths if path[-1] in roots for ca in path[1:]]
-    if not above:
+    signers = [ca for path in paths if path[-1] in roots for ca in path[1:]]
+    if not signers:
         raise ValueError("they were not signed by a CA that these nodes trust")
-    return Authority(chain.pem(dict.fromkeys((*above, *roots))), None)
+    return Authority(chain.pem(dict.fromkeys((*signers, *roots))), None)
 
 
 def _revocations(nodes: Iterable[Files]) -> Revocations:

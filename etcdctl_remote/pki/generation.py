@@ -44,7 +44,7 @@ class Authorities:
 
     @property
     def by_port(self) -> dict[Port, Authority]:
-        """The CA that each port trusts; a shared one appears twice."""
+        """The signing CA of each port. A shared CA appears twice."""
         return {"client": self.client, "peer": self.peer}
 
     @property
@@ -59,7 +59,7 @@ class Authorities:
 
 @dataclass(frozen=True)
 class Due:
-    """Which leaves to look at, and when one is due."""
+    """Which leaves to check, and when a leaf is due for renewal."""
 
     within: timedelta | None = timedelta(0)
     """Renew what expires within this time. By default: only what has expired. None: each leaf that is in
@@ -123,12 +123,12 @@ class Generation:
     """Whether these CAs were made for an empty store: no member trusts them."""
     rotation: Rotation | None = None
     formed: Formed | None = None
-    """The cluster of this token, if it was ever seen serving."""
+    """The cluster with this token; None if it was never seen running."""
     revocations: Revocations = field(default_factory=Revocations)
     seen: tuple[str, ...] = ()
     """The store's state when this was read; `save` refuses if it has changed since."""
     pending: Mapping[Slot, Request] = field(default_factory=dict)
-    """Leaves that are placeholders. `Store.signed` replaces them before anything is saved."""
+    """Leaves that are placeholders. `Store.sign_pending` replaces them before anything is saved."""
     present: Mapping[Slot, Credential] = field(default_factory=dict)
     """The leaves that the placeholders will replace. Running members accept only these until then."""
     replaced: tuple[Leaf, ...] = field(default=(), compare=False)
@@ -143,14 +143,14 @@ class Generation:
 
     @property
     def login(self) -> Login | None:
-        """The user and password of our tasks in etcd, if they have one."""
+        """The user and password with which tasks log in to etcd; None if they need no password."""
         return shared_secrets.login_in(self.shared)
 
     def with_shared(self, *names: str) -> Generation:
         """Create each of the named shared secrets that does not exist yet."""
-        made = {name: shared_secrets.new(name) for name in names if name not in self.shared}
-        news = (f"{shared_secrets.TITLES[name]} (new)" for name in made)
-        return replace(self, shared={**self.shared, **made}, issued=(*self.issued, *news))
+        created = {name: shared_secrets.new(name) for name in names if name not in self.shared}
+        changes = (f"{shared_secrets.TITLES[name]} (new)" for name in created)
+        return replace(self, shared={**self.shared, **created}, issued=(*self.issued, *changes))
 
     @property
     def news(self) -> tuple[str, ...]:
@@ -191,7 +191,7 @@ class Generation:
         return files
 
     def with_new_token(self) -> Generation:
-        """The same CAs with another token and no leaf: for a cluster that starts over after `destroy`.
+        """Return the same CAs with another token and no leaves, for a cluster that starts over after `destroy`.
 
         etcd derives the cluster ID from the peer URLs and the token. With the old token, a leftover member
         would pass for a member of the new cluster. The leaves are dropped because they tie the store to its

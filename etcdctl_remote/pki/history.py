@@ -1,6 +1,7 @@
 """Name the state of a certificate store, and remember the states that it descends from.
 
-A store is up to date if the hosts' state is its own, or in its history. Clocks play no part.
+A store is up to date if the state that the hosts have recorded is its current state, or is in its history.
+Clocks play no part.
 """
 
 from __future__ import annotations
@@ -52,7 +53,7 @@ class StoreHistory:
 
     states: frozenset[Stamp] = frozenset()
     copies: frozenset[str] = frozenset()
-    """The names of the files at the shared location."""
+    """The names of the files at `pki.shared.at` that this store has written or descends from."""
 
     @property
     def number(self) -> int:
@@ -61,7 +62,7 @@ class StoreHistory:
 
 def digest(contents: Iterable[bytes]) -> str:
     """Hash several contents in their order. All secrets among them are random, so the hash gives none away."""
-    return hashlib.sha256(b"".join(hashlib.sha256(each).digest() for each in contents)).hexdigest()[:32]
+    return hashlib.sha256(b"".join(hashlib.sha256(content).digest() for content in contents)).hexdigest()[:32]
 
 
 def parts(root: Path, generation: Generation) -> dict[str, str]:
@@ -72,9 +73,9 @@ def parts(root: Path, generation: Generation) -> dict[str, str]:
         CAS: digest(
             (generation.token.encode(), generation.ca_bundle, generation.peer_ca_bundle, progress.encode())
         ),
-        NODES: digest(sorted(each.certificate_pem for each in generation.credentials.values())),
+        NODES: digest(sorted(pair.certificate_pem for pair in generation.credentials.values())),
         REVOCATIONS: digest(sorted(generation.revocations.files.values())),
-        SECRETS: digest(sorted(each.reveal for each in generation.shared.values())),
+        SECRETS: digest(sorted(secret.reveal for secret in generation.shared.values())),
         CLIENTS: digest(entry for entry in _contents(entries) if b'"declared": true' in entry),
         PASSWORDS: digest(_contents((root / passwords.FILE, root / passwords.SEALED))),
     }
@@ -96,10 +97,14 @@ def read(root: Path) -> StoreHistory:
 
 def extend(root: Path, states: Iterable[Stamp] = (), copies: Iterable[str] = ()) -> None:
     """Add to a store's history, durably."""
-    known = read(root)
-    longer = StoreHistory(known.states.union(states), known.copies.union(copies))
-    if longer != known:
-        fields = {"format": reading.FORMAT, "states": sorted(longer.states), "copies": sorted(longer.copies)}
+    stored = read(root)
+    extended = StoreHistory(stored.states.union(states), stored.copies.union(copies))
+    if extended != stored:
+        fields = {
+            "format": reading.FORMAT,
+            "states": sorted(extended.states),
+            "copies": sorted(extended.copies),
+        }
         with disk.explain_write_errors(
             "the store's history", root, "fix the disk problem, then run the task again"
         ):

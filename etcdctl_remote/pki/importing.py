@@ -60,11 +60,11 @@ def parse_pair(text: str, flag: str) -> tuple[Path, Path]:
 
 def read_candidate(certificate: Path, key_file: Path, use: Use) -> Candidate:
     """Read a CA and its key, and check that they are usable."""
-    result = Candidate()
-    certificates = _certificates(certificate, result)
-    key = _read_key(key_file, use.passphrase, result)
+    candidate = Candidate()
+    certificates = _certificates(certificate, candidate)
+    key = _read_key(key_file, use.passphrase, candidate)
     if not certificates:
-        return result
+        return candidate
     signer = certificates[0]
     if key:
         matching = [ca for ca in certificates if ca.public_key() == key.public_key()]
@@ -72,75 +72,75 @@ def read_candidate(certificate: Path, key_file: Path, use: Use) -> Candidate:
             signer = matching[0]
         else:
             names = ", ".join(repr(plain_name(ca.subject)) for ca in certificates)
-            result.wrong.append(f"{key_file} is not the key of {certificate}, which contains {names}")
+            candidate.wrong.append(f"{key_file} is not the key of {certificate}, which contains {names}")
     path = chain.upwards(signer, certificates)
-    result.wrong += [f"{certificate}: {what}" for what in _chain_errors(path, certificates, use)]
-    result.warnings += [f"{certificate}: {what}" for what in _expiry_warnings(path, use)]
-    if key and not result.wrong:
-        result.authority = Authority(chain.pem(path), key_pem(key))
-    return result
+    candidate.wrong += [f"{certificate}: {error}" for error in _chain_errors(path, certificates, use)]
+    candidate.warnings += [f"{certificate}: {warning}" for warning in _expiry_warnings(path, use)]
+    if key and not candidate.wrong:
+        candidate.authority = Authority(chain.pem(path), key_pem(key))
+    return candidate
 
 
-def _certificates(path: Path, result: Candidate) -> tuple[x509.Certificate, ...]:
+def _certificates(path: Path, candidate: Candidate) -> tuple[x509.Certificate, ...]:
     try:
         return formats.read(path)
     except ValueError as error:
-        result.wrong.append(f"{path} {error}")
+        candidate.wrong.append(f"{path} {error}")
         return ()
 
 
-def _read_key(path: Path, passphrase: Ask, result: Candidate) -> PrivateKey | None:
+def _read_key(path: Path, passphrase: Ask, candidate: Candidate) -> PrivateKey | None:
     try:
         content = Secret(as_ascii(read_bounded(path)))
         key = _load_key(content, path, passphrase)
     except OSError as error:
-        result.wrong.append(f"{path} cannot be read: {error.strerror}")
+        candidate.wrong.append(f"{path} cannot be read: {error.strerror}")
         return None
     except ValueError as error:
-        result.wrong.append(f"{path}: {error}")
+        candidate.wrong.append(f"{path}: {error}")
         return None
     if isinstance(key, ec.EllipticCurvePrivateKey | rsa.RSAPrivateKey):
         return key
-    result.wrong.append(
+    candidate.wrong.append(
         f"{path} is a key of type {type(key).__name__.removesuffix('PrivateKey')}; {ACCEPTED}"
     )
     return None
 
 
 def _load_key(content: Secret, path: Path, passphrase: Ask) -> object:
-    """Read a private key; asks for the passphrase only if there is one."""
-    pem = b"-----BEGIN" in content.reveal
-    load = serialization.load_pem_private_key if pem else serialization.load_der_private_key
+    """Read a private key. Ask for a passphrase only if the key is encrypted."""
+    is_pem = b"-----BEGIN" in content.reveal
+    load = serialization.load_pem_private_key if is_pem else serialization.load_der_private_key
     try:
         return load(content.reveal, None)
     except TypeError:
-        given = passphrase(f"of {path}")
+        phrase = passphrase(f"of {path}")
     except ValueError:
         raise ValueError(
             "contains no private key (PKCS#1, PKCS#8 or SEC1, as PEM or DER); for a .p12 or .pfx file, "
             "extract the key with `openssl pkcs12 -in FILE -nocerts -out ca.key`"
         ) from None
     try:
-        return load(content.reveal, given.reveal)
+        return load(content.reveal, phrase.reveal)
     except (ValueError, TypeError):
         raise ValueError("cannot be decrypted: the passphrase is wrong, or the file is damaged") from None
 
 
 def _chain_errors(
-    path: Sequence[x509.Certificate], given: Sequence[x509.Certificate], use: Use
+    path: Sequence[x509.Certificate], in_file: Sequence[x509.Certificate], use: Use
 ) -> Iterator[str]:
     """Yield every reason why members would refuse certificates from this CA."""
     for depth, ca in enumerate(path):
-        yield from (f"{plain_name(ca.subject)!r} {what}" for what in _ca_errors(ca, depth, use.now))
+        yield from (f"{plain_name(ca.subject)!r} {error}" for error in _ca_errors(ca, depth, use.now))
     if not chain.is_root(path[-1]):
         yield (
             f"the chain ends at {plain_name(path[-1].subject)!r}: append the certificate of its issuer "
             f"{plain_name(path[-1].issuer)!r}, and any others up to the root"
         )
-    if unknown := [plain_name(ca.subject) for ca in given if ca not in path]:
-        yield f"{', '.join(map(repr, unknown))} is not part of this chain: remove it from the file"
+    if unrelated := [plain_name(ca.subject) for ca in in_file if ca not in path]:
+        yield f"{', '.join(map(repr, unrelated))} is not part of this chain: remove it from the file"
     for ca in path:
-        yield from (f"{plain_name(ca.subject)!r} {what}" for what in forbidden(ca, use.profiles))
+        yield from (f"{plain_name(ca.subject)!r} {error}" for error in forbidden(ca, use.profiles))
 
 
 def _ca_errors(ca: x509.Certificate, depth: int, now: datetime) -> Iterator[str]:
@@ -152,19 +152,19 @@ def _ca_errors(ca: x509.Certificate, depth: int, now: datetime) -> Iterator[str]
     if ca.not_valid_before_utc > now:
         yield f"is not valid before {ca.not_valid_before_utc:%Y-%m-%d %H:%M} UTC"
     kind = key_type(ca)
-    if kind not in ("ecdsa-p256", "ecdsa-p384") and not _long_rsa(ca):
+    if kind not in ("ecdsa-p256", "ecdsa-p384") and not _has_long_rsa_key(ca):
         yield f"has a key of type {kind}; {ACCEPTED}"
     if not chain.is_root(ca) and chain.weak_hash(ca):
         yield f"is signed with {chain.weak_hash(ca)}, which is too weak to be accepted"
 
 
-def _long_rsa(ca: x509.Certificate) -> bool:
+def _has_long_rsa_key(ca: x509.Certificate) -> bool:
     key = ca.public_key()
     return isinstance(key, rsa.RSAPublicKey) and key.key_size >= 2048
 
 
 def _extension_errors(ca: x509.Certificate, depth: int) -> Iterator[str]:
-    """Report extensions that forbid signing, this many CAs below it, or leaves with both usages."""
+    """Report extensions that forbid signing, `depth` CAs below this one, or leaves for both server and client use."""
     both = {ExtendedKeyUsageOID.SERVER_AUTH, ExtendedKeyUsageOID.CLIENT_AUTH}
     for extension in ca.extensions:
         match extension.value:

@@ -24,20 +24,22 @@ from ..errors import UsageError
 from ..values.secret import Secret
 
 Ask = Callable[[str], Secret]
-"""Asks for a passphrase, by a prompt."""
+"""Shows a prompt, and returns the passphrase that is typed."""
 Opener = Callable[[bytes, str], Secret]
 """Decrypts the content of an age file; the path is for messages and prompts."""
 
 HEADER = b"age-encryption.org/v1\n"
 _SCRYPT = b"-> scrypt "
 TRIES = 5
+"""How often a busy computer tries to decrypt with a passphrase."""
 PAUSE = 1.0
-"""How often a busy computer tries to decrypt with a passphrase, and the seconds between tries."""
-ENOUGH = 15
+"""The seconds between two of these tries."""
+MIN_WORK_FACTOR = 15
+"""The work factor (log2) that a passphrase should have at least. The library picks the factor by measuring this
+computer, so it picks too little when the computer is busy."""
 SEALINGS = 3
-"""The minimum work factor (log2) for a passphrase, and how often to try for it. The library picks the factor by
-measuring this computer, so it picks too little when the computer is busy."""
-_INVENTORY = "`pki.ca_key.passphrase`"
+"""How often to encrypt, at most, to reach `MIN_WORK_FACTOR`."""
+_INVENTORY_KEY = "`pki.ca_key.passphrase`"
 
 
 @dataclass(frozen=True)
@@ -58,7 +60,7 @@ def by_passphrase(content: bytes) -> bool:
     return content.startswith(HEADER + _SCRYPT)
 
 
-def refuse_other_file(content: bytes, place: str) -> None:
+def _require_age_file(content: bytes, place: str) -> None:
     """Refuse a file that age did not write, before asking for a passphrase."""
     if not content.startswith(HEADER):
         raise UsageError(
@@ -73,58 +75,61 @@ class Passphrase:
     source: str = "ask"
     ask: Ask | None = None
     known: Secret | None = None
-    by: str = _INVENTORY
+    by: str = _INVENTORY_KEY
     """The inventory key or flag that sets the source; for messages."""
     noun: str = "passphrase"
-    why_not: str = field(init=False)
-    """Why its descriptor is unusable. Checked early, because later the number may belong to a file that we opened."""
+    descriptor_problem: str = field(init=False)
+    """Why its file descriptor is unusable. Checked early, because this process may later reuse that number."""
 
     def __post_init__(self) -> None:
         kind, _, place = self.source.partition(":")
-        self.why_not = _why_unreadable(int(place)) if kind == "fd" else ""
+        self.descriptor_problem = _why_unreadable(int(place)) if kind == "fd" else ""
 
-    def get(self, what: str, *, new: bool = False) -> Secret:
-        """Read the passphrase, once per run. A new passphrase must be typed twice."""
+    def get(self, purpose: str, *, new: bool = False) -> Secret:
+        """Read the passphrase, once per run. A new passphrase must be typed twice.
+
+        `purpose` follows the noun in prompts and messages, such as "of FILE".
+        """
         if self.known is None:
-            self.known = self._read(what, new=new)
+            self.known = self._read(purpose, new=new)
         if not self.known.reveal.strip():
             self.known = None
             raise UsageError(
-                f"the {self.noun} {what} is empty; nothing was changed",
+                f"the {self.noun} {purpose} is empty; nothing was changed",
                 f"give a {self.noun} that is not empty",
             )
         return self.known
 
-    def of_each(self, what: str) -> Secret:
+    def of_each(self, purpose: str) -> Secret:
         """Prompt for each file, as each may have its own passphrase. Other sources give one for all."""
-        return replace(self, known=None).get(what) if self.source == "ask" else self.get(what)
+        return replace(self, known=None).get(purpose) if self.source == "ask" else self.get(purpose)
 
-    def _read(self, what: str, *, new: bool) -> Secret:
+    def _read(self, purpose: str, *, new: bool) -> Secret:
         kind, _, place = self.source.partition(":")
         if kind == "env":
             if place not in os.environ:
                 raise UsageError(
-                    f"the {self.noun} {what} should be in ${place}, which is not set",
+                    f"the {self.noun} {purpose} should be in ${place}, which is not set",
                     f"set it, or choose another source with {self.by}: ask, env:NAME or fd:NUMBER",
                 )
             return Secret(os.environ[place].encode())
         if kind == "fd":
-            return self._from_descriptor(int(place), what)
+            return self._from_descriptor(int(place), purpose)
         if self.ask is None:
             raise UsageError(
-                f"the {self.noun} {what} is required, but there is no terminal to ask for it", self._hint()
+                f"the {self.noun} {purpose} is required, but there is no terminal to ask for it", self._hint()
             )
-        typed = self.ask(f"{'New passphrase' if new else self.noun.capitalize()} {what}")
-        if new and self.ask(f"Repeat the new passphrase {what}") != typed:
+        typed = self.ask(f"{'New passphrase' if new else self.noun.capitalize()} {purpose}")
+        if new and self.ask(f"Repeat the new passphrase {purpose}") != typed:
             raise UsageError("the two passphrases differ; nothing was changed", "run the task again")
         return typed
 
     def _hint(self) -> str:
         return f"run the task from a terminal, or choose another source with {self.by}: env:NAME or fd:NUMBER"
 
-    def _from_descriptor(self, number: int, what: str) -> Secret:
+    def _from_descriptor(self, number: int, purpose: str) -> Secret:
         content = b""
-        failure = self.why_not
+        failure = self.descriptor_problem
         if not failure:
             try:
                 with os.fdopen(number, "rb", closefd=False) as stream:
@@ -133,7 +138,7 @@ class Passphrase:
                 failure = os.strerror(error.errno or 0)
         if failure:
             raise UsageError(
-                f"the {self.noun} {what} cannot be read from file descriptor {number}: {failure}",
+                f"the {self.noun} {purpose} cannot be read from file descriptor {number}: {failure}",
                 f"for example: … {number}< FILE",
             )
         return Secret(content.removesuffix(b"\n").removesuffix(b"\r"))
@@ -166,25 +171,25 @@ class Keyring:
             self.opened[content] = self._open(content, place)
         return self.opened[content]
 
-    def seal(self, key: Secret, what: str) -> bytes:
+    def seal(self, key: Secret, purpose: str) -> bytes:
         """Encrypt a key as the inventory says. With recipients it is decrypted again as a cheap test."""
         if self.spec.protect == "passphrase":
-            sealed = encrypt(key, self.passphrase.get(what, new=True))
+            sealed = encrypt(key, self.passphrase.get(purpose, new=True))
         else:
             sealed = encrypt(key, self.spec.recipients)
-            self.prove(sealed, key, what.removeprefix("for "))
+            self.prove(sealed, key, purpose.removeprefix("for "))
         self.opened[sealed] = key
         return sealed
 
-    def prove(self, sealed: bytes, key: Secret, what: str) -> None:
+    def prove(self, sealed: bytes, key: Secret, place: str) -> None:
         """Decrypt what was just encrypted; UsageError if the result is not the key."""
-        if self._open(sealed, what) != key:
+        if self._open(sealed, place) != key:
             raise UsageError(
-                f"{what}: a test decryption did not return the original key; nothing was changed"
+                f"{place}: a test decryption did not return the original key; nothing was changed"
             )
 
     def _open(self, content: bytes, place: str) -> Secret:
-        refuse_other_file(content, place)
+        _require_age_file(content, place)
         if by_passphrase(content):
             return decrypt(content, place, self.passphrase.get(f"of {place}"))
         if self.spec.identity is None:
@@ -199,7 +204,7 @@ def encrypt(content: Secret, to: Secret | Sequence[str]) -> bytes:
     """Encrypt for a passphrase (age's scrypt, about a second of work) or for recipients."""
     if isinstance(to, Secret):
         return _passphrase_encrypt(content, _decode(to))
-    return bytes(pyrage.encrypt(content.reveal, [parse_recipient(one) for one in to]))
+    return bytes(pyrage.encrypt(content.reveal, [parse_recipient(recipient) for recipient in to]))
 
 
 def _passphrase_encrypt(content: Secret, passphrase: str) -> bytes:
@@ -207,13 +212,13 @@ def _passphrase_encrypt(content: Secret, passphrase: str) -> bytes:
     best = b""
     for _ in range(SEALINGS):
         best = max(best, bytes(pyrage.passphrase.encrypt(content.reveal, passphrase)), key=work_factor)
-        if work_factor(best) >= ENOUGH:
+        if work_factor(best) >= MIN_WORK_FACTOR:
             break
     return best
 
 
 def work_factor(content: bytes) -> int:
-    """Return the work factor (log2) of trying one passphrase, as the age file's stanza states it."""
+    """Return the work factor (log2) that an age file states for its passphrase; 0 if it has no passphrase."""
     if not by_passphrase(content):
         return 0
     stanza = content.split(b"\n", 2)[1]  # -> scrypt SALT FACTOR
@@ -222,7 +227,7 @@ def work_factor(content: bytes) -> int:
 
 def decrypt(content: bytes, place: str, by: Secret | Path, ask: Ask | None = None) -> Secret:
     """Decrypt with a passphrase or an identity file; UsageError names the one that failed."""
-    refuse_other_file(content, place)
+    _require_age_file(content, place)
     try:
         if isinstance(by, Secret):
             return _passphrase_decrypt(content, place, _decode(by))
@@ -281,10 +286,10 @@ def read_identities(path: Path, ask: Ask | None = None) -> list[object]:
     except OSError as error:
         raise UsageError(f"the identity {path} cannot be read: {error.strerror}") from error
     lines = content.decode("utf-8", "replace").splitlines()
-    keys = [line.strip() for line in lines if line.strip().startswith("AGE-SECRET-KEY-")]
+    age_keys = [line.strip() for line in lines if line.strip().startswith("AGE-SECRET-KEY-")]
     try:
-        if keys:
-            return [pyrage.x25519.Identity.from_str(key) for key in keys]
+        if age_keys:
+            return [pyrage.x25519.Identity.from_str(key) for key in age_keys]
         return [pyrage.ssh.Identity.from_buffer(_unlock_ssh_key(content, path, ask) if ask else content)]
     except pyrage.IdentityError as error:
         raise UsageError(
@@ -294,7 +299,7 @@ def read_identities(path: Path, ask: Ask | None = None) -> list[object]:
 
 
 def _unlock_ssh_key(content: bytes, path: Path, ask: Ask) -> bytes:
-    """Return an SSH private key without its passphrase, which age's library cannot take."""
+    """Decrypt an SSH private key that has a passphrase, because age's library cannot read such a key."""
     try:
         with suppress(ValueError, UnsupportedAlgorithm):  # age's library says what is wrong with it
             keys.load_ssh_private_key(content, None)

@@ -1,6 +1,6 @@
-"""Our signing requests (CSR) to an external CA, and the checks of its answers.
+"""The signing requests (CSR) that go to an external CA, and the checks of its answers.
 
-Requests from applications to us are in `incoming_csr`.
+Requests that come from applications are in `incoming_csr`.
 """
 
 from __future__ import annotations
@@ -81,12 +81,12 @@ class KeyedCsr:
             key = load_key(self.key)
         except (ValueError, TypeError):
             return False
-        wanted = requested_extensions(profile, key.public_key())
+        expected = requested_extensions(profile, key.public_key())
         return (
             csr.public_key() == key.public_key()
             and csr.is_signature_valid
             and plain_name(csr.subject) == profile.common_name
-            and [(each.value, each.critical) for each in csr.extensions] == wanted
+            and [(extension.value, extension.critical) for extension in csr.extensions] == expected
             and key_type(csr) == profile.key
         )
 
@@ -105,7 +105,7 @@ def accept_answer(
     """
     certificate = next(filter(keyed_csr.is_for, answer), answer[0])
     path = chain.upwards(certificate, (*request.authority.chain, *answer))
-    pem = chain.pem([certificate, *(one for one in path[1:] if not chain.is_root(one))])
+    pem = chain.pem([certificate, *(ca for ca in path[1:] if not chain.is_root(ca))])
     leaf = read_leaf(pem)
     if errors := [*_leaf_errors(keyed_csr, request, leaf, now), *_chain_errors(path, request.authority, now)]:
         raise ValueError("; ".join(errors))
@@ -124,10 +124,10 @@ def _leaf_errors(keyed_csr: KeyedCsr, request: Request, leaf: Leaf, now: datetim
             if profile.common_name
             else f"has the common name {common!r}, but must have none, or etcd's JSON gateway refuses it"
         )
-    if lacking := sorted(profile.names - leaf.names):
-        yield f"lacks the names {', '.join(lacking)}"
-    if unable := [usage for usage in profile.usages if usage not in leaf.usages]:
-        yield f"lacks the usages {', '.join(f'{usage}Auth' for usage in unable)}"
+    if missing_names := sorted(profile.names - leaf.names):
+        yield f"lacks the names {', '.join(missing_names)}"
+    if missing_usages := [usage for usage in profile.usages if usage not in leaf.usages]:
+        yield f"lacks the usages {', '.join(f'{usage}Auth' for usage in missing_usages)}"
     if leaf.not_after <= now:
         yield f"expired on {leaf.not_after:%Y-%m-%d %H:%M} UTC"
     if leaf.not_before > now + BACKDATE:

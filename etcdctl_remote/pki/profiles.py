@@ -22,8 +22,8 @@ Usage = Literal["server", "client"]
 
 _BOTH: tuple[Usage, ...] = ("server", "client")
 _LABEL = re.compile(r"(?!-)[a-z0-9_-]{1,63}(?<!-)")
-_NAME_BYTES = 253
-_COMMON_NAME = 64  # RFC 5280, ub-common-name
+_MAX_NAME_BYTES = 253
+_MAX_COMMON_NAME = 64  # RFC 5280, ub-common-name
 
 
 class Kind(enum.Enum):
@@ -52,7 +52,7 @@ class Profile:
     key: KeyType = "ecdsa-p256"
     uris: tuple[str, ...] = ()
     needs: frozenset[str] | None = None
-    """For a member's leaf: the names that it cannot do without. An adopted leaf is held only to these."""
+    """The names that a member's leaf must have. An adopted leaf is checked only for these."""
 
     @property
     def names(self) -> frozenset[str]:
@@ -78,7 +78,7 @@ def node_profiles(cluster: ClusterSpec, node: NodeSpec) -> dict[Kind, Profile]:
 
 
 def _server(cluster: ClusterSpec, node: NodeSpec) -> Profile:
-    """The names that clients connect to: the advertised and bound address, extra names, and loopback.
+    """Describe the server certificate. Its names are the advertised and bound address, extra names, and loopback.
 
     It has `clientAuth` too, because etcd's JSON gateway connects to its own gRPC port with this certificate
     (etcd#9785). `host` is left out: only SSH uses it.
@@ -89,7 +89,7 @@ def _server(cluster: ClusterSpec, node: NodeSpec) -> Profile:
 
 
 def _peer(cluster: ClusterSpec, node: NodeSpec) -> Profile:
-    """The names that members connect to and from. It has both usages, because peers connect both ways.
+    """Describe the peer certificate. It has both usages, because peers connect both ways.
 
     The accepting peer first looks for the source address among the IP names. Only if that fails does it try
     the DNS names, by reverse and forward lookup (etcd's `checkCertSAN`). So extra DNS names never harm, and
@@ -111,7 +111,8 @@ def _listener(
     if resolvable(node.name) and node.name.lower() not in dns:
         dns = (node.name.lower(), *dns)
     pki = cluster.pki
-    needed = frozenset(str(name) for kind in split_names(needs) for name in kind)
+    needed_dns, needed_addresses = split_names(needs)
+    needed = frozenset(map(str, (*needed_dns, *needed_addresses)))
     return Profile(
         common_name(prefix, node.name),
         dns,
@@ -124,7 +125,7 @@ def _listener(
 
 
 def _client(cluster: ClusterSpec, node: NodeSpec) -> Profile:
-    """The certificate of etcdctl on this node, and of the laptop that acts for it.
+    """Describe the certificate of etcdctl on this node. This computer also uses it, on the node's behalf.
 
     Its only name is a URI. Strict verifiers require a name, but an https metrics port would check a DNS or
     IP name against the caller's address.
@@ -191,13 +192,13 @@ def resolvable(name: str) -> bool:
 
 
 def _well_formed(name: str) -> bool:
-    return len(name) <= _NAME_BYTES and all(_LABEL.fullmatch(label) for label in name.split("."))
+    return len(name) <= _MAX_NAME_BYTES and all(_LABEL.fullmatch(label) for label in name.split("."))
 
 
 def common_name(prefix: str, name: str) -> str:
     """Join prefix and name. If the result is too long for a certificate, shorten it with a digest."""
     whole = f"{prefix}-{name}"
-    if len(whole) <= _COMMON_NAME:
+    if len(whole) <= _MAX_COMMON_NAME:
         return whole
     digest = hashlib.sha256(name.encode()).hexdigest()[:12]
-    return f"{whole[: _COMMON_NAME - 13]}-{digest}"
+    return f"{whole[: _MAX_COMMON_NAME - 13]}-{digest}"

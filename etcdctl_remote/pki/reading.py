@@ -50,11 +50,11 @@ def load(root: Path, opener: Opener) -> Generation | None:
     """
     with explain_disk_errors():
         directory = find_current(root)
-        sets = numbered(root / "ca")
-        if directory is None and not sets:
+        ca_sets = numbered(root / "ca")
+        if directory is None and not ca_sets:
             return None
         if directory is None:
-            generation = from_cas(authorities(root / "ca" / _require_single(sets, root / "ca"), opener))
+            generation = from_cas(authorities(root / "ca" / _require_single(ca_sets, root / "ca"), opener))
         else:
             generation = _read_generation(root, directory, opener)
         return replace(generation, seen=change_marker(root))
@@ -164,11 +164,11 @@ def _require_single(names: tuple[str, ...], place: Path) -> str:
 def _read_generation(root: Path, directory: Path, opener: Opener) -> Generation:
     with open_record(directory / META) as meta:
         token = str(meta["token"])
-        signs = str(meta["signs"])
+        signing_set = str(meta["signs"])
         rotation = meta.get("rotation")
         state = State(rotation["state"]) if rotation else None
-        other = str(rotation["other"]) if rotation else ""
-    signers = authorities(root / "ca" / signs, opener)
+        other_set = str(rotation["other"]) if rotation else ""
+    signers = authorities(root / "ca" / signing_set, opener)
     pairs = dict(_read_pairs(directory))
     return Generation(
         token=token,
@@ -177,26 +177,34 @@ def _read_generation(root: Path, directory: Path, opener: Opener) -> Generation:
         peer_ca_bundle=_read_bundle(directory / "peer-ca.crt", signers.peer),
         credentials={slot: credential for slot, (credential, _) in pairs.items()},
         leaves={slot: leaf for slot, (_, leaf) in pairs.items()},
-        rotation=Rotation(state, authorities(root / "ca" / other, opener)) if state else None,
+        rotation=Rotation(state, authorities(root / "ca" / other_set, opener)) if state else None,
         formed=_read_formed(formed_at(root, token) / FORMED),
         revocations=crl.read(directory, meta.get("revoked", [])),
-        shared={
-            name: content
-            for name in shared_secrets.TITLES
-            if (content := private_key(shared_at(root, token) / name, root))
-        },
-        former_shared=tuple(
-            (name, content)
-            for name in shared_secrets.TITLES
-            for path in sorted(shared_at(root, token).glob(f"former/[0-9]*/{name}"))
-            if (content := private_key(path, root))
-        ),
+        shared=_read_shared(root, token),
+        former_shared=tuple(_read_former_shared(root, token)),
     )
+
+
+def _read_shared(root: Path, token: str) -> dict[str, Secret]:
+    """Read the secrets for etcd's auth of the cluster with this token, by file name."""
+    shared = {}
+    for name in shared_secrets.TITLES:
+        if content := private_key(shared_at(root, token) / name, root):
+            shared[name] = content
+    return shared
+
+
+def _read_former_shared(root: Path, token: str) -> Iterator[tuple[str, Secret]]:
+    """Read the secrets for etcd's auth that were replaced, each with its file name."""
+    for name in shared_secrets.TITLES:
+        for path in sorted(shared_at(root, token).glob(f"former/[0-9]*/{name}")):
+            if content := private_key(path, root):
+                yield name, content
 
 
 @contextmanager
 def open_record(path: Path) -> Iterator[Mapping[str, Any]]:
-    """Open a JSON file of the store; UsageError if its format is unknown, or a field that is read is wrong."""
+    """Open a JSON file of the store; UsageError if its format is unknown, or the block reads an invalid field."""
     try:
         fields = json.loads(read_required(path))
         if fields["format"] != FORMAT:
@@ -220,9 +228,13 @@ def shared_at(root: Path, token: str) -> Path:
 
 
 def former_logins(root: Path) -> list[Login]:
-    """Return every login that our tasks have had with this store. Restored data may need an earlier login."""
-    contents = (private_key(path, root) for path in sorted(root.glob(f"shared/**/{Layout.LOGIN}")))
-    return [login for each in contents if each and (login := shared_secrets.login_in({Layout.LOGIN: each}))]
+    """Return every login that tasks have ever used with this store. Restored data may need an earlier login."""
+    logins = []
+    for path in sorted(root.glob(f"shared/**/{Layout.LOGIN}")):
+        content = private_key(path, root)
+        if content and (login := shared_secrets.login_in({Layout.LOGIN: content})):
+            logins.append(login)
+    return logins
 
 
 def _read_formed(path: Path) -> Formed | None:
@@ -332,7 +344,7 @@ def _read(path: Path) -> bytes | None:
 
 
 def private_key(path: Path, store: Path) -> Secret | None:
-    """Read a key, unless others can read it too. The hint then fixes the modes of the whole store at once."""
+    """Read a key; None if the file is missing. UsageError if other users have access to it."""
     content = _read(path)
     if content is None:
         return None
@@ -341,7 +353,7 @@ def private_key(path: Path, store: Path) -> Secret | None:
 
 
 def refuse_open(path: Path, store: Path) -> None:
-    """Refuse a key that is accessible to anyone but its owner."""
+    """Refuse a key that is accessible to anyone but its owner. The hint fixes the modes of the whole store."""
     mode = path.stat().st_mode & 0o777
     if mode & 0o077:
         raise UsageError(

@@ -1,4 +1,4 @@
-"""Why a generation differs from the one on disk: facts for the code, each with its line for the operator."""
+"""Why a generation differs from the one on disk. Each change has fields for the code and a text for the operator."""
 
 from __future__ import annotations
 
@@ -88,17 +88,19 @@ def why_renew(
     """List the reasons to replace `leaf`. `within` None: the last third of its lifetime.
 
     A leaf that expires with its CA is not renewed early: the next one would expire on the same day. A different
-    common name or lifetime is no reason, or a change of our defaults would renew every user's certificates.
+    common name or lifetime is no reason, because a new default would then renew every user's certificates.
     """
     is_adopted = adopted(leaf, profile) and not ca.outside
     names = leaf.names | {*lacking_names(leaf, profile)} if is_adopted else profile.names
     signed = ca.signed(leaf.certificate) if is_adopted else _has_complete_chain(leaf, ca)
-    texts = {Trigger.EXPIRED: _expired(leaf, now)}
+    texts = {Trigger.EXPIRED: _describe_expired(leaf, now)}
     if not texts[Trigger.EXPIRED]:
-        texts[Trigger.EXPIRING] = _expiring(leaf, ca, now, within)
-    texts[Trigger.NAMES] = _changed("names", _names_to_compare(leaf.names, names, ca), names)
+        texts[Trigger.EXPIRING] = _describe_expiring(leaf, ca, now, within)
+    texts[Trigger.NAMES] = _describe_difference("names", _names_to_compare(leaf.names, names, ca), names)
     if not is_adopted:
-        texts[Trigger.USAGES] = _changed("usages", frozenset(leaf.usages), frozenset(profile.usages))
+        texts[Trigger.USAGES] = _describe_difference(
+            "usages", frozenset(leaf.usages), frozenset(profile.usages)
+        )
     if not signed:
         texts[Trigger.ISSUER] = f"issuer changed: {leaf.issuer} → {ca.common_name}"
     if not is_adopted and leaf.key_type != profile.key:
@@ -109,7 +111,7 @@ def why_renew(
 
 
 def _names_to_compare(present: frozenset[str], desired: frozenset[str], ca: Authority) -> frozenset[str]:
-    """An external CA may add names of its own, so only missing names count."""
+    """Return the leaf's names that count. An external CA may add names of its own, so those are left out."""
     return present & desired if ca.outside else present
 
 
@@ -120,15 +122,18 @@ def _has_complete_chain(leaf: Leaf, ca: Authority) -> bool:
     )
 
 
-def _expired(leaf: Leaf, now: datetime) -> str:
+def _describe_expired(leaf: Leaf, now: datetime) -> str:
     if leaf.not_after <= now:
         return f"expired on {leaf.not_after:%Y-%m-%d}"
-    if ended := [one for one in leaf.carried if one.not_valid_after_utc <= now]:
-        return f"its intermediate CA {plain_name(ended[0].subject)} expired on {ended[0].not_valid_after_utc:%Y-%m-%d}"
+    for ca in leaf.carried:
+        if ca.not_valid_after_utc <= now:
+            return (
+                f"its intermediate CA {plain_name(ca.subject)} expired on {ca.not_valid_after_utc:%Y-%m-%d}"
+            )
     return ""
 
 
-def _expiring(leaf: Leaf, ca: Authority, now: datetime, within: timedelta | None) -> str:
+def _describe_expiring(leaf: Leaf, ca: Authority, now: datetime, within: timedelta | None) -> str:
     if within is None:
         within = leaf.last_third
     if leaf.not_after - now <= within and leaf.not_after < ca.not_after:
@@ -136,8 +141,7 @@ def _expiring(leaf: Leaf, ca: Authority, now: datetime, within: timedelta | None
     return ""
 
 
-def _changed(what: str, present: frozenset[str], desired: frozenset[str]) -> str:
-    parts = [f"+{name}" for name in sorted(desired - present)] + [
-        f"-{name}" for name in sorted(present - desired)
-    ]
-    return f"{what} changed: {' '.join(parts)}" if parts else ""
+def _describe_difference(noun: str, present: frozenset[str], desired: frozenset[str]) -> str:
+    parts = [f"+{name}" for name in sorted(desired - present)]
+    parts += [f"-{name}" for name in sorted(present - desired)]
+    return f"{noun} changed: {' '.join(parts)}" if parts else ""

@@ -66,14 +66,16 @@ def renew_leaves(
             continue
         leaf = generation.leaves.get(slot)
         reasons = why_renew(leaf, profile, signer, now, due.within) if leaf else [_NEW]
-        if reasons or due.force:
-            if signer.signs_after_consent:
-                pending[slot] = Request(owner, kind.value, profile, signer)
-                placeholders[signer] = placeholders.get(signer) or signer.placeholder(now)
-            credentials[slot] = placeholders.get(signer, signer).issue(profile, now)
-            leaves[slot] = read_leaf(credentials[slot].certificate_pem)
-            remark = _remark(leaves[slot], signer, profile, now)
-            changes.append(Renewal(owner, kind, tuple(reasons or [_ASKED]), remark))
+        if not (reasons or due.force):
+            continue
+        if signer.signs_after_consent:
+            # A placeholder CA signs for the plan. `Store.sign_pending` replaces its leaves after consent.
+            pending[slot] = Request(owner, kind.value, profile, signer)
+            placeholders[signer] = placeholders.get(signer) or signer.placeholder(now)
+        credentials[slot] = placeholders.get(signer, signer).issue(profile, now)
+        leaves[slot] = read_leaf(credentials[slot].certificate_pem)
+        remark = _remark(leaves[slot], signer, profile, now)
+        changes.append(Renewal(owner, kind, tuple(reasons or [_ASKED]), remark))
     if changes:
         in_inventory = {node.name for node in cluster.nodes}
         credentials = {
@@ -82,6 +84,7 @@ def renew_leaves(
         leaves = {slot: leaves[slot] for slot in credentials}
     replaced = [leaf for slot, leaf in generation.leaves.items() if leaves.get(slot) != leaf]
     still_in_use = {slot: generation.credentials[slot] for slot in pending if slot in generation.credentials}
+    placeholder_cas = b"".join(ca.certificate for ca in placeholders.values())
     return replace(
         generation,
         credentials=credentials,
@@ -90,8 +93,7 @@ def renew_leaves(
         replaced=(*generation.replaced, *replaced),
         pending=pending,
         present=still_in_use | dict(generation.present),
-        placeholder_trust=generation.placeholder_trust
-        + b"".join(ca.certificate for ca in placeholders.values()),
+        placeholder_trust=generation.placeholder_trust + placeholder_cas,
     )
 
 
@@ -123,35 +125,35 @@ def _remark(leaf: Leaf, signer: Authority, profile: Profile, now: datetime) -> s
     return f"valid only until {leaf.not_after:%Y-%m-%d}, when its CA expires"
 
 
-def _refuse_other_peer_ca(known: Collection[Authorities], cluster: ClusterSpec) -> None:
-    modes = {"separate" if each.own_peer else "same" for each in known}
+def _refuse_other_peer_ca(ca_sets: Collection[Authorities], cluster: ClusterSpec) -> None:
+    modes = {"separate" if ca_set.own_peer else "same" for ca_set in ca_sets}
     if cluster.pki.peer_ca not in modes:
         (stored_mode,) = modes
-        split = (
+        alternative = (
             ". Or run `rotate-certs --ca`, which gives peers their own CA" if stored_mode == "same" else ""
         )
         raise Refused(
             f"the inventory says `peer_ca: {cluster.pki.peer_ca}`, but the certificates of "
             f"{cluster.name} were created with `peer_ca: {stored_mode}`",
-            f"set `peer_ca: {stored_mode}` again: the running members would not trust another CA{split}",
+            f"set `peer_ca: {stored_mode}` again: the running members would not trust another CA{alternative}",
         )
 
 
 def refuse_other_signer(generation: Generation, cluster: ClusterSpec) -> None:
     """Refuse CAs that differ from the inventory's: replacing them is a separate task."""
     spec = cluster.pki.external
-    known = [generation.authorities]
+    ca_sets = [generation.authorities]
     if generation.rotation:
-        known.append(generation.rotation.other)
-    _refuse_other_peer_ca(known, cluster)
-    if all(each.client.outside != bool(spec) for each in known):
+        ca_sets.append(generation.rotation.other)
+    _refuse_other_peer_ca(ca_sets, cluster)
+    if all(ca_set.client.outside != bool(spec) for ca_set in ca_sets):
         asks = "asks" if spec else "does not ask"
         uses = "does not use" if spec else "uses"
         raise Refused(
             f"the inventory {asks} for an external CA (`pki.external`), but {cluster.name} {uses} one",
             "undo your change to `pki.external`, or replace the CAs with `rotate-certs --ca`",
         )
-    if spec and Authorities(*external_roots.read(spec)) not in known:
+    if spec and Authorities(*external_roots.read(spec)) not in ca_sets:
         raise Refused(
             f"{spec.trust} does not contain the CA that {cluster.name} trusts, "
             f"{generation.authorities.client.common_name!r}",
@@ -159,28 +161,32 @@ def refuse_other_signer(generation: Generation, cluster: ClusterSpec) -> None:
         )
 
 
-def refuse_other_nodes(generation: Generation, cluster: ClusterSpec, same: str = IF_MOVING) -> None:
-    """Refuse the certificates of a cluster on other nodes: its token and CAs do not belong to this one.
+def refuse_other_nodes(generation: Generation, cluster: ClusterSpec, advice: str = IF_MOVING) -> None:
+    """Refuse the certificates of a cluster on other nodes: its token and CAs do not belong to this cluster.
 
     Nodes are added, removed and readdressed, so one peer address in common is enough. The store's addresses
-    come from its peer certificates; addresses that are not known yet do not count. `same` is the advice for
-    the case that it is the same cluster after all.
+    come from its peer certificates; addresses that are not known yet do not count. `advice` says what to do
+    if it is the same cluster after all.
     """
     advertised = {node.name: node.advertised for node in cluster.nodes if node.advertise or node.address}
     peers = {node: leaf.names for (node, kind), leaf in generation.leaves.items() if kind is Kind.PEER}
     # Every certificate contains its node's name, but the name counts as an address only if it is advertised.
-    known = {node: names if advertised.get(node) == node else names - {node} for node, names in peers.items()}
+    stored_addresses = {
+        node: names if advertised.get(node) == node else names - {node} for node, names in peers.items()
+    }
     names, addresses = split_names(advertised.values())
-    certified = frozenset().union(*known.values())
+    certified = frozenset().union(*stored_addresses.values())
     in_common = {*names, *map(str, addresses)} & certified
-    if not known or not advertised or in_common:
+    if not stored_addresses or not advertised or in_common:
         return
-    stored_nodes = ", ".join(f"{node} ({', '.join(sorted(names))})" for node, names in sorted(known.items()))
+    stored_nodes = ", ".join(
+        f"{node} ({', '.join(sorted(names))})" for node, names in sorted(stored_addresses.items())
+    )
     raise Refused(
         f"certs/{cluster.name} belongs to a cluster on {stored_nodes}, "
         f"but {cluster.source} has none of these addresses. "
         f"It lists {', '.join(f'{node} ({address})' for node, address in advertised.items())}; nothing was changed",
-        f"{same}. For a different cluster, "
+        f"{advice}. For a different cluster, "
         "use another `cluster:` name or put its inventory in its own folder. "
         f"If the old cluster is gone for good, move certs/{cluster.name} aside",
     )

@@ -27,21 +27,21 @@ PROTECTION = {
 
 def protection_warnings(store: Store) -> tuple[str, ...]:
     """Warn about CA keys that are not protected as the inventory says, with the command that fixes it."""
-    wanted = store.keys.spec.protect
+    desired = store.keys.spec.protect
     by_protection: dict[str, list[str]] = {}
     try:
         paths = wrongly_protected(store)
     except OSError as error:
         return (f"{error.filename or store.root} cannot be read: {error.strerror}",)
     for path in paths:
-        how = " and ".join(PROTECTION[kind] for kind in sorted(_protections(path)))
-        by_protection.setdefault(how, []).append(str(path.relative_to(store.root)))
-    action = "decrypt it permanently" if wanted == "none" else "encrypt it that way"
+        protection = " and ".join(PROTECTION[kind] for kind in sorted(_protections(path)))
+        by_protection.setdefault(protection, []).append(str(path.relative_to(store.root)))
+    action = "decrypt it permanently" if desired == "none" else "encrypt it that way"
     warnings = tuple(
-        f"the key of {', '.join(names)} is stored {how}, "
-        f"but the inventory says `pki.ca_key.protect: {wanted}`; "
+        f"the key of {', '.join(names)} is stored {protection}, "
+        f"but the inventory says `pki.ca_key.protect: {desired}`; "
         f"run `certs.init` to {action}"
-        for how, names in by_protection.items()
+        for protection, names in by_protection.items()
     )
     return warnings or plain_copy_warnings(store)
 
@@ -69,11 +69,11 @@ def wrongly_protected(store: Store) -> tuple[Path, ...]:
     folders = [store.root / "ca" / name for name in reading.numbered(store.root / "ca")]
     paths = [path for folder in folders for path in sorted(folder.glob("*ca.crt"))]
     paths.append(store.root / passwords.FILE)
-    return tuple(path for path in paths if _protections(path) not in ({store.keys.spec.protect}, set()))
+    return tuple(path for path in paths if _protections(path) - {store.keys.spec.protect})
 
 
 def _protections(path: Path) -> set[str]:
-    """Return how a key is stored: in one way, in none (external or lost), or in two (after a killed run)."""
+    """Return the protections of a key's files: none if the key is external or lost, two after a killed run."""
     plain = path.with_suffix(".key")
     sealed = path.with_suffix(f".{reading.SEALED}")
     protections = {"none"} if plain.exists() else set()
@@ -93,6 +93,7 @@ def reseal(store: Store, paths: tuple[Path, ...]) -> None:
 
 
 def _reseal_key(store: Store, path: Path) -> None:
+    """Store one secret as the inventory says. `path` is a CA's certificate, or the file of the passwords."""
     plain = path.with_suffix(".key")
     sealed = path.with_suffix(f".{reading.SEALED}")
     key = passwords.content(store) if path.name == passwords.FILE else None
@@ -105,6 +106,7 @@ def _reseal_key(store: Store, path: Path) -> None:
 
 
 def _encrypt(store: Store, plain: Path, key: Secret) -> None:
+    """Write the encrypted key next to `plain`, and remove `plain` once the new file is known to decrypt."""
     sealed = plain.with_suffix(f".{reading.SEALED}")
     content = store.seal(key)
     disk.put(sealed, content)

@@ -90,9 +90,9 @@ def _with_new_secrets(generation: Generation) -> Generation:
 
 
 def next_ca_state(generation: Generation) -> Generation:
-    """Return the state after this one, none after the last; ValueError where no CA is being replaced.
+    """Move on to the next state, or end the replacement after the last one; ValueError if no CA is being replaced.
 
-    The leaves of the new CAs are issued by `renewal.renewed`, as those of any changed issuer.
+    This issues no leaves. `renewal.renew_leaves` does, when it finds that their issuer has changed.
     """
     state = require_rotation(generation).state
     old, new = old_and_new(generation)
@@ -116,8 +116,8 @@ def replace_at_once(generation: Generation, cluster: ClusterSpec, now: datetime)
     successors = generation.authorities
     if generation.rotation and generation.rotation.state is State.TRUST_BOTH:
         successors = generation.rotation.other
-    if ended := expired(successors, now):
-        successors = _create_successors(successors, cluster, now, ended)
+    if expired_cas := expired(successors, now):
+        successors = _create_successors(successors, cluster, now, expired_cas)
     lines = [
         f"{_describe(ca)} (new, used immediately because the old CA has expired)"
         for ca in _added_cas(generation.authorities, successors)
@@ -170,13 +170,13 @@ def _create_successors(
 
 def _added_cas(before: Authorities, after: Authorities) -> tuple[Authority, ...]:
     """List the CAs that are in `after` but not in `before`."""
-    known = {ca.certificate for ca in before.distinct.values()}
-    return tuple(ca for ca in after.distinct.values() if ca.certificate not in known)
+    old_certificates = {ca.certificate for ca in before.distinct.values()}
+    return tuple(ca for ca in after.distinct.values() if ca.certificate not in old_certificates)
 
 
 def _trusting(generation: Generation, *trusted: Authorities) -> Generation:
-    client = dict.fromkeys(each.client.trust for each in trusted)
-    peer = dict.fromkeys(each.peer.trust for each in trusted)
+    client = dict.fromkeys(ca_set.client.trust for ca_set in trusted)
+    peer = dict.fromkeys(ca_set.peer.trust for ca_set in trusted)
     return replace(generation, ca_bundle=b"".join(client), peer_ca_bundle=b"".join(peer))
 
 

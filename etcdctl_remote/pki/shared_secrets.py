@@ -15,7 +15,7 @@ from .inspect import Leaf
 from .profiles import Kind, common_name
 
 USER = "etcdctl-remote"
-"""The user of our tasks, where they log in with a password."""
+"""The etcd user of tasks, if they log in with a password."""
 USERS = re.compile(rf"{USER}(@[0-9]{{1,9}})?")
 TITLES = {Layout.TOKEN_KEY: "key that signs etcd's tokens", Layout.LOGIN: f"password of the etcd user {USER}"}
 
@@ -23,7 +23,8 @@ TITLES = {Layout.TOKEN_KEY: "key that signs etcd's tokens", Layout.LOGIN: f"pass
 def needed(cluster: ClusterSpec, leaves: Mapping[tuple[str, Kind], Leaf]) -> tuple[str, ...]:
     """Name the secrets that the inventory's `auth` needs.
 
-    An adopted certificate must not get the role root, since applications may have the same one.
+    An adopted certificate must not get the role root, because applications may use the same certificate.
+    Tasks then log in with a password.
     """
     if not cluster.auth:
         return ()

@@ -7,12 +7,12 @@
                        ca.crl, peer-ca.crl once something is revoked
     pending/           keys of requests that wait for an external CA
     formed/TOKEN/      cluster.json: the cluster with this token was seen running
-    shared/TOKEN/      token.key, login.key: what all its nodes get for etcd's auth; former/0001/ once replaced
+    shared/TOKEN/      token.key, login.key: the secrets of all nodes for etcd's auth; former/0001/ has replaced ones
     issued/0001/       a certificate of an application: issued.json NAME.crt, and NAME.key if it was made here
-    given/0001/        given.json: into which folder one was written, and with which CAs
-    passwords.key      of the clients; passwords.key.age if the CA keys are encrypted
-    backups.key        signs backups; made with the first one that is signed
-    history.json       the states that it descends from: see `history`
+    given/0001/        given.json: the folder into which such a certificate was written, and with which CAs
+    passwords.key      the clients' passwords; passwords.key.age if the CA keys are encrypted
+    backups.key        the key that signs backups; created when the first backup is signed
+    history.json       the states that this store descends from: see `history`
     current            → generations/0003
     .lock
 
@@ -44,7 +44,7 @@ from .outgoing_csr import Request
 from .reasons import Reversal
 from .renewal import first_generation, refuse_other_signer, renew_leaves, with_signed_leaves
 
-_ELSEWHERE = b"The key of this CA is not on this computer: see pki.external in the inventory.\n"
+_EXTERNAL_MARKER = b"The key of this CA is not on this computer: see pki.external in the inventory.\n"
 
 ASIDE = ".moved-aside."
 """The separator between the name of a store and the time at which it was moved aside."""
@@ -58,7 +58,7 @@ A destroy, a deploy and another destroy add three generations, so the first dest
 
 @dataclass(frozen=True)
 class Store:
-    """The certificates of one cluster under `root`; only `save` writes."""
+    """The certificates of one cluster under `root`. Only `save` changes the current generation."""
 
     root: Path
     keys: Keyring = field(default_factory=Keyring)
@@ -116,28 +116,28 @@ class Store:
                 f"generation {name} contains certificates that are now revoked: {', '.join(sorted(revoked))}",
                 "there is nothing to roll back to; `rotate-certs --force` issues new certificates",
             )
-        # Keep the lists: a member that was started with one refuses every connection without it.
+        # Keep the revocation lists: a member that was started with a list refuses every connection without it.
         return replace(former, revocations=current.revocations, issued=(Reversal(name),))
 
     def before_destroy(self, current: Generation, cluster_id: int) -> Generation:
         """Return the last state of a destroyed cluster, to be saved as the next one.
 
-        A restore changes the cluster's id, so the last state with leaves is taken if none has this one. Any state
-        can run the data; the right one also has its CAs and its login for etcd's auth.
+        A restore changes the cluster's id. So if no generation has `cluster_id`, the newest one with leaves is taken.
+        The data can run with any generation, but only the matching one has its CAs and its login for etcd's auth.
         """
         newest_first = reading.generations_with_leaves(self.root, self.keys.open)
         if not newest_first:
             return current
         with_this_id = (
-            (name, state)
-            for name, state in newest_first
-            if state.formed and state.formed.cluster_id == cluster_id
+            (name, generation)
+            for name, generation in newest_first
+            if generation.formed and generation.formed.cluster_id == cluster_id
         )
         name, former = next(with_this_id, newest_first[0])
         if former.token == current.token:
             return current
-        lists = current.revocations if former.ca_bundle == current.ca_bundle else former.revocations
-        return replace(former, revocations=lists, issued=(Reversal(name),))
+        revocations = current.revocations if former.ca_bundle == current.ca_bundle else former.revocations
+        return replace(former, revocations=revocations, issued=(Reversal(name),))
 
     def sign_pending(self, generation: Generation, cluster: ClusterSpec, now: datetime) -> Generation:
         """Replace the placeholders with real certificates, signed by a decrypted key or by the external CA.
@@ -188,7 +188,7 @@ class Store:
         """
         if generation.pending:
             raise ValueError(f"never signed: {', '.join(map(str, generation.pending))}")
-        with self._writing():
+        with self._explain_write_errors():
             if generation.issued:
                 self._save(generation)
             elif not (self.root / "current").is_symlink():
@@ -198,21 +198,24 @@ class Store:
         """Record, once and durably, that the cluster with this token was seen running."""
         place = reading.formed_at(self.root, token)
         content = {"cluster_id": f"{formed.cluster_id:x}", "seen": formed.seen.isoformat()}
-        with self._writing(), hold_lock(self.root / ".lock"):
+        with self._explain_write_errors(), hold_lock(self.root / ".lock"):
             if not place.exists():
                 disk.make_directory(place.parent)
                 disk.write_tree(place, {reading.FORMED: json.dumps(content, indent=1).encode() + b"\n"})
 
     def append(self, files: Mapping[str, bytes], folder: str = issued.FOLDER) -> str:
-        """Add a numbered record to the register, durably; return its number. See `issued.entry_files`, `delivery.record`."""
-        with self._writing(), hold_lock(self.root / ".lock"):
-            self._sweep()
-            return self._add(folder, dict(files))
+        """Add a numbered record to `folder`, durably; return its number.
+
+        The files come from `issued.entry_files` or `delivery.enter`.
+        """
+        with self._explain_write_errors(), hold_lock(self.root / ".lock"):
+            self._remove_leftovers()
+            return self._add_numbered(folder, dict(files))
 
     def signer(self, *, needs_certificates: bool = True) -> backup_key.Signer:
         """Return the signer of backups; create its key if there is none yet.
 
-        Refused if the store `needs_certificates` and has none: restoring them also restores the previous key.
+        With `needs_certificates`, an empty store is refused: restoring its certificates also restores its key.
         """
         signer = backup_key.read(self.root)
         if signer.keys:
@@ -223,15 +226,15 @@ class Store:
                 "restore the certificate store that the cluster was deployed with; if there is no copy, "
                 "run `certs.restore --from-hosts`",
             )
-        with self._writing():
+        with self._explain_write_errors():
             disk.make_directory(self.root)
             gitignore.ignore(self.root)
-        with self._writing(), hold_lock(self.root / ".lock"):
+        with self._explain_write_errors(), hold_lock(self.root / ".lock"):
             if not (self.root / backup_key.FILE).exists():
                 disk.put(self.root / backup_key.FILE, backup_key.new())
         return backup_key.read(self.root)
 
-    def _writing(self) -> AbstractContextManager[None]:
+    def _explain_write_errors(self) -> AbstractContextManager[None]:
         hint = "the previous certificates are still in use; fix the disk problem, then run the task again"
         return explain_write_errors("the certificates", self.root, hint)
 
@@ -244,7 +247,7 @@ class Store:
                     f"{self.root} was changed by another run in the meantime",
                     "run the task again: it starts from the current certificates",
                 )
-            self._sweep()
+            self._remove_leftovers()
             gitignore.ignore(self.root)
             self._save_shared(generation)
             meta: dict[str, object] = {
@@ -258,18 +261,21 @@ class Store:
             if generation.revocations.entries:
                 meta["revoked"] = generation.revocations.document()
             files[reading.META] = json.dumps(meta, indent=1).encode() + b"\n"
-            name = self._add("generations", files)
+            name = self._add_numbered("generations", files)
             self._make_current(name)
-            self._prune()
+            self._remove_old_generations()
 
     def _save_shared(self, generation: Generation) -> None:
+        """Write the secrets for etcd's auth that have changed. A replaced secret is kept under `former/`."""
         place = reading.shared_at(self.root, generation.token)
         for name, content in generation.shared.items():
-            if (before := reading.private_key(place / name, self.root)) != content:
-                if before:
-                    self._add(str((place / "former").relative_to(self.root)), {name: before.reveal})
-                disk.make_directory(place)
-                disk.put(place / name, content.reveal)
+            stored = reading.private_key(place / name, self.root)
+            if stored == content:
+                continue
+            if stored:
+                self._add_numbered(str((place / "former").relative_to(self.root)), {name: stored.reveal})
+            disk.make_directory(place)
+            disk.put(place / name, content.reveal)
 
     def _save_authorities(self, authorities: Authorities) -> str:
         """Write the CAs unless they are on the disk; return the name of their directory."""
@@ -278,13 +284,13 @@ class Store:
         files = self._authority_files("ca", authorities.client)
         if authorities.own_peer:
             files |= self._authority_files("peer-ca", authorities.own_peer)
-        return self._add("ca", files)
+        return self._add_numbered("ca", files)
 
     def _authority_files(self, stem: str, authority: Authority) -> dict[str, bytes]:
         files = {f"{stem}.crt": authority.certificate}
         key = authority.key
         if authority.outside:
-            return files | {f"{stem}.{reading.OUTSIDE}": _ELSEWHERE}
+            return files | {f"{stem}.{reading.OUTSIDE}": _EXTERNAL_MARKER}
         if key is None:
             return files
         if isinstance(key, Sealed):
@@ -296,13 +302,14 @@ class Store:
     def seal(self, key: Secret) -> bytes:
         """Encrypt the key of a CA as the inventory says. All keys of a store have one passphrase."""
         if self.keys.spec.protect == "passphrase" and self.keys.passphrase.known is None:
+            # Decrypt an existing key first, so that the operator has to give the passphrase that is in use.
             for path in sorted(self.root.glob(f"ca/*/*.{reading.SEALED}")):
                 if by_passphrase(content := path.read_bytes()):
                     self.keys.open(content, str(path))
                     break
         return self.keys.seal(key, f"for the CA keys of {self.root.name}")
 
-    def _add(self, folder: str, files: dict[str, bytes]) -> str:
+    def _add_numbered(self, folder: str, files: dict[str, bytes]) -> str:
         """Write `files` as the next numbered directory; return its name."""
         disk.make_directory(self.root / folder)
         last = max(map(int, reading.numbered(self.root / folder)), default=0)
@@ -318,11 +325,11 @@ class Store:
             if directory := reading.find_current(self.root):
                 self._make_current(directory.name)
 
-    def _prune(self) -> None:
+    def _remove_old_generations(self) -> None:
         for name in reading.numbered(self.root / "generations")[:-KEPT]:
             disk.remove(self.root / "generations" / name)
 
-    def _sweep(self) -> None:
+    def _remove_leftovers(self) -> None:
         """Remove what an interrupted run left half done."""
         for folder in (self.root / name for name in ("ca", "generations", "formed", "given", issued.FOLDER)):
             for leftover in folder.glob(f"{PARTIAL}*"):
@@ -338,13 +345,13 @@ def _files(generation: Generation) -> dict[str, bytes]:
     files = {"ca.crt": generation.ca_bundle, "peer-ca.crt": generation.peer_ca_bundle}
     files |= generation.revocations.files
     for (node, kind), credential in generation.credentials.items():
-        _refuse_path(node)
+        _refuse_unusable_folder_name(node)
         files[f"{node}/{kind.stem}.crt"] = credential.certificate_pem
         files[f"{node}/{kind.stem}.key"] = credential.key_pem.reveal
     return files
 
 
-def _refuse_path(node: str) -> None:
+def _refuse_unusable_folder_name(node: str) -> None:
     if "/" in node or node.startswith(".") or node in reading.RESERVED:
         raise UsageError(
             f"{node!r} cannot be used as a folder name in the certificate store", "rename the node"

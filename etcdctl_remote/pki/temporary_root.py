@@ -1,4 +1,4 @@
-"""The certificate with which we are root in a temporary etcd: see `scripts/lib/temporary_root.sh`."""
+"""The certificate that makes a script the user root in a temporary etcd: see `scripts/lib/temporary_root.sh`."""
 
 from __future__ import annotations
 

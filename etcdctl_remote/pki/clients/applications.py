@@ -20,7 +20,7 @@ NAME = re.compile(r"(?!(?i:ca)$)[A-Za-z0-9][A-Za-z0-9._@-]{0,63}", re.ASCII)
 """
 
 MAX_DAYS = 100_000
-"""Days. Every CA expires sooner, and so does everything that it signed."""
+"""The longest lifetime in days. A longer one is cut to this, which is harmless: a leaf expires with its CA anyway."""
 
 
 @dataclass(frozen=True)
@@ -28,9 +28,9 @@ class AppKind:
     """A known kind of application: its common name and the names of its files."""
 
     common_name: str = ""
-    """Empty: the name that was given."""
+    """The common name of its certificate; empty: the value of `--name`."""
     stem: str = ""
-    """The file name without its suffix; empty: the name that was given."""
+    """The file name without its suffix; empty: the value of `--name`."""
     named: bool = True
     """Whether it may carry names and addresses of its own."""
     nameless: bool = False
@@ -56,7 +56,7 @@ class Application:
     """A validated request for an application's certificate."""
 
     name: str
-    """What the register and the operator call it."""
+    """The application's name in the register and on the command line."""
     kind: str
     profile: Profile
     days: int = 0
@@ -89,8 +89,8 @@ def parse_application(cluster: ClusterSpec, options: IssueOptions) -> Applicatio
     kind = options.kind
     mistakes = []
     if kind not in KINDS:
-        known = [word for word in KINDS if word]
-        mistakes.append(f"--kind {kind}: {did_you_mean(kind, known, ', '.join(known))}")
+        valid_kinds = [word for word in KINDS if word]
+        mistakes.append(f"--kind {kind}: {did_you_mean(kind, valid_kinds, ', '.join(valid_kinds))}")
         kind = ""
     name = options.name or kind
     if not NAME.fullmatch(name):
@@ -102,8 +102,8 @@ def parse_application(cluster: ClusterSpec, options: IssueOptions) -> Applicatio
         )
     elif owner := _node_of(cluster, name):
         mistakes.append(f"--name {name}: this name is used by the node {owner} or its certificates")
-    usages = _usages(options.usage, mistakes)
-    names = _names(options.names, mistakes)
+    usages = _parse_usages(options.usage, mistakes)
+    names = _parse_names(options.names, mistakes)
     if names and not KINDS[kind].named:
         mistakes.append(
             f"--names: not allowed with --kind {kind}, "
@@ -117,6 +117,7 @@ def parse_application(cluster: ClusterSpec, options: IssueOptions) -> Applicatio
             "for example: `certs.issue --name billing --out billing`",
         )
     dns, addresses = split_names(names)
+    # Strict verifiers require an alternative name, so a certificate without host names gets a URI.
     uris = () if names else (f"urn:etcdctl-remote:{quote(cluster.name, safe='')}:application:{quote(name)}",)
     common_name = "" if KINDS[kind].nameless else KINDS[kind].common_name or name
     days = min(options.days or cluster.pki.leaf_days, MAX_DAYS)
@@ -133,15 +134,16 @@ def _node_of(cluster: ClusterSpec, name: str) -> str:
     return ""
 
 
-def _usages(text: str, mistakes: list[str]) -> tuple[Usage, ...]:
+def _parse_usages(text: str, mistakes: list[str]) -> tuple[Usage, ...]:
+    """Split at commas, and add a line to `mistakes` if a word is not a usage."""
     words = [word.strip() for word in text.split(",")]
     if set(words) - USAGES.keys():
         mistakes.append(f"--usage {text}: expected client, server or client,server")
     return tuple(usage for usage in USAGES if usage in words)
 
 
-def _names(text: str, mistakes: list[str]) -> Sequence[str]:
-    """Split at commas, and report each item that is not a host name or an address."""
+def _parse_names(text: str, mistakes: list[str]) -> Sequence[str]:
+    """Split at commas, and add a line to `mistakes` for each item that is not a host name or an address."""
     words = [word.strip() for word in text.split(",")] if text else []
     names = []
     for word in words:

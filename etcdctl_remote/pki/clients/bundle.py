@@ -44,25 +44,25 @@ class Bundle:
         """Refuse to overwrite anything but earlier versions of these files, or to change a file's owner."""
         nearest = next(place for place in (self.folder, *self.folder.parents) if exists(place))  # noqa: PTH110
         if not nearest.is_dir() or not os.access(nearest, os.W_OK | os.X_OK):
-            what = "is not writable" if nearest.is_dir() else "is not a folder"
+            problem = "is not writable" if nearest.is_dir() else "is not a folder"
             raise UsageError(
-                f"--out {self.folder}: {nearest} {what}", "choose a folder that you can write to"
+                f"--out {self.folder}: {nearest} {problem}", "choose a folder that you can write to"
             )
-        with suppress(FileNotFoundError), self._opened() as folder:
+        with suppress(FileNotFoundError), self._open_folder() as folder:
             self._require_replaceable(folder)
 
     def write(self, files: Mapping[str, bytes]) -> Mapping[str, ExistingFile]:
         """Write all files with the permissions of those that they replace; return the replaced files."""
         hint = "the certificate is in the certificate store; fix the disk problem, then write the files with `certs.export`"
-        with explain_write_errors("the files", self.folder, hint), self._opened(make=True) as folder:
-            before = self._require_replaceable(folder)
+        with explain_write_errors("the files", self.folder, hint), self._open_folder(make=True) as folder:
+            replaced = self._require_replaceable(folder)
             if any(name.endswith(".key") for name in files):
                 gitignore.ignore(self.folder, ("*.key",))
-            shared_files.put(folder, files, before)
-        return before
+            shared_files.put(folder, files, replaced)
+        return replaced
 
     @contextmanager
-    def _opened(self, *, make: bool = False) -> Iterator[int]:
+    def _open_folder(self, *, make: bool = False) -> Iterator[int]:
         try:
             with shared_files.open_folder(self.folder, make=make) as folder:
                 yield folder
@@ -111,11 +111,11 @@ class Bundle:
         return ", ".join(str(self.folder / name) for name in names)
 
     def _is_earlier_version(self, name: str, content: bytes) -> bool:
-        """Whether a file was issued here under this name; for the CA file, whether it holds only our CAs."""
+        """Whether a file was issued here under this name; for the CA file, whether it holds only this cluster's CAs."""
+        if name != CA:
+            return content in self.former[name]
         try:
-            return (
-                set(chain.load(content)) <= self.authorities if name == CA else content in self.former[name]
-            )
+            return set(chain.load(content)) <= self.authorities
         except ValueError:
             return False
 
@@ -124,12 +124,13 @@ def prepare_bundle(folder: str, root: Path, application: Application | Issued, *
     """Describe an application's files in a folder; Refused if unrelated files are there. `root` is the store."""
     name = stem(application.name, application.kind)
     entries = named(read_register(root), application.name)
-    former = (
-        {f"{name}.key": frozenset(one.key_pem.reveal for one in entries if one.key_pem)} if with_key else {}
-    )
-    former |= {f"{name}.crt": frozenset(one.certificate_pem for one in entries), CA: frozenset()}
-    places = (*root.glob(f"ca/[0-9]*/{CA}"), *root.glob(f"current/{CA}"))
-    authorities = frozenset(ca for place in places for ca in chain.load(place.read_bytes()))
+    former: dict[str, frozenset[bytes]] = {}
+    if with_key:
+        former[f"{name}.key"] = frozenset(entry.key_pem.reveal for entry in entries if entry.key_pem)
+    former[f"{name}.crt"] = frozenset(entry.certificate_pem for entry in entries)
+    former[CA] = frozenset()
+    ca_files = (*root.glob(f"ca/[0-9]*/{CA}"), *root.glob(f"current/{CA}"))
+    authorities = frozenset(ca for path in ca_files for ca in chain.load(path.read_bytes()))
     destination = Bundle(Path(folder).expanduser().absolute(), former, authorities)
     destination.refuse_others()
     return destination

@@ -1,4 +1,4 @@
-"""Keep issued certificates on record when a store is replaced: a revocation by name finds only those."""
+"""Keep issued certificates in the register when a store is replaced, so that a revocation by name finds them."""
 
 from __future__ import annotations
 
@@ -34,13 +34,13 @@ def carry_over(old: Path, new: Store, now: datetime) -> list[str]:
     return notes
 
 
-def _readable_entries(root: Path, known: set[str]) -> Iterator[Issued]:
-    """Yield the entries whose serials are not `known`, as far as they can be read.
+def _readable_entries(root: Path, serials: set[str]) -> Iterator[Issued]:
+    """Yield the readable entries whose serial is not among `serials`.
 
     A damaged store must not prevent its own replacement.
     """
     with suppress(OSError):
-        yield from issued.other_than(root, known)
+        yield from issued.other_than(root, serials)
 
 
 def _copy(entry: Issued, root: Path, new: Store) -> None:

@@ -20,7 +20,9 @@ from .issued import Issued
 def newest(store: Store) -> dict[str, Issued]:
     """Return the newest certificate of each client that was ever in the inventory."""
     return {
-        one.name: one for one in issued.read_register(store.root) if one.declared and not one.carried_over
+        entry.name: entry
+        for entry in issued.read_register(store.root)
+        if entry.declared and not entry.carried_over
     }
 
 

@@ -37,7 +37,7 @@ class Delivery:
     serial: str
     folder: str
     trusts: frozenset[str]
-    """SHA-256 of the CAs in the file beside it."""
+    """The SHA-256 fingerprints of the CAs in the folder's `ca.crt`."""
 
 
 @dataclass(frozen=True)
@@ -55,7 +55,7 @@ class Holder:
 
     @property
     def folder_exists(self) -> bool:
-        """Whether its folder still exists. If not, the files were moved, and only its name identifies it."""
+        """Whether its folder still exists. If not, the files were moved, and the application is known only by name."""
         return isdir(self.folder)  # noqa: PTH112 (Path.is_dir raises if permission is denied)
 
     @property
@@ -74,10 +74,8 @@ def record(store: Store, entry: Issued, folder: Path, bundle: bytes) -> None:
 
 def enter(store: Store, new: Delivery) -> None:
     """Add a record, unless the last one for that certificate and folder is the same."""
-    before = [
-        each for each in deliveries(store.root) if (each.serial, each.folder) == (new.serial, new.folder)
-    ]
-    if not before or before[-1] != new:
+    earlier = [old for old in deliveries(store.root) if (old.serial, old.folder) == (new.serial, new.folder)]
+    if not earlier or earlier[-1] != new:
         fields = {"format": FORMAT, "serial": new.serial, "folder": new.folder, "trusts": sorted(new.trusts)}
         store.append({META: json.dumps(fields, indent=1).encode() + b"\n"}, FOLDER)
 

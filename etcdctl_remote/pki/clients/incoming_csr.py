@@ -1,8 +1,7 @@
 """Signing requests (CSR) from applications, whose private keys stay with their owners.
 
-We use only a request's public key and its proof of the private key. Names, usages and anything else in it are
-never copied: the certificate's content is decided here. Our own requests to an external CA are in
-`outgoing_csr`.
+Only a request's public key and its proof of the private key are used. Names, usages and anything else in it are
+never copied: the certificate's content is decided here. Requests to an external CA are in `outgoing_csr`.
 """
 
 from __future__ import annotations
@@ -18,7 +17,7 @@ from ..inspect import key_type
 from ..profiles import Usage
 
 LIMIT = 1 << 16
-"""Bytes; the largest RSA request has some thousands."""
+"""The size limit of a request, in bytes. Even one with the largest RSA key has only a few thousand."""
 _SMALLEST_RSA = 2048
 _LARGEST_RSA = 8192  # Go's crypto/tls verifies no larger one
 _CURVES = ("secp256r1", "secp384r1")

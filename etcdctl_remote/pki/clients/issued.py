@@ -36,7 +36,7 @@ class Issued:
     name: str
     kind: str
     authority: str
-    """The directory under `ca/` that signed it."""
+    """The directory under `ca/` that holds the CA which signed it."""
     certificate_pem: bytes
     key_pem: Secret | None
     """None: the key never left its owner."""
@@ -44,7 +44,7 @@ class Issued:
     days: int = 0
     """The lifetime that was requested; 0: the inventory's default, or unknown."""
     declared: bool = False
-    """Whether it belongs to a client of the inventory, which gets it and its successors from us."""
+    """Whether it belongs to a client of the inventory. Tasks deliver and renew such a certificate."""
     carried_over: bool = False
     """Whether it comes from a store that this one has replaced. No client of the inventory gets such a certificate."""
 
@@ -94,7 +94,7 @@ def read_register(root: Path) -> tuple[Issued, ...]:
 
 
 def other_than(root: Path, serials: Collection[str]) -> Iterator[Issued]:
-    """Read the entries with other serials, oldest first. Damaged ones are skipped."""
+    """Read the entries whose serial is not among `serials`, oldest first. Damaged entries are skipped."""
     for number in reading.numbered(root / FOLDER):
         folder = root / FOLDER / number
         with suppress(UsageError, OSError), reading.open_record(folder / META) as fields:
