@@ -25,6 +25,8 @@ Protocol = Literal["h2", "http/1.1"]
 
 _PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
 _SETTINGS = b"\x00\x00\x00\x04\x00\x00\x00\x00\x00"
+_SETTINGS_TYPE = b"\x04"
+"""The fourth byte of a SETTINGS frame, which an HTTP/2 server sends first."""
 _GET = b"GET /version HTTP/1.1\r\nHost: etcd\r\nConnection: close\r\n\r\n"
 
 
@@ -67,6 +69,6 @@ def _try_request(stream: Stream, protocol: Protocol) -> Acceptance:
         return Acceptance(False if handshake_done else None, describe_error(failure))
     if not response:
         return Acceptance(False, "the connection was closed without a response")
-    if response.startswith(b"HTTP/1.") or (protocol == "h2" and response[3:4] == b"\x04"):
+    if response.startswith(b"HTTP/1.") or (protocol == "h2" and response[3:4] == _SETTINGS_TYPE):
         return Acceptance(True, "answered")
     return Acceptance(None, "its response was not understood")

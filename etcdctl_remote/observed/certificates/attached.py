@@ -1,4 +1,4 @@
-"""Judge the certificates of a cluster that we do not manage: whether they can be read, their dates and addresses. Pure."""
+"""Judge the certificates of an attached cluster: whether they can be read, their dates and addresses. Pure."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """Find certificates on the hosts with which no new connection can succeed. Pure.
 
-Every handshake that fails then is an effect, so `status` and `check` name the cause instead.
+Such a certificate makes many handshakes fail, so `status` and `check` report it instead of each failure.
 """
 
 from __future__ import annotations
@@ -34,10 +34,11 @@ def certificate_causes(survey: Survey) -> dict[str, Coded]:
         )
         trusting = [name for name, on_node in nodes.items() if _ca_expired(survey, on_node)]
         return dict.fromkeys(trusting, Coded("certificate-expired", text))
-    wrong = {
-        name: what for name, on_node in nodes.items() if (what := next(_foreign_leaves(survey, on_node), ""))
-    }
-    problems = " and ".join(f"{name} has {what}" for name, what in sorted(wrong.items()))
+    wrong = {}
+    for name, on_node in nodes.items():
+        if description := next(_foreign_leaves(survey, on_node), ""):
+            wrong[name] = description
+    problems = " and ".join(f"{name} has {description}" for name, description in sorted(wrong.items()))
     fix = "run `rotate-certs`, which gives each node its own again"
     return dict.fromkeys(wrong, Coded("wrong-certificate", f"{problems}, {_EFFECT}: {fix}"))
 

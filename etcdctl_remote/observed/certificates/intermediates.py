@@ -60,7 +60,7 @@ def _on_node(survey: Survey, on_node: NodeCertificates) -> Iterator[Row]:
     for kind, place, pem, if_missing in _chains(survey, on_node):
         carried = _carried(pem)
         yield from (_row(survey, on_node.node, kind, place, leaf) for leaf in carried)
-        for leaf in _wanted(survey, on_node.node, kind, pem):
+        for leaf in _stored_intermediates(survey, on_node.node, kind, pem):
             if leaf not in carried:
                 fault = Flaw(Validity.MISSING, if_missing, DEPLOY)
                 yield replace(_row(survey, on_node.node, kind, place, leaf), faults=(fault,))
@@ -79,19 +79,19 @@ def _chains(survey: Survey, on_node: NodeCertificates) -> Iterator[tuple[Kind, s
 
 
 def _carried(pem: bytes | None) -> tuple[Leaf, ...]:
-    """Which intermediates lead upwards from the first certificate of a file."""
+    """Return the intermediates in a file that belong to the chain of its first certificate."""
     certificates = parse_bundle(pem)
     if not certificates:
         return ()
     first, *rest = certificates
-    path = chain.upwards(first.certificate, [one.certificate for one in rest])[1:]
-    return tuple(one for one in rest if one.certificate in path and not chain.is_root(one.certificate))
+    path = chain.upwards(first.certificate, [ca.certificate for ca in rest])[1:]
+    return tuple(ca for ca in rest if ca.certificate in path and not chain.is_root(ca.certificate))
 
 
-def _wanted(survey: Survey, node: str, kind: Kind, pem: bytes | None) -> tuple[Leaf, ...]:
+def _stored_intermediates(survey: Survey, node: str, kind: Kind, pem: bytes | None) -> tuple[Leaf, ...]:
     """Return the intermediates of the store's copy of this leaf; none if the store has another leaf."""
     credential = survey.held.credentials.get((node, kind)) if survey.held else None
     stored = parse_bundle(credential.certificate_pem if credential else None)
     certificates = parse_bundle(pem)
-    same = stored and certificates and stored[0].fingerprint == certificates[0].fingerprint
-    return _carried(credential.certificate_pem) if credential and same else ()
+    is_same_leaf = stored and certificates and stored[0].fingerprint == certificates[0].fingerprint
+    return _carried(credential.certificate_pem) if credential and is_same_leaf else ()

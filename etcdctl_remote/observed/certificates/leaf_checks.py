@@ -34,7 +34,7 @@ _PEM = re.compile(rb"-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----\n
 
 
 class Advice(StrEnum):
-    """Advice that other code must recognise."""
+    """Advice that `report_rows` recognises by identity, so that it can replace it."""
 
     DEPLOY = "`deploy` installs the files from the certificate store"
 
@@ -83,12 +83,14 @@ def leaf_flaws(
     yield from date_flaws(survey, node, leaf, ahead=ahead, window=survey.within or leaf.last_third, fix=renew)
     yield from _issuer_flaws(survey, node, kind, leaf, fix)
     profile = _profile(survey, node, kind)
-    lacks = lacking_names(leaf, profile) if profile else []
-    if lacks:
-        yield Flaw(Validity.WRONG_NAMES, f"it lacks {', '.join(lacks)}", fix)
-    needed = profile.usages if profile and not adopted(leaf, profile) else ()
-    if unfit := [usage for usage in needed if usage not in leaf.usages]:
-        yield Flaw(Validity.WRONG_USAGES, f"it cannot be used as a {' and '.join(unfit)} certificate", fix)
+    missing_names = lacking_names(leaf, profile) if profile else []
+    if missing_names:
+        yield Flaw(Validity.WRONG_NAMES, f"it lacks {', '.join(missing_names)}", fix)
+    needed_usages = profile.usages if profile and not adopted(leaf, profile) else ()
+    if missing_usages := [usage for usage in needed_usages if usage not in leaf.usages]:
+        yield Flaw(
+            Validity.WRONG_USAGES, f"it cannot be used as a {' and '.join(missing_usages)} certificate", fix
+        )
 
 
 def date_flaws(
@@ -120,18 +122,18 @@ def _issuer_flaws(survey: Survey, node: str, kind: Kind, leaf: Leaf, fix: str) -
     """Report the bundles that lack a leaf's issuer, or that the issuer is no longer the signing CA."""
     role = PEER_CA if kind is Kind.PEER else CLIENT_CA
     on_node = survey.nodes.get(node)
-    trusting = {
+    bundles = {
         "the certificate store": stored_cas(survey, role),
         f"{BUNDLES[role]} of {node}": parse_bundle(on_node.pem(BUNDLES[role])) if on_node else (),
     }
-    intermediates = [*leaf.carried, *(one.certificate for one in _intermediates(survey, node, kind))]
-    unknown = [
+    intermediates = [*leaf.carried, *(ca.certificate for ca in _intermediates(survey, node, kind))]
+    without_issuer = [
         where
-        for where, cas in trusting.items()
+        for where, cas in bundles.items()
         if cas and not chain.leads_to(leaf.certificate, intermediates, [ca.certificate for ca in cas])
     ]
-    if unknown:
-        yield Flaw(Validity.WRONG_ISSUER, f"{leaf.issuer} is not in {' or in '.join(unknown)}", fix)
+    if without_issuer:
+        yield Flaw(Validity.WRONG_ISSUER, f"{leaf.issuer} is not in {' or in '.join(without_issuer)}", fix)
     elif survey.held and not survey.held.authorities.signer(kind).signed(leaf.certificate, intermediates):
         current_ca = survey.held.authorities.signer(kind).common_name
         yield Flaw(Validity.WRONG_ISSUER, f"signed by {leaf.issuer}, but the current CA is {current_ca}", fix)
@@ -142,11 +144,11 @@ def _intermediates(survey: Survey, node: str, kind: Kind) -> tuple[Leaf, ...]:
     stored = survey.held.credentials.get((node, kind)) if survey.held else None
     on_node = survey.nodes.get(node)
     files = (stored.certificate_pem if stored else None, on_node.pem(f"{kind.stem}.crt") if on_node else None)
-    return tuple(one for pem in files for one in parse_bundle(pem)[1:])
+    return tuple(ca for pem in files for ca in parse_bundle(pem)[1:])
 
 
 def _profile(survey: Survey, node: str, kind: Kind) -> Profile | None:
-    """What the inventory asks for; None while the node's address is not known."""
+    """Return what the inventory asks of this leaf; None while the node's address is not known."""
     spec = survey.cluster.node(node)
     return node_profiles(survey.cluster, spec)[kind] if spec.address else None
 
@@ -160,7 +162,7 @@ def remedy(survey: Survey, node: str, kind: Kind, leaf: Leaf | None) -> str:
 
 
 def stored_leaf(survey: Survey, node: str, kind: Kind) -> Leaf | None:
-    """Return the laptop's leaf of a node."""
+    """Return a node's leaf from the certificate store."""
     return survey.held.leaves.get((node, kind)) if survey.held else None
 
 

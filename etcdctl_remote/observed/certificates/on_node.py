@@ -41,7 +41,7 @@ class File:
 
 @dataclass(frozen=True)
 class OwnersCertificate:
-    """A certificate of a member that we do not manage."""
+    """A certificate of a member of an attached cluster."""
 
     role: str
     path: str
@@ -70,9 +70,9 @@ class NodeCertificates:
     """Whether the running process was started with another configuration than the unit has now."""
     wire: Wire | None = None
     owners: tuple[OwnersCertificate, ...] = ()
-    """The member's certificates on a node that we do not manage. `files` is empty there."""
+    """The member's certificates, if the cluster is attached. `files` is then empty."""
     other_clients: tuple[OwnersCertificate, ...] = ()
-    """Other certificates of the member's CA, beside its own. The member does not need them, but an application may."""
+    """Other certificates from the member's CA, stored next to its own. Only an application may need them."""
 
     def pem(self, name: str) -> bytes | None:
         """The content of a certificate or a bundle; None if it is not there."""
@@ -92,7 +92,7 @@ def look(cluster: ClusterSpec, generation: Generation | None, host: Host) -> Nod
 
 def read(cluster: ClusterSpec, host: Host) -> NodeCertificates:
     """Read a node's disk in one round trip; Failed if the output is incomplete."""
-    before = time.time()
+    sent_at = time.time()
     command = Command(
         scripts.load("observe/certificates"),
         cluster.paths.arguments,
@@ -106,7 +106,7 @@ def read(cluster: ClusterSpec, host: Host) -> NodeCertificates:
             f"{host.name}: read certificates: the output stopped after {len(result.stdout)} bytes",
             "run the task again; if it fails again, check that `sh -c true` works on that host",
         )
-    return parse(host.name, result.text, (before + time.time()) / 2)
+    return parse(host.name, result.text, (sent_at + time.time()) / 2)
 
 
 def parse(node: str, output: str, asked_at: float) -> NodeCertificates:
@@ -116,15 +116,15 @@ def parse(node: str, output: str, asked_at: float) -> NodeCertificates:
         line.split("=", 1) for line in map(untrusted.clean, by_section.get("facts", [])) if "=" in line
     )
     clock = untrusted.seconds(facts.get("clock", ""))
-    started = facts.get("started", "")
-    wanted = facts.get("wanted", "")
+    started_config = facts.get("started", "")
+    unit_config = facts.get("wanted", "")
     return NodeCertificates(
         node=node,
         place=Layout(config=facts.get("config", "")).certificates,
         files=dict(_files(by_section)),
         ahead=None if clock is None else timedelta(seconds=clock - asked_at),
         running=facts.get("MainPID", "0") not in ("", "0"),
-        stale=bool(started and wanted and started != wanted),
+        stale=bool(started_config and unit_config and started_config != unit_config),
     )
 
 

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 LAPTOP = "laptop"
 DISK = "disk"
 WIRE = "wire"
-"""The places; on the wire the port follows: `wire:2379`."""
+"""The places of a certificate. `WIRE` is followed by the port, as in `wire:2379`."""
 CLIENT_CA = "client CA"
 PEER_CA = "peer CA"
 APPLICATION = "application"
@@ -74,7 +74,7 @@ class Row:
     """One certificate at one place."""
 
     node: str
-    """`-` for what belongs to no node: a CA on the laptop; an application's name for its own."""
+    """The name of the node or application; `-` for a CA in the certificate store."""
     role: str
     place: str
     leaf: Leaf | None = None
@@ -96,7 +96,7 @@ class Row:
 
     @property
     def verdict(self) -> Validity:
-        """The gravest of what was found."""
+        """The verdict of the gravest fault; OK if there is none."""
         return self.faults[0].verdict if self.faults else Validity.OK
 
     @property
@@ -144,7 +144,7 @@ class CertReport:
     notes: tuple[str, ...] = ()
     unreachable: Mapping[str, str] = field(default_factory=dict)
     damaged: str = ""
-    """Why the laptop's own certificates could not be read."""
+    """Why the certificate store or its register could not be read."""
     leaf_days: int = 0
     """How long a new leaf would live; 0: not known here."""
     ca_days: int = 0
@@ -154,8 +154,8 @@ class CertReport:
     @property
     def verdict(self) -> Validity:
         """The gravest verdict of all rows."""
-        found = (row.verdict for row in self.rows if not row.gone)
-        return max(found, key=SEVERITY.__getitem__, default=Validity.OK)
+        verdicts = (row.verdict for row in self.rows if not row.gone)
+        return max(verdicts, key=SEVERITY.__getitem__, default=Validity.OK)
 
     @property
     def first(self) -> Row | None:

@@ -45,19 +45,19 @@ def judge(survey: Survey) -> tuple[Row, ...]:
 
 def _without_deploy_advice(survey: Survey, rows: list[Row]) -> list[Row]:
     """If any node has something newer than the store, never advise a plain deploy: it would overwrite that."""
-    newer = leaf_checks.advise_newer_store(survey)
-    if not any(fault.do == newer for row in rows for fault in row.faults):
+    newer_store_advice = leaf_checks.advise_newer_store(survey)
+    if not any(fault.do == newer_store_advice for row in rows for fault in row.faults):
         return rows
 
     def corrected(flaw: Flaw) -> Flaw:
-        return replace(flaw, do=newer) if flaw.do is DEPLOY else flaw
+        return replace(flaw, do=newer_store_advice) if flaw.do is DEPLOY else flaw
 
     return [replace(row, faults=tuple(map(corrected, row.faults))) for row in rows]
 
 
-def _with_flaws(survey: Survey, row: Row, *faults: Iterable[Flaw]) -> Row:
+def _with_flaws(survey: Survey, row: Row, *groups: Iterable[Flaw]) -> Row:
     """Complete a row with the time that is left and with its flaws, the gravest first."""
-    flaws = [fault for some in faults for fault in some]
+    flaws = [flaw for group in groups for flaw in group]
     left = row.leaf.not_after - survey.now if row.leaf else None
     return replace(row, left=left, faults=worst_first(flaws))
 
@@ -72,51 +72,58 @@ def _laptop_authorities(survey: Survey) -> Iterator[Row]:
 
 
 def _node_authorities(survey: Survey, node: str) -> Iterator[Row]:
-    """Yield what a node trusts, and what of the laptop's bundle it lacks."""
+    """Yield a row for each CA that a node trusts, and for each CA of the store's bundles that it lacks."""
     on_node = survey.nodes.get(node)
     for role, name in BUNDLES.items():
         file = on_node.files.get(name) if on_node else None
-        blank = Row(node, role, DISK, file=file)
+        template = Row(node, role, DISK, file=file)
         if on_node is None or file is None:
-            yield _with_flaws(survey, blank, (_absent(survey, node, name),))
+            yield _with_flaws(survey, template, (_absent(survey, node, name),))
             continue
         cas = parse_bundle(file.pem)
         if not cas:
             unreadable = Flaw(Validity.UNREADABLE, f"{name} contains no certificate", DEPLOY)
-            yield _with_flaws(survey, blank, (unreadable,))
+            yield _with_flaws(survey, template, (unreadable,))
             continue
         for leaf in cas:
-            yield _authority(survey, replace(blank, leaf=leaf), *_trust_flaws(survey, on_node, role, leaf))
-        yield from _lacking(survey, blank, {leaf.fingerprint for leaf in cas})
+            yield _authority(survey, replace(template, leaf=leaf), *_trust_flaws(survey, on_node, role, leaf))
+        yield from _lacking(survey, template, {leaf.fingerprint for leaf in cas})
 
 
-def _lacking(survey: Survey, blank: Row, known: set[str]) -> Iterator[Row]:
+def _lacking(survey: Survey, template: Row, fingerprints: set[str]) -> Iterator[Row]:
     """Yield the CAs that are in the store's bundle but not in a node's."""
-    for leaf in stored_cas(survey, blank.role):
-        if leaf.fingerprint not in known:
-            lacks = f"{BUNDLES[blank.role]} lacks this CA, which is in the certificate store"
-            yield _with_flaws(survey, replace(blank, leaf=leaf), (Flaw(Validity.MISSING, lacks, DEPLOY),))
+    for leaf in stored_cas(survey, template.role):
+        if leaf.fingerprint not in fingerprints:
+            problem = f"{BUNDLES[template.role]} lacks this CA, which is in the certificate store"
+            yield _with_flaws(
+                survey, replace(template, leaf=leaf), (Flaw(Validity.MISSING, problem, DEPLOY),)
+            )
 
 
-def _authority(survey: Survey, row: Row, *more: Flaw) -> Row:
-    """Judge one CA of a bundle. It becomes due while a new leaf would still get its full lifetime."""
+def _authority(survey: Survey, row: Row, *other_flaws: Flaw) -> Row:
+    """Judge one CA.
+
+    By default it counts as expiring once it has less time left than a new leaf would get, but not before the last
+    third of its own lifetime.
+    """
     if row.leaf is None:
         return row
     window = survey.within or min(row.leaf.last_third, timedelta(days=survey.cluster.pki.leaf_days))
     ahead = survey.nodes[row.node].ahead if row.node in survey.nodes else None
     fix = _ASK_OWNER if row.renew_by else ROTATE_CA
     date_flaws = leaf_checks.date_flaws(survey, row.node, row.leaf, ahead=ahead, window=window, fix=fix)
-    fit = is_ca(row.leaf.certificate)
-    unfit = () if fit else (Flaw(Validity.WRONG_USAGES, "it is not a CA certificate", DEPLOY),)
+    usage_flaws = []
+    if not is_ca(row.leaf.certificate):
+        usage_flaws.append(Flaw(Validity.WRONG_USAGES, "it is not a CA certificate", DEPLOY))
     signs = row.leaf.fingerprint == leaf_checks.signer_fingerprint(survey, row.role)
-    return _with_flaws(survey, replace(row, signs=signs), date_flaws, more, unfit)
+    return _with_flaws(survey, replace(row, signs=signs), date_flaws, other_flaws, usage_flaws)
 
 
 def _trust_flaws(survey: Survey, on_node: NodeCertificates, role: str, leaf: Leaf) -> Iterator[Flaw]:
     """Compare a CA on a node with the store's bundle, and with what the running process may have read."""
     if survey.held and leaf.fingerprint not in {ca.fingerprint for ca in stored_cas(survey, role)}:
-        other = "the certificate store does not trust this CA"
-        yield Flaw(Validity.DIFFERS_FROM_LAPTOP, other, leaf_checks.advise_newer_store(survey))
+        problem = "the certificate store does not trust this CA"
+        yield Flaw(Validity.DIFFERS_FROM_LAPTOP, problem, leaf_checks.advise_newer_store(survey))
     if on_node.running and on_node.stale:
         stale = "etcd has not restarted since its configuration changed, so it may still use other CAs"
         yield Flaw(
@@ -237,8 +244,8 @@ def _on_wire(survey: Survey, node: str, kind: Kind) -> Row:
 def _compare_with_disk(on_node: NodeCertificates, kind: Kind, leaf: Leaf) -> Iterator[Flaw]:
     disk = parse_bundle(on_node.pem(f"{kind.stem}.crt"))
     if disk and disk[0].fingerprint != leaf.fingerprint:
-        other = f"etcd serves a different certificate than {on_node.place}/{kind.stem}.crt"
-        yield Flaw(Validity.DIFFERS_FROM_DISK, other, f"`plan`; `logs --node {on_node.node}`")
+        problem = f"etcd serves a different certificate than {on_node.place}/{kind.stem}.crt"
+        yield Flaw(Validity.DIFFERS_FROM_DISK, problem, f"`plan`; `logs --node {on_node.node}`")
 
 
 def _unseen(on_node: NodeCertificates, served: Served, disk: Row) -> Flaw:

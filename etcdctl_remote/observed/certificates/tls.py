@@ -39,11 +39,12 @@ not mistake it for success."""
 
 @dataclass(frozen=True)
 class Contexts:
-    """One node's four roles: server and client, on both ports."""
+    """The TLS contexts of one node: as server and as client, for both ports."""
 
     serve: Mapping[str, ssl.SSLContext]
-    """By `client` and `peer`: the port's server side."""
+    """The server side of each port, by `client` and `peer`."""
     dial: Mapping[str, ssl.SSLContext]
+    """The client side of each port, by `client` and `peer`."""
 
 
 def contexts(generation: Generation, nodes: Iterable[str]) -> dict[str, Contexts]:
@@ -72,7 +73,7 @@ def peer(generation: Generation, node: str) -> ssl.SSLContext:
 
 
 def _trusted(generation: Generation, bundle: bytes) -> bytes:
-    """Add the members' certificates that one of these CAs has signed under its own subject.
+    """Extend a bundle by the members' certificates that have the same subject as the CA that signed them.
 
     Many guides for cfssl make such certificates. etcd accepts them, but OpenSSL takes them for self-signed unless it
     trusts each by itself. They must follow the CAs, because OpenSSL takes the first of that subject as the issuer.
@@ -84,7 +85,7 @@ def _trusted(generation: Generation, bundle: bytes) -> bytes:
 
 
 def _contexts(generation: Generation, node: str) -> Contexts:
-    """etcd's client port shows `server`, etcdctl shows `etcdctl`; peers show `peer` both ways.
+    """Load one node's certificates for both sides of both ports.
 
     Placeholders are trusted too, because this tests the network. A running member does not trust them,
     so a node connects with its current certificate, if it has one.
@@ -171,7 +172,7 @@ def _load_credential(context: ssl.SSLContext, own: Credential) -> None:
 
 
 def answer(tunnel: Tunnel, context: ssl.SSLContext, timeout: float) -> None:
-    """Be the server for one connection: handshake, read the request, answer it."""
+    """Act as the server of one connection: do the handshake, read the request, and answer it."""
     stream = Stream(tunnel, context, None, timeout)
     with suppress(OSError, EOFError):  # the client sees the same error and reports it
         stream.handshake()
@@ -180,7 +181,7 @@ def answer(tunnel: Tunnel, context: ssl.SSLContext, timeout: float) -> None:
 
 
 def call(tunnel: Tunnel, context: ssl.SSLContext | None, host: str, timeout: float) -> None:
-    """Be the client: handshake for `host`, ask, get an answer. ConnectionError if there is none."""
+    """Act as a client of `host`: do the handshake and send a request. ConnectionError if no response comes."""
     stream = stream_over(tunnel, context, host, timeout)
     stream.handshake()
     stream.send(REQUEST)

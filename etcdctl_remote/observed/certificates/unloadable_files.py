@@ -16,7 +16,10 @@ from .on_node import NodeCertificates
 def with_unusable(
     state: ClusterState, generation: Generation | None, on_disk: Mapping[str, NodeCertificates]
 ) -> ClusterState:
-    """Add the unusable files to an observation, which lacks their contents so that it stays small for the gate."""
+    """Add the paths of unusable files to an observation.
+
+    The observation itself does not read these files, so that it stays small enough for the gate.
+    """
     hosts = {
         name: replace(
             host, next_start=replace(host.next_start, unusable=tuple(_unusable(generation, on_disk[name])))
@@ -30,7 +33,7 @@ def with_unusable(
 def _unusable(generation: Generation | None, on_node: NodeCertificates) -> Iterator[str]:
     """Yield the paths of a node's files that etcd could not load.
 
-    A key stays on its host, so it can be judged only beside a certificate that the store has too.
+    Only the digest of a key is read, so a key can be judged only if the store has the same certificate.
     """
     kinds = (Kind.SERVER, Kind.PEER)
     for name in (*BUNDLES.values(), *(f"{kind.stem}.crt" for kind in kinds)):
@@ -39,7 +42,9 @@ def _unusable(generation: Generation | None, on_node: NodeCertificates) -> Itera
     for kind in kinds:
         stored = generation.credentials.get((on_node.node, kind)) if generation else None
         key = on_node.files.get(f"{kind.stem}.key")
-        if not (stored and key and key.sha256 and on_node.pem(f"{kind.stem}.crt") == stored.certificate_pem):
+        if not (stored and key and key.sha256):
+            continue
+        if on_node.pem(f"{kind.stem}.crt") != stored.certificate_pem:
             continue
         if hashlib.sha256(stored.key_pem.reveal).hexdigest() != key.sha256:
             yield f"{on_node.place}/{kind.stem}.key"

@@ -31,7 +31,7 @@ LINK_SECONDS = 1.2
 
 _ACTIVE = re.compile(r'^etcd_network_active_peers\{Local="\w+",Remote="(\w+)"\} (\d+)', re.M)
 _REQUEST = "GET {path} HTTP/1.1\r\nHost: etcd\r\nAccept-Encoding: gzip\r\nConnection: close\r\n\r\n"
-"""Uncompressed, the metrics of three members would fill a slow line for longer than a gate may take."""
+"""It asks for gzip: on a slow line, the uncompressed metrics of three members take longer than a gate allows."""
 
 
 def look(cluster: ClusterSpec, generation: Generation | None, host: Host) -> Wire:
@@ -59,7 +59,7 @@ def look(cluster: ClusterSpec, generation: Generation | None, host: Host) -> Wir
 
 
 def links(cluster: ClusterSpec, generation: Generation | None, host: Host) -> Wire:
-    """Ask a member for its links only: one connection, to its client port."""
+    """Ask a member only which peers it is connected to. That takes one connection, to its client port."""
     node = cluster.node(host.name)
     credential = credential_to_present(generation, (node.name, Kind.CLIENT))
     client, metrics = request_port(
@@ -116,7 +116,7 @@ def request_port(
         carried = _intermediates_pem(stream.chain)
         pem = b"" if plain else _pem(stream.certificate or b"")
         stream.begin()
-        _ask(stream, path)
+        _send_request(stream, path)
         text = body_of(stream)
     except TimeoutError:
         error = f"no response in {seconds:g} s"
@@ -154,7 +154,7 @@ def _pem(der: bytes) -> bytes:
 
 
 def responds(host: Host, peer_url: str, own: Credential | None, seconds: float) -> bool:
-    """Whether a server responds at a peer URL. Without a certificate of ours: whether it does a handshake.
+    """Whether a server responds at a peer URL. If `own` is None, a refusal in the handshake counts too.
 
     An open port proves little: etcd binds its ports early, and does handshakes while it still loads its data.
     """
@@ -170,7 +170,7 @@ def open_tunnel(host: Host, address: str, port: int, seconds: float | None = Non
         return host.relay(address, port)
 
 
-def _ask(stream: AnyStream, path: str) -> None:
+def _send_request(stream: AnyStream, path: str) -> None:
     """Send a request. If the other side has already closed, what it sent before can still be read."""
     try:
         stream.send(_REQUEST.format(path=path).encode())
@@ -182,8 +182,8 @@ def _ask(stream: AnyStream, path: str) -> None:
 
 def parse_cluster_version(answer: str) -> str:
     """Read the cluster version from a member's response to `/version`; empty if it has none."""
-    found = re.search(r'"etcdcluster":\s*"([0-9]{1,4}(?:\.[0-9]{1,4}){2})"', answer)
-    return found[1] if found else ""
+    match = re.search(r'"etcdcluster":\s*"([0-9]{1,4}(?:\.[0-9]{1,4}){2})"', answer)
+    return match[1] if match else ""
 
 
 def active_peers(metrics: str) -> frozenset[int] | None:
