@@ -38,13 +38,10 @@ def _key_access_notes(
     """Say what to do with a key that only its writer can read: the application runs as another user."""
     key = f"{stem(entry.name, entry.kind)}.key"
     user = KINDS[entry.kind].user
-    if (
-        not entry.key_pem
-        or entry.name == OPERATOR
-        or user == "root"
-        or (key in replaced and not replaced[key].private)
-    ):
+    if not entry.key_pem or entry.name == OPERATOR or user == "root":
         return
+    if key in replaced and not replaced[key].private:
+        return  # the new key has the permissions of the replaced one, so others can read it already
     reader = f"the user {user}" if user else "the application's user"
     yield Fact(
         f"only you can read {destination.folder / key}. Copy the files to each host where {entry.name} runs, into a folder "

@@ -52,9 +52,9 @@ class Transition:
 
     states: tuple[Generation, ...]
     waits: bool
-    """Whether it ends earlier than was asked for, because the next state would cut off an application."""
+    """Whether the run ends earlier than was asked for, because the next state would cut off an application."""
     left_behind: tuple[Coded, ...]
-    """The notes on applications that it cuts off; they require the cluster's name as consent."""
+    """A danger for each application that the run cuts off. The operator must confirm with the cluster's name."""
     notes: tuple[str, ...]
     """All notes for the plan."""
 
@@ -69,23 +69,25 @@ class Applications:
     overruled: bool
     """Whether `--confirm` was given: then no application is waited for."""
 
-    def route(self, asked: tuple[Generation, ...]) -> Transition:
+    def route(self, requested: tuple[Generation, ...]) -> Transition:
         """Keep the states up to the first one that cannot be left without cutting off an application."""
         cutoffs = {}
-        for number, current in enumerate(asked[:-1], 1):
+        for number, current in enumerate(requested[:-1], 1):
             if lockout := self.cutoff(current):
                 cutoffs[number] = lockout
         if cutoffs and not self.overruled:
-            states = asked[: min(cutoffs)]
-            stops = (
+            states = requested[: min(cutoffs)]
+            stop_note = (
                 f"to protect your applications, this run stops with exit code 4 after "
                 f"{rotation.ca_state_title(states[-1])}. It then shows how to update them"
             )
-            return Transition(states, waits=True, left_behind=(), notes=(*self._notes(asked[0]), stops))
+            return Transition(
+                states, waits=True, left_behind=(), notes=(*self._notes(requested[0]), stop_note)
+            )
         names = dict.fromkeys(name for lockout in cutoffs.values() for name in lockout.applications)
         left_behind = tuple(Coded("locks-out", f"will be locked out: {name}") for name in names)
         return Transition(
-            asked, waits=False, left_behind=left_behind, notes=(*self._notes(asked[0]), *left_behind)
+            requested, waits=False, left_behind=left_behind, notes=(*self._notes(requested[0]), *left_behind)
         )
 
     def cutoff(self, current: Generation) -> Lockout | None:
@@ -97,13 +99,13 @@ class Applications:
         registered = [entry.leaf for entry in read_register(self.store) if not entry.carried_over]
         if old.key_lost and not any(old.signed(leaf.certificate, leaf.carried) for leaf in registered):
             return self._unregistered(current)
-        known = holders(self.store, current, self.now)
+        current_holders = holders(self.store, current, self.now)
         if state is State.TRUST_BOTH:
-            affected = [holder for holder in known if not holder.trusts_all(new.trust)]
+            affected = [holder for holder in current_holders if not holder.trusts_all(new.trust)]
             why = f"does not trust the CA {new.common_name!r}, which will sign the members' certificates"
             lines = [f"{holder.entry.name} ({why})" for holder in affected]
         else:
-            affected = [holder for holder in known if not holder.entry.leaf.trusted_by(new.trust)]
+            affected = [holder for holder in current_holders if not holder.entry.leaf.trusted_by(new.trust)]
             lines = [
                 f"{holder.entry.name} (has a certificate from {holder.entry.leaf.issuer!r}, "
                 "which will no longer be trusted)"
@@ -124,18 +126,15 @@ class Applications:
         if "client" not in rotation.under_way(first):
             return
         old, _ = _old_and_new_client_ca(first)
-        if rotation.require_rotation(first).state is State.TRUST_BOTH:
+        state = rotation.require_rotation(first).state
+        if state is State.TRUST_BOTH:
             yield (
                 f"clients must trust both the new CA and {old.common_name!r} before the members get new "
                 "certificates (--pause-before-leaves stops before that step). For applications outside `clients`, "
                 "`certs.export` writes a file with both CAs. "
                 "Restart those that read it only at startup, such as kube-apiserver"
             )
-        pause = (
-            ""
-            if rotation.require_rotation(first).state is State.TRUST_NEW
-            else " (--pause-before-drop stops before that)"
-        )
+        pause = "" if state is State.TRUST_NEW else " (--pause-before-drop stops before that)"
         yield (
             f"clients with certificates from {old.common_name!r} are refused in the last state{pause}, "
             f"and in any case after {old.not_after:%Y-%m-%d}"
@@ -150,7 +149,7 @@ class Applications:
             yield f"after state 2 and before the last state, issue new certificates for: {', '.join(concerned)}"
 
     def _unregistered(self, current: Generation) -> Lockout:
-        """Say what every application needs before the next state, and how to confirm that all have it."""
+        """Describe the lockout when the register is lost: what every application needs, and how to confirm that."""
         old, new = (ca.common_name for ca in _old_and_new_client_ca(current))
         lost = "the certificate store does not know who uses the old CA, so you must"
         if rotation.require_rotation(current).state is State.TRUST_BOTH:
@@ -176,11 +175,15 @@ def _old_and_new_client_ca(generation: Generation) -> tuple[Authority, Authority
 def _advice(affected: Sequence[Holder], state: State) -> str:
     """Name the commands that give applications what the next state needs, and what their owners do."""
     commands = dict.fromkeys(f"`{_command(holder, state)}`" for holder in affected)
-    reads = dict.fromkeys(READS.get(holder.entry.kind, OTHERS) for holder in affected)
-    copy = f"If the application reads its files from another place, copy them there ({'; '.join(reads)})"
+    reload_hints = dict.fromkeys(READS.get(holder.entry.kind, OTHERS) for holder in affected)
+    copy_advice = (
+        f"If the application reads its files from another place, copy them there ({'; '.join(reload_hints)})"
+    )
     unwritable = dict.fromkeys(holder.folder for holder in affected if holder.unwritable)
-    other = f". You cannot write to {', '.join(unwritable)}: use another folder, and copy the files from there as root"
-    return f"run {', '.join(commands)}. {copy}{other if unwritable else ''}"
+    advice = f"run {', '.join(commands)}. {copy_advice}"
+    if unwritable:
+        advice += f". You cannot write to {', '.join(unwritable)}: use another folder, and copy the files from there as root"
+    return advice
 
 
 def _command(holder: Holder, state: State) -> str:

@@ -1,6 +1,7 @@
 """Ask whether etcd's auth is on, for the one application whose configuration depends on it.
 
-Patroni needs a user and password once auth is on. Given them before that, versions up to 4.0.7 never start on etcd 3.6.
+Patroni needs a user and password once auth is on. If it has them while auth is off, versions up to 4.0.7 never
+start on etcd 3.6.
 """
 
 from __future__ import annotations

@@ -65,8 +65,10 @@ def replace_expired_ca(session: Session, consent: Consent, generation: Generatio
 
     if not planned or not carry_out(session, consent, planned, state, run, canary=False):
         return planned
-    if left := plan(desired, apply.observe(session, desired)):
-        raise Failed("the CA was replaced, but some steps are still left", "run the task again", left.by_host)
+    if remaining := plan(desired, apply.observe(session, desired)):
+        raise Failed(
+            "the CA was replaced, but some steps are still left", "run the task again", remaining.by_host
+        )
     saved = session.certs.held()
     if saved and saved.rotation and not state.unreachable:
         session.certs.save(rotation.next_ca_state(saved))
@@ -76,7 +78,7 @@ def replace_expired_ca(session: Session, consent: Consent, generation: Generatio
 def interrupted(desired: DesiredState, state: ClusterState) -> bool:
     """Whether the replacement of an expired CA was interrupted.
 
-    Then only the new CA is wanted, members still run with the old one, and there is no quorum.
+    In that case the store trusts only the new CA, members still run with the old one, and there is no quorum.
     """
     under_way = desired.generation.rotation
     in_last_state = under_way is not None and under_way.state is State.TRUST_NEW

@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator, Sequence
 from datetime import datetime
+from pathlib import Path
 
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused, UsageError
 from ...pki.clients import issued
 from ...pki.clients.applications import KINDS, IssueOptions
 from ...pki.clients.bundle import prepare_bundle
+from ...pki.clients.issued import Issued
 from ...pki.keyring import Keyring
 from ...pki.store import Store
 from .application_files import OPERATOR, deliver
@@ -26,17 +29,11 @@ def export(
     generation = load_existing(cluster, keys)
     root = Store.beside(cluster).root
     register = issued.read_register(root)
-    known = list(dict.fromkeys(one.name for one in register))
-    if name != OPERATOR and name not in known:
-        raise UsageError(
-            f"no certificate was issued to {name!r}; known names: {', '.join(known) or 'none'}",
-            "issue one with `certs.issue --name NAME --out FOLDER`",
-        )
-    clients = [one for one in issued.named(register, name) if "client" in one.leaf.usages]
-    entry = next((one for one in reversed(clients) if one.accepted(generation, now)), None)
-    from_old_ca = entry and not generation.authorities.client.signed(
-        entry.leaf.certificate, entry.leaf.carried
-    )
+    _refuse_unknown_name(register, name)
+    for_clients = [entry for entry in issued.named(register, name) if "client" in entry.leaf.usages]
+    entry = next((entry for entry in reversed(for_clients) if entry.accepted(generation, now)), None)
+    signer = generation.authorities.client
+    from_old_ca = entry is not None and not signer.signed(entry.leaf.certificate, entry.leaf.carried)
     if name == OPERATOR and (entry is None or from_old_ca):
         return issue(cluster, IssueOptions(OPERATOR, out=out), now, keys)
     if entry is None:
@@ -46,18 +43,31 @@ def export(
             f"issue a new one with `{issued.named(register, name)[-1].reissue_command()}`",
         )
     destination = prepare_bundle(out, root, entry, with_key=entry.key_pem is not None)
-    notes = [*deliver(Store.beside(cluster), destination, entry, generation.ca_bundle)]
-    reissue = entry.reissue_command(str(destination.folder))
-    if not entry.key_pem:
-        notes.append("no key was written: only the certificate's owner has it")
-    if from_old_ca:
-        notes.append(
-            f"the CA {entry.leaf.issuer!r} is being replaced: `{reissue}` issues a certificate from the new CA"
+    file_notes = deliver(Store.beside(cluster), destination, entry, generation.ca_bundle)
+    notes = (*file_notes, *_certificate_notes(entry, destination.folder, from_old_ca=from_old_ca))
+    return Issuance(entry, root / issued.FOLDER / entry.number, destination, notes)
+
+
+def _refuse_unknown_name(register: Sequence[Issued], name: str) -> None:
+    """Refuse a name that is not in the register. The operator's certificate is issued when it is first exported."""
+    names = list(dict.fromkeys(entry.name for entry in register))
+    if name != OPERATOR and name not in names:
+        raise UsageError(
+            f"no certificate was issued to {name!r}; known names: {', '.join(names) or 'none'}",
+            "issue one with `certs.issue --name NAME --out FOLDER`",
         )
+
+
+def _certificate_notes(entry: Issued, folder: Path, *, from_old_ca: bool) -> Iterator[str]:
+    """Say what limits the use of an exported certificate, and which command issues a better one."""
+    reissue = entry.reissue_command(str(folder))
+    if not entry.key_pem:
+        yield "no key was written: only the certificate's owner has it"
+    if from_old_ca:
+        yield f"the CA {entry.leaf.issuer!r} is being replaced: `{reissue}` issues a certificate from the new CA"
     if KINDS[entry.kind].nameless and entry.leaf.subject:
-        notes.append(
+        yield (
             f"this certificate has the common name {entry.leaf.subject!r}, "
             "so etcd's JSON gateway refuses it after `auth enable`; "
             f"`{reissue}` issues one without a common name"
         )
-    return Issuance(entry, root / issued.FOLDER / entry.number, destination, tuple(notes))

@@ -2,7 +2,7 @@
 
 Dangers, and what is done about them:
 
-- Another cluster's certificates replace ours: the hosts must report this cluster's name, and all the same token.
+- Another cluster's certificates are taken: the hosts must report this cluster's name, and all have the same token.
 - The existing store has something that the hosts lack: it is moved aside, never deleted.
 - The CA keys are lost: the restored store works but cannot sign; a note explains how to get new CAs.
 - An outdated store has client keys and passwords that were replaced since: the clients get new ones.
@@ -36,7 +36,7 @@ from ..session.ownership import has_our_name
 from ..session.session import Session
 from .restore import signing_key_file, staged, swap_in
 
-UNKNOWN = (
+UNKNOWN_CERTIFICATES = (
     "certificates that only the newer store knew stay valid, and a revocation by name misses them. Run `deploy` now; "
     "if that store may be in the wrong hands, then run `rotate-certs --ca`"
 )
@@ -47,7 +47,7 @@ class RecoveredStore:
     """The result of a restore from the hosts."""
 
     done: str = ""
-    """Empty: there was nothing to do."""
+    """A sentence on what was done; empty if there was nothing to do."""
     notes: tuple[str, ...] = ()
 
 
@@ -65,32 +65,38 @@ def restore_from_hosts(session: Session, now: datetime) -> RecoveredStore:
         name: host for name, host in state.hosts.items() if has_our_name(cluster, host) and host.installed
     }
     token = _require_one_token(session, hosts)
-    old = _signing_store(session, token)
-    if old and not session.access.behind:
+    stored = _signing_store(session, token)
+    if stored and not session.access.behind:
         return _restore_shared_secrets(session, replace(state, hosts=hosts))
     files, unread = _read(session, hosts)
     generation = from_nodes.generation_of(cluster, token, files)
     with staged(store) as restored:
-        if old and (same_cas := from_nodes.with_keys_of(old, generation)):
-            generation = same_cas
+        if stored and (with_ca_keys := from_nodes.with_keys_of(stored, generation)):
+            generation = with_ca_keys
             _update_copy(session, restored, generation, now)
         else:
-            # If the CAs were replaced because the store had leaked, so had its key for backups.
-            key = {} if history.CAS in session.access.behind else signing_key_file(store.root)
-            write(StoreArchive(cluster.name, key), restored.root)
+            # The CAs may have been replaced because the store had leaked. Its key for backups is then dropped too.
+            backup_key = {} if history.CAS in session.access.behind else signing_key_file(store.root)
+            write(StoreArchive(cluster.name, backup_key), restored.root)
             restored.save(generation)
-        if (last := session.records.last) and last.store:
-            history.extend(restored.root, [last.store.stamp], [last.shared.name] if last.shared else [])
+        record = session.records.last
+        if record and record.store:
+            shared_copies = [record.shared.name] if record.shared else []
+            history.extend(restored.root, [record.store.stamp], shared_copies)
         summary = swap_in(store, restored.root, now)
     session.certs.remember(generation, state)
     notes = _notes(cluster, generation, files, {**state.unreachable, **unread})
-    if old:
-        notes.append(UNKNOWN)
+    if stored:
+        notes.append(UNKNOWN_CERTIFICATES)
     return RecoveredStore(f"{summary} (certificates read from {' '.join(files)})", tuple(notes))
 
 
 def _update_copy(session: Session, copy: Store, generation: Generation, now: datetime) -> None:
-    """Fill `copy` with this store and the hosts' generation. What the hosts cannot give back is made anew."""
+    """Fill `copy` with this store's files and the hosts' generation.
+
+    The nodes do not have the clients' certificates and passwords. If those are outdated, new certificates are
+    issued, and the passwords are dropped so that the next deploy creates new ones.
+    """
     cluster = session.cluster
     behind = session.access.behind
     if history.CLIENTS in behind or None in behind.values():
@@ -158,13 +164,11 @@ def _require_one_token(session: Session, hosts: Mapping[str, HostState]) -> str:
 
 
 def _signing_store(session: Session, token: str) -> Generation | None:
-    """Return the store's certificates if they are this very cluster's, and it can sign new ones."""
+    """Return the store's certificates if they belong to the cluster with this token, and the CA's key is not lost."""
     generation = session.certs.readable()
-    return (
-        generation
-        if generation and generation.token == token and not generation.authorities.client.key_lost
-        else None
-    )
+    if generation and generation.token == token and not generation.authorities.client.key_lost:
+        return generation
+    return None
 
 
 def _read(session: Session, hosts: Mapping[str, HostState]) -> tuple[Mapping[str, Files], Mapping[str, str]]:
@@ -186,7 +190,8 @@ def _read(session: Session, hosts: Mapping[str, HostState]) -> tuple[Mapping[str
     reasons = {
         name: _with_hint(name, answer) for name, answer in failures.items() if isinstance(answer, Problem)
     }
-    if not files or len(reasons) < len(failures):
+    unexpected_error = len(reasons) < len(failures)
+    if not files or unexpected_error:
         raise gather(failures, "read certificates")
     return files, reasons
 
@@ -208,9 +213,9 @@ def _parse_files(node: str, text: str) -> Files:
 def _notes(
     cluster: ClusterSpec, generation: Generation, files: Mapping[str, Files], unread: Mapping[str, str]
 ) -> list[str]:
-    other = f"it does not identify itself as a node of {cluster.name}"
-    left = [node.name for node in cluster.nodes if node.name not in files]
-    notes = [f"{name} was left out: {unread.get(name, other)}" for name in left]
+    default_reason = f"it does not identify itself as a node of {cluster.name}"
+    left_out = [node.name for node in cluster.nodes if node.name not in files]
+    notes = [f"{name} was left out: {unread.get(name, default_reason)}" for name in left_out]
     notes += [
         f"the CA {name!r} was left out: among {', '.join(files)}, "
         f"it is trusted only by {', '.join(holders)}. "

@@ -1,7 +1,7 @@
 """Create a cluster's CAs before its first deploy, or import existing ones.
 
-No host is contacted, with one exception: the journal shows a deploy from here, but the certificates are gone.
-The members of that cluster would not trust a new CA.
+Hosts are contacted only if the journal shows a deploy from here, but the certificates are gone. The members of
+that cluster would not trust a new CA.
 
 A second run does nothing, unless the inventory asks for another protection of the CA keys. Then it encrypts
 them, or decrypts them permanently.
@@ -78,24 +78,24 @@ def certs_init(cluster: ClusterSpec, store: Store, imports: Imports, *, dry_run:
     """Create or import the CAs. If the store has CAs already, protect their keys as the inventory says."""
     _refuse_conflicting_flags(cluster, imports)
     now = datetime.now(UTC)
-    wanted, warnings = read_imports(cluster, imports, now)
+    imported, warnings = read_imports(cluster, imports, now)
     if generation := store.load():
-        _refuse_other(cluster, generation, wanted)
+        _refuse_different_cas(cluster, generation, imported)
         return InitResult(
             tuple(_reseal_keys(cluster, store, dry_run=dry_run)), warnings, generation.authorities
         )
     created = new_authorities(cluster, now)
-    authorities = Authorities(wanted.get("client", created.client), wanted.get("peer", created.own_peer))
-    done = tuple(
-        _describe_ca(cluster, name, ca, is_imported=name in wanted)
-        for name, ca in authorities.distinct.items()
+    authorities = Authorities(imported.get("client", created.client), imported.get("peer", created.own_peer))
+    descriptions = tuple(
+        _describe_ca(cluster, port, ca, is_imported=port in imported)
+        for port, ca in authorities.distinct.items()
     )
     if not dry_run:
         first = replace(
-            from_cas(authorities), issued=done, new_authorities=True, seen=change_marker(store.root)
+            from_cas(authorities), issued=descriptions, new_authorities=True, seen=change_marker(store.root)
         )
         store.save(first)
-    return InitResult(done, warnings, authorities)
+    return InitResult(descriptions, warnings, authorities)
 
 
 def _refuse_conflicting_flags(cluster: ClusterSpec, imports: Imports) -> None:
@@ -115,16 +115,16 @@ def read_imports(
     cluster: ClusterSpec, imports: Imports, now: datetime
 ) -> tuple[dict[Port, Authority], tuple[str, ...]]:
     """Read the CAs to import; UsageError lists all their problems."""
-    given: dict[Port, tuple[str, str]] = {
+    flags: dict[Port, tuple[str, str]] = {
         "client": (imports.client, "--import"),
         "peer": (imports.peer, "--import-peer"),
     }
-    files = {name: importing.parse_pair(text, flag) for name, (text, flag) in given.items() if text}
+    files = {port: importing.parse_pair(text, flag) for port, (text, flag) in flags.items() if text}
     candidates = {
-        name: importing.read_candidate(
-            *paths, importing.Use(_profiles(cluster, name), now, imports.passphrase.of_each)
+        port: importing.read_candidate(
+            *paths, importing.Use(_profiles(cluster, port), now, imports.passphrase.of_each)
         )
-        for name, paths in files.items()
+        for port, paths in files.items()
     }
     problems = [line for candidate in candidates.values() for line in candidate.wrong]
     keys = [
@@ -141,28 +141,31 @@ def read_imports(
             "fix these problems, or leave out --import so that `certs.init` creates a CA",
         )
     warnings = tuple(line for candidate in candidates.values() for line in candidate.warnings)
-    return {
-        name: candidate.authority for name, candidate in candidates.items() if candidate.authority
-    }, warnings
+    imported = {port: candidate.authority for port, candidate in candidates.items() if candidate.authority}
+    return imported, warnings
 
 
-def _profiles(cluster: ClusterSpec, name: str) -> list[Profile]:
+def _profiles(cluster: ClusterSpec, port: str) -> list[Profile]:
     """List the profiles that this CA will sign. Addresses that only a host knows are left out."""
-    shared = cluster.pki.peer_ca == "same"
+    shared_ca = cluster.pki.peer_ca == "same"
     nodes = (node if node.address else replace(node, address="0.0.0.0") for node in cluster.nodes)  # noqa: S104
     return [
         profile
         for node in nodes
         for kind, profile in node_profiles(cluster, node).items()
-        if shared or (kind.value == "peer") == (name == "peer")
+        if shared_ca or (kind.value == "peer") == (port == "peer")
     ]
 
 
-def _refuse_other(cluster: ClusterSpec, generation: Generation, wanted: Mapping[Port, Authority]) -> None:
+def _refuse_different_cas(
+    cluster: ClusterSpec, generation: Generation, imported: Mapping[Port, Authority]
+) -> None:
     stored = generation.authorities.by_port
-    if other := [name for name, ca in wanted.items() if stored[name].certificate != ca.certificate]:
+    if differing := [
+        stored[port] for port, ca in imported.items() if stored[port].certificate != ca.certificate
+    ]:
         raise Refused(
-            f"certs/{cluster.name} already has the CA {stored[other[0]].common_name!r}; nothing was changed",
+            f"certs/{cluster.name} already has the CA {differing[0].common_name!r}; nothing was changed",
             "to replace the CA, run `rotate-certs --ca`; for a different cluster, use another name",
         )
 
@@ -173,20 +176,20 @@ def _reseal_keys(cluster: ClusterSpec, store: Store, *, dry_run: bool) -> list[s
     copies = plain_copies(store)
     if (paths or copies) and not dry_run:
         reseal(store, paths)
-    how = PROTECTION[cluster.pki.ca_key.protect]
+    protection = PROTECTION[cluster.pki.ca_key.protect]
     names = [path.relative_to(store.root) for path in paths]
     names += [path.relative_to(store.root.parent) for path in copies]
-    return [f"{name}: the key is now {how}" for name in names]
+    return [f"{name}: the key is now {protection}" for name in names]
 
 
-def _describe_ca(cluster: ClusterSpec, name: str, ca: Authority, *, is_imported: bool) -> str:
+def _describe_ca(cluster: ClusterSpec, port: str, ca: Authority, *, is_imported: bool) -> str:
     if is_imported:
         origin = "imported"
     elif ca.outside:
         origin = "external"
     else:
         origin = "created"
-    whose = "clients and servers" if name == "client" else "peers"
+    whose = "clients and servers" if port == "client" else "peers"
     if cluster.pki.peer_ca == "same":
         whose = "clients, servers and peers"
     protection = "" if ca.outside else f"; its key is {PROTECTION[cluster.pki.ca_key.protect]}"

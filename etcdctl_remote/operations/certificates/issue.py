@@ -40,9 +40,9 @@ class Issuance:
 
     certificate: Issued
     kept: Path
-    """Where the store has it."""
+    """The folder of its entry in the store."""
     bundle: Bundle | None
-    """None: no file was asked for."""
+    """The files that were written; None without `--out`."""
     notes: tuple[str, ...] = ()
     auth: bool | None = None
     """Whether etcd's auth is on; None if no member was asked, or none responded."""
@@ -55,7 +55,7 @@ def issue(
     app = parse_application(cluster, options)
     out = options.out
     csr = options.csr
-    key = incoming_csr.requested_key(_read(csr), csr, app.profile.usages) if csr else None
+    key = incoming_csr.requested_key(_read_csr(csr), csr, app.profile.usages) if csr else None
     generation = load_existing(cluster, keys)
     store = Store.beside(cluster, keys)
     refuse_other_signer(generation, cluster)
@@ -151,7 +151,7 @@ def _notes(app: Application, entry: Issued, generation: Generation, now: datetim
     return tuple(notes)
 
 
-def _read(path: str) -> bytes:
+def _read_csr(path: str) -> bytes:
     """Read a signing request; UsageError if the file is unreadable."""
     try:
         return read_bounded(Path(path).expanduser(), incoming_csr.LIMIT)

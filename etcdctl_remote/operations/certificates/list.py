@@ -26,14 +26,14 @@ def certs(session: Session, within: timedelta | None = None) -> CertReport:
     `within`: what counts as expiring; None: the last third of a certificate's lifetime.
     """
     if not has_store(session.cluster):
-        return _of_attached(session, within)
+        return _report_attached(session, within)
     cluster = session.cluster
     pki = session.cluster.pki
-    generation, damaged = _read_store(session)
-    applications, unreadable = _read_register(session, generation)
+    generation, store_problem = _read_store(session)
+    applications, register_problem = _read_register(session, generation)
     answers = session.fleet.spread(session.fleet.hosts, lambda host: look(cluster, generation, host))
-    nodes, silent = split_answers(answers, "read certificates")
-    problems = {**session.unreachable, **silent}
+    nodes, failed = split_answers(answers, "read certificates")
+    problems = {**session.unreachable, **failed}
     unreachable = {name: bare(name, problem) for name, problem in problems.items()}
     hints = {name: problem.hint for name, problem in problems.items() if problem.hint}
     survey = Survey(
@@ -50,20 +50,20 @@ def certs(session: Session, within: timedelta | None = None) -> CertReport:
         cluster.name,
         taken=survey.now,
         rows=(*judge(survey), *certificate_rows.rows(session, survey)),
-        notes=(*_notes(session, generation, damaged, unreadable), *departed(session)),
+        notes=(*_notes(session, generation, store_problem, register_problem), *departed(session)),
         unreachable=unreachable,
-        damaged=damaged or unreadable,
+        damaged=store_problem or register_problem,
         leaf_days=0 if pki.external else pki.leaf_days,
         ca_days=0 if pki.external else pki.ca_days,
     )
 
 
-def _of_attached(session: Session, within: timedelta | None) -> CertReport:
+def _report_attached(session: Session, within: timedelta | None) -> CertReport:
     """Report the certificates of an attached cluster, which has no store to compare them with."""
-    nodes, silent = split_answers(
+    nodes, failed = split_answers(
         session.fleet.spread(session.fleet.hosts, session.observer.certificates_of), "read certificates"
     )
-    unreachable = {name: bare(name, problem) for name, problem in {**session.unreachable, **silent}.items()}
+    unreachable = {name: bare(name, problem) for name, problem in {**session.unreachable, **failed}.items()}
     survey = Survey(
         session.cluster, held=None, nodes=nodes, unreachable=unreachable, now=datetime.now(UTC), within=within
     )
@@ -73,8 +73,8 @@ def _of_attached(session: Session, within: timedelta | None) -> CertReport:
 
 
 def _former_addresses(session: Session, nodes: Mapping[str, NodeCertificates]) -> tuple[str, ...]:
-    """If a certificate is for a former address, say what else still has one."""
-    if not any(file.lacks for seen in nodes.values() for file in seen.owners):
+    """If a certificate is for a former address of its node, say what else must be changed to the new address."""
+    if not any(file.lacks for on_node in nodes.values() for file in on_node.owners):
         return ()
     faults = session.observer.address_faults(session.observe(), certificates={})
     return tuple(f"to fix after the certificates below: {fault.advice}" for fault in faults)
@@ -90,19 +90,21 @@ def _read_register(session: Session, generation: Generation | None) -> tuple[tup
 
 
 def _read_store(session: Session) -> tuple[Generation | None, str]:
-    """Read the store. A damaged one is returned as a reason, so that the nodes are still shown."""
+    """Return the store's generation, or why it cannot be read. A damaged store must not hide the nodes' rows."""
     try:
         return session.certs.held(), ""
     except Problem as problem:
         return None, f"{problem.message}: {problem.hint}" if problem.hint else problem.message
 
 
-def _notes(session: Session, generation: Generation | None, damaged: str, unreadable: str) -> Iterator[str]:
-    if damaged:
-        yield f"the certificate store cannot be read, so the nodes are not compared with it: {damaged}"
+def _notes(
+    session: Session, generation: Generation | None, store_problem: str, register_problem: str
+) -> Iterator[str]:
+    if store_problem:
+        yield f"the certificate store cannot be read, so the nodes are not compared with it: {store_problem}"
     elif generation is None:
         yield f"there is no certs/{session.cluster.name} next to the inventory, so the nodes are not compared with it"
     else:
         yield from (*unfinished_ca_notes(generation), *protection_warnings(session.certs.store()))
-    if unreadable:
-        yield f"the register of applications cannot be read: {unreadable}"
+    if register_problem:
+        yield f"the register of applications cannot be read: {register_problem}"

@@ -35,8 +35,8 @@ def _samples(report: CertReport) -> Iterator[Sample]:
             continue
         kind = "ca" if row.authority else "certificate"
         if row.leaf:
-            named = {**_labels(row), "subject": row.leaf.subject, "serial": row.leaf.serial}
-            yield f"{kind}_not_after_timestamp_seconds", named, row.leaf.not_after.timestamp()
+            labels = {**_labels(row), "subject": row.leaf.subject, "serial": row.leaf.serial}
+            yield f"{kind}_not_after_timestamp_seconds", labels, row.leaf.not_after.timestamp()
         yield f"{kind}_ok", _labels(row), float(row.verdict in MILD)
     yield "certs_last_run_timestamp_seconds", {}, report.taken.timestamp()
     yield "certs_unreachable_hosts", {}, len(report.unreachable)

@@ -6,10 +6,10 @@ by deploy's plan. Dangers, and what is done about them:
 - A leaf of the new CA before every member trusts it breaks the next reconnect: the state is recorded in the store,
   and the next one begins only when this one is verified. A killed run continues from the record.
 - An application without the new CA, or with a certificate of the old one, is cut off. The inventory's clients get their
-  files after each state. For others the run stops, and names the commands that help (`applications`); only
-  `--confirm CLUSTER` overrules that.
+  files after each state. For others the run stops, and names the commands that help (see
+  `application_lockouts`); only `--confirm CLUSTER` overrules that.
 - A compromised host also had the secrets for etcd's auth. The first state replaces them.
-- A new CA whose key only this folder has is lost with it: with `pki.shared`, the key is shared before a host trusts it.
+- The key of a new CA is lost if this folder is lost: with `pki.shared`, the key is shared before a host trusts the CA.
 - A restart breaks a link that only an old connection kept alive: new connections are tried first.
 - Restarts need a quorum and every host. An expired CA cannot be trusted beside a new one: see `expired_ca`.
 """
@@ -71,12 +71,8 @@ def replace_ca(session: Session, consent: Consent, task: CaRequest) -> Plan:
     cluster = require_addresses(session.cluster)
     stored = require_certificates(session)
     now = datetime.now(UTC)
-    _refuse_which(cluster, stored, task.which)
-    if task.fresh and stored.rotation:
-        raise Refused(
-            Coded("ca-replacement-unfinished", NOT_FRESH),
-            "finish it with `rotate-certs --ca`, then run `rotate-certs --ca --fresh` again",
-        )
+    _refuse_bad_ca_only(cluster, stored, task.which)
+    _refuse_unfinished_if_fresh(stored, task)
     if rotation.expired(stored.authorities, now):
         return expired_ca.replace_expired_ca(session, consent, stored)
     refuse_lacking(cluster, stored)
@@ -91,12 +87,13 @@ def replace_ca(session: Session, consent: Consent, task: CaRequest) -> Plan:
     applications = Applications(
         cluster.name, session.certs.store().root, now, overruled=bool(consent.confirm)
     )
-    route = applications.route(_up_to(task.pause, _remaining_states(desired, task.which, now)))
-    new_login = route.states[0].login != stored.login
-    user_plan = node_users.plan_missing(session, state, route.states[0], ()) if new_login else Plan("")
-    plan = _plan(cluster, route, state)
+    route = applications.route(_cut_at_pause(task.pause, _remaining_states(desired, task.which, now)))
+    first = route.states[0]
+    new_login = first.login != stored.login
+    user_plan = node_users.plan_missing(session, state, first, ()) if new_login else Plan("")
+    plan = _plan_all_states(cluster, route, state)
     plan = replace(plan, stages=(*user_plan.stages, *plan.stages))
-    if route.states[0].shared != stored.shared:
+    if first.shared != stored.shared:
         plan = plan.with_notes(
             [LossNote("the members' secrets for etcd's auth are replaced too, and `--back` cannot undo that")]
         )
@@ -112,12 +109,12 @@ def replace_ca(session: Session, consent: Consent, task: CaRequest) -> Plan:
             session.guards.before_new_ca()
         if user_plan:
             session.execute(user_plan)
-        reached = _enter(session, route.states[0])
+        reached = _enter_state(session, first)
         for _ in route.states[1:]:
             applications.refuse_lockout(reached)  # the register may have changed since the plan was made
-            reached = _enter(session, renew_leaves(rotation.next_ca_state(reached), cluster, now))
+            reached = _enter_state(session, renew_leaves(rotation.next_ca_state(reached), cluster, now))
 
-    asker = _AdvisePause(consent.asker) if route.waits else consent.asker
+    asker = _PauseAdvisingAsker(consent.asker) if route.waits else consent.asker
     carry_out(session, replace(consent, asker=asker), plan, state, run)
     if route.waits:
         applications.refuse_lockout(reached)
@@ -127,7 +124,7 @@ def replace_ca(session: Session, consent: Consent, task: CaRequest) -> Plan:
     return plan
 
 
-def _enter(session: Session, generation: Generation) -> Generation:
+def _enter_state(session: Session, generation: Generation) -> Generation:
     """Bring the cluster to one state, with a fresh plan; return the saved state."""
     desired = apply.sign_certificates(session, DesiredState(session.cluster, generation))
     state = apply.observe(session, desired)
@@ -141,7 +138,7 @@ def _enter(session: Session, generation: Generation) -> Generation:
     return reached
 
 
-def _refuse_which(cluster: ClusterSpec, generation: Generation, which: Collection[Which]) -> None:
+def _refuse_bad_ca_only(cluster: ClusterSpec, generation: Generation, which: Collection[Which]) -> None:
     """Refuse `--ca-only` if there is only one CA, or if a replacement of other CAs is unfinished."""
     rotation.refuse_shared(cluster, which)
     begun = rotation.under_way(generation)
@@ -154,8 +151,17 @@ def _refuse_which(cluster: ClusterSpec, generation: Generation, which: Collectio
         )
 
 
+def _refuse_unfinished_if_fresh(generation: Generation, task: CaRequest) -> None:
+    """Refuse `--fresh` during a replacement: the run would continue with CAs that an earlier run created."""
+    if task.fresh and generation.rotation:
+        raise Refused(
+            Coded("ca-replacement-unfinished", NOT_FRESH),
+            "finish it with `rotate-certs --ca`, then run `rotate-certs --ca --fresh` again",
+        )
+
+
 def _refuse_unready(desired: DesiredState, state: ClusterState) -> None:
-    """Refuse a host without the wanted etcd version, all that deploy refuses, and a cluster without a quorum."""
+    """Refuse a host without the inventory's etcd version, all that deploy refuses, and a cluster without a quorum."""
     cluster = desired.cluster
     lacking = {
         name: f"etcd {cluster.version} is not installed there"
@@ -177,7 +183,7 @@ def _refuse_unready(desired: DesiredState, state: ClusterState) -> None:
 def _remaining_states(
     present: DesiredState, which: Collection[Which], now: datetime
 ) -> tuple[Generation, ...]:
-    """List the states from the present one, or the first, to the last."""
+    """List the states up to the last one. Start with the present state, or with the first if none has begun."""
     cluster = present.cluster
     generation = present.generation
     states = [generation if generation.rotation else rotation.trust_both(generation, cluster, now, which)]
@@ -186,7 +192,7 @@ def _remaining_states(
     return tuple(states)
 
 
-def _up_to(pause: Pause, states: tuple[Generation, ...]) -> tuple[Generation, ...]:
+def _cut_at_pause(pause: Pause, states: tuple[Generation, ...]) -> tuple[Generation, ...]:
     """Keep the states up to a pause; UsageError if the replacement is already past it."""
     if not pause:
         return states
@@ -208,7 +214,7 @@ def _plan_state(desired: DesiredState, state: ClusterState) -> Plan:
     )
 
 
-def _plan(cluster: ClusterSpec, route: Transition, state: ClusterState) -> Plan:
+def _plan_all_states(cluster: ClusterSpec, route: Transition, state: ClusterState) -> Plan:
     """Plan all states: the first from what is seen, each further one as if those before were done."""
     stages: list[Stage] = []
     notes = [*cluster.warnings]
@@ -219,12 +225,10 @@ def _plan(cluster: ClusterSpec, route: Transition, state: ClusterState) -> Plan:
         state = as_deployed(desired, state)
     notes.append("the order of the members may change, because the leader restarts last in each state")
     last = route.states[-1]
-    end = (
-        ""
-        if rotation.require_rotation(last).state is State.TRUST_NEW
-        else f", up to {rotation.ca_state_title(last)}"
-    )
-    plan = Plan(f"replace the CA of {cluster.name}{end}", tuple(stages), tuple(notes))
+    title = f"replace the CA of {cluster.name}"
+    if rotation.require_rotation(last).state is not State.TRUST_NEW:
+        title += f", up to {rotation.ca_state_title(last)}"
+    plan = Plan(title, tuple(stages), tuple(notes))
     plan = with_unsigned(plan, DesiredState(cluster, route.states[0]), *route.states[1:])
     for_applications = Plan("", notes=route.notes, dangers=route.left_behind)
     if not plan:
@@ -233,7 +237,7 @@ def _plan(cluster: ClusterSpec, route: Transition, state: ClusterState) -> Plan:
 
 
 @dataclass(frozen=True)
-class _AdvisePause:
+class _PauseAdvisingAsker:
     """Asks as usual. Without a terminal it advises a pause, because --confirm alone would cut applications off."""
 
     asker: Asker
@@ -273,8 +277,8 @@ def _conclude(session: Session, applications: Applications, reached: Generation)
     if rotation.require_rotation(reached).state is State.TRUST_NEW:
         session.certs.save(rotation.next_ca_state(reached))
         session.ui.tell("run `certs.backup` now: older copies of the certificate store lack the new CA")
-    elif cutoff := applications.cutoff(reached):
-        session.ui.tell(f"{cutoff.message(reached)}. {cutoff.hint}")
+    elif lockout := applications.cutoff(reached):
+        session.ui.tell(f"{lockout.message(reached)}. {lockout.hint}")
     else:
         session.ui.tell(
             f"paused after {rotation.ca_state_title(reached)}: run `rotate-certs --ca` to continue"

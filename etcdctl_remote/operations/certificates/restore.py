@@ -35,7 +35,7 @@ def restore(
     If the backup has no key for signing backups, the existing one is kept: newer backups cannot be verified
     without it. A backup for other hosts is refused, unless the cluster is `moving`.
     """
-    archive = unpack(keys.open(_read(source), str(source)), str(source))
+    archive = unpack(keys.open(_read_backup(source), str(source)), str(source))
     if archive.cluster != cluster.name:
         raise UsageError(
             f"{source} is a backup of {archive.cluster!r}, but the inventory is for {cluster.name!r}; "
@@ -66,13 +66,16 @@ def staged(store: Store) -> Iterator[Store]:
 
 
 def signing_key_file(root: Path) -> Tree:
-    """Return the key file that signs backups, if any. A killed run may have moved its store aside."""
+    """Return the key file that signs backups, if there is one.
+
+    Stores that were moved aside are searched too: a killed run may have left nothing at `root`.
+    """
     places = (root, *moved_aside(root))
     key = next((place / FILE for place in places if (place / FILE).is_file()), None)
     return {FILE: key.read_bytes()} if key else {}
 
 
-def _read(source: Path) -> bytes:
+def _read_backup(source: Path) -> bytes:
     try:
         return read_bounded(source, MAX_BYTES)
     except OSError as error:
@@ -113,7 +116,7 @@ def _rename(store: Store, partial: Path, now: datetime) -> str:
         durable.sync_folder(root.parent)
         return f"{root} restored"
     aside = root.with_name(f"{root.name}{ASIDE}{now:%Y%m%dT%H%M%S}")
-    while aside.exists():  # a second one within a second
+    while aside.exists():  # another store was moved aside in the same second
         aside = aside.with_name(f"{aside.name}+")
     with hold_lock(root / ".lock"):
         gitignore.ignore(root)

@@ -16,8 +16,8 @@ from ..rollout.stability import look_again
 from ..session.session import Session
 
 PROTOCOLS: Mapping[Port, tuple[Protocol, ...]] = {"client": ("h2", "http/1.1"), "peer": ("http/1.1",)}
-"""What each port speaks."""
-_WORDS: Mapping[Protocol, str] = {"h2": "gRPC", "http/1.1": "HTTP"}
+"""The protocols that each port speaks."""
+_PROTOCOL_NAMES: Mapping[Protocol, str] = {"h2": "gRPC", "http/1.1": "HTTP"}
 
 
 def prove(session: Session, generation: Generation, targets: Sequence[ToRevoke]) -> None:
@@ -58,16 +58,18 @@ def _test_port(
     """Report what one port does wrong. The valid certificate goes last, to show that the link still worked."""
     cluster = session.observer.running(host.name)
     node = session.cluster.node(host.name)
-    number = cluster.ports.client if port == "client" else cluster.ports.peer
+    port_number = cluster.ports.client if port == "client" else cluster.ports.peer
     valid = generation.credential(node.name, Kind.CLIENT if port == "client" else Kind.PEER)
     plain = cluster.tls.plain_clients if port == "client" else cluster.tls.plain_peers
     if plain:
-        return [f"port {number} serves http, where no certificate is asked for: see `tls` in the inventory"]
+        return [
+            f"port {port_number} serves http, where no certificate is asked for: see `tls` in the inventory"
+        ]
     failures = []
     for protocol in PROTOCOLS[port]:
-        where = f"port {number} ({_WORDS[protocol]})"
-        with_revoked = _probe_until_sure(host, node.bind, number, revoked, protocol)
-        with_valid = _probe_until_sure(host, node.bind, number, valid, protocol)
+        where = f"port {port_number} ({_PROTOCOL_NAMES[protocol]})"
+        with_revoked = _probe_until_sure(host, node.bind, port_number, revoked, protocol)
+        with_valid = _probe_until_sure(host, node.bind, port_number, valid, protocol)
         if with_revoked.accepted is not False:
             failures.append(f"{where} {_describe_acceptance(with_revoked)}")
         if with_valid.accepted is not True:
@@ -110,9 +112,11 @@ def _choose_credentials(session: Session, generation: Generation, target: ToRevo
 
 
 def _sign_with_serial(signer: Authority, serial: str) -> Credential:
-    """A certificate like the revoked one: etcd compares serials only."""
+    """Sign a temporary certificate with a revoked serial. etcd compares only serials, so it must refuse this one too."""
     key = new_key("ecdsa-p256")
-    profile = Profile("revoked", (), (), ("client",), 1, uris=("urn:etcdctl-remote:revoked",))
+    profile = Profile(
+        "revoked", dns=(), addresses=(), usages=("client",), days=1, uris=("urn:etcdctl-remote:revoked",)
+    )
     return Credential(
         signer.certify(profile, key.public_key(), datetime.now(UTC), int(serial, 16)), key_pem(key)
     )

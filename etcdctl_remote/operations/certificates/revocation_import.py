@@ -28,7 +28,7 @@ def import_lists(
 
     The lists decide on which port a certificate is refused: each CA has its own list.
     """
-    carried = {one for leaf in generation.leaves.values() for one in leaf.carried}
+    carried = {ca for leaf in generation.leaves.values() for ca in leaf.carried}
     for target in targets:
         carried |= set(target.credential.carried if target.credential else ())
     lists = _read_lists(paths, signers, tuple(carried))
@@ -38,21 +38,24 @@ def import_lists(
             f"{paths}: {'; '.join(omissions)}; nothing was changed",
             "ask the owner of the CA for a complete list",
         )
-    ports = {
+    ports_by_serial = {
         serial: tuple(port for port in crl.FILES if serial in serials_by_port.get(port, ()))
         for serial in sorted(frozenset().union(*serials_by_port.values()))
     }
-    used = sorted(
-        f"{kind.value} of {node}" for (node, kind), leaf in generation.leaves.items() if leaf.serial in ports
+    in_use = sorted(
+        f"{kind.value} of {node}"
+        for (node, kind), leaf in generation.leaves.items()
+        if leaf.serial in ports_by_serial
     )
-    if used:
+    if in_use:
         raise Refused(
-            f"{paths} revokes certificates that nodes use: {', '.join(used)}; nothing was changed",
+            f"{paths} revokes certificates that nodes use: {', '.join(in_use)}; nothing was changed",
             "replace them first with `rotate-certs --force`",
         )
     files = {crl.FILES[port]: der for port, der in lists.items()}
     return Revocations(
-        _entries(generation.revocations, targets, ports, now), {**generation.revocations.files, **files}
+        _entries(generation.revocations, targets, ports_by_serial, now),
+        {**generation.revocations.files, **files},
     )
 
 
@@ -82,7 +85,7 @@ def _omissions(
     for target in targets:
         serial = target.revoked.serial
         lacking = [port for port in target.revoked.ports if serial not in serials_by_port.get(port, ())]
-        if not any(serial in each for each in serials_by_port.values()):
+        if not any(serial in listed for listed in serials_by_port.values()):
             yield f"{target} is not in the list"
         elif target.revoked.name and lacking:
             yield f"{target} would still be accepted on the {' and '.join(lacking)} port"
@@ -93,18 +96,21 @@ def _omissions(
 
 
 def _entries(
-    before: Revocations, targets: Sequence[ToRevoke], ports: Mapping[str, tuple[Port, ...]], now: datetime
+    before: Revocations,
+    targets: Sequence[ToRevoke],
+    ports_by_serial: Mapping[str, tuple[Port, ...]],
+    now: datetime,
 ) -> tuple[Revoked, ...]:
     """Add the new entries. Earlier ones also get every port whose list now contains them."""
-    known = {target.revoked.serial: target.revoked for target in targets}
+    targets_by_serial = {target.revoked.serial: target.revoked for target in targets}
     entries = []
     for entry in before.entries:
-        listed_on = (*entry.ports, *ports.get(entry.serial, ()))
+        listed_on = (*entry.ports, *ports_by_serial.get(entry.serial, ()))
         entries.append(replace(entry, ports=tuple(port for port in crl.FILES if port in listed_on)))
-    for serial, listed_on in ports.items():
+    for serial, listed_on in ports_by_serial.items():
         if serial not in before.serials:
             unknown = Revoked(serial, name="", when=now, until=None, ports=listed_on)
-            entries.append(replace(known.get(serial, unknown), ports=listed_on))
+            entries.append(replace(targets_by_serial.get(serial, unknown), ports=listed_on))
     return tuple(entries)
 
 

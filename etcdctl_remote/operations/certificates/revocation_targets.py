@@ -40,7 +40,7 @@ def refuse_bad_input(source: Path, options: RevokeOptions) -> None:
     if options.crl:
         build_revocations(generation, targets, options, now)
     else:
-        _refuse_unsigned(generation, _not_yet_revoked(generation, targets))
+        _require_signing_keys(generation, _not_yet_revoked(generation, targets))
 
 
 def find_targets(
@@ -54,17 +54,17 @@ def find_targets(
     register = issued.read_register(root)
     if options.serial:
         return (_find_by_serial(root, generation, register, options, now),)
-    known = issued.named(register, options.name)
-    if not known:
+    of_name = issued.named(register, options.name)
+    if not of_name:
         names = ", ".join(dict.fromkeys(entry.name for entry in register)) or "none"
         raise UsageError(
             f"no certificate was issued to {options.name!r}; known names: {names}",
             "use --serial for a certificate that is not in the register of applications; "
             "to replace a node certificate, run `rotate-certs`",
         )
-    valid = [entry for entry in known if entry.valid(now)]
+    valid = [entry for entry in of_name if entry.valid(now)]
     if not valid:
-        raise _expired_error(known[-1])
+        raise _expired_error(of_name[-1])
     return tuple(_target_of(entry, generation, now) for entry in valid)
 
 
@@ -78,7 +78,7 @@ def build_revocations(
 ) -> Revocations:
     """Add the targets to the revocations, with a list that we sign or with the one that was given.
 
-    If only `planned`, no encrypted key is decrypted: a placeholder CA signs the list.
+    With `planned`, the list is only for a plan: a placeholder CA signs instead of a CA whose key is encrypted.
     """
     signers = generation.authorities.by_port
     if options.crl:
@@ -86,7 +86,7 @@ def build_revocations(
     new = _not_yet_revoked(generation, targets)
     if not new:
         return generation.revocations
-    _refuse_unsigned(generation, new)
+    _require_signing_keys(generation, new)
     if planned:
         signers = {
             port: ca.placeholder(now) if ca.signs_after_consent else ca for port, ca in signers.items()
@@ -116,18 +116,20 @@ def _not_yet_revoked(generation: Generation, targets: Sequence[ToRevoke]) -> lis
     ]
 
 
-def _refuse_unsigned(generation: Generation, new: Sequence[Revoked]) -> None:
+def _require_signing_keys(generation: Generation, new: Sequence[Revoked]) -> None:
     """Refuse to revoke without `--crl` if the key that would sign a list is not here."""
     signers = generation.authorities.by_port
-    lacking = {port: signers[port] for one in new for port in one.ports if signers[port].key is None}
-    if not lacking:
+    without_key = {
+        port: signers[port] for revoked in new for port in revoked.ports if signers[port].key is None
+    }
+    if not without_key:
         return
-    names = ", ".join(sorted({repr(signer.common_name) for signer in lacking.values()}))
-    elsewhere = " (`pki.external`)" if any(signer.outside for signer in lacking.values()) else ""
+    names = ", ".join(sorted({repr(signer.common_name) for signer in without_key.values()}))
+    elsewhere = " (`pki.external`)" if any(signer.outside for signer in without_key.values()) else ""
     raise Refused(
         f"the key of {names} is not on this computer{elsewhere}, so no revocation list can be signed; "
         "nothing was changed",
-        f"ask the owner of the CA to revoke {', '.join(one.serial for one in new)}, "
+        f"ask the owner of the CA to revoke {', '.join(revoked.serial for revoked in new)}, "
         "then give the new list with --crl FILE",
     )
 
@@ -144,9 +146,8 @@ def _find_by_serial(
             "nothing was changed",
             f"replace it first with `rotate-certs --node {node} --force`, then revoke it",
         )
-    if serial in {
-        f"{ca.parsed.serial_number:x}" for ca in (generation.authorities.client, generation.authorities.peer)
-    }:
+    ca_serials = {f"{ca.parsed.serial_number:x}" for ca in generation.authorities.by_port.values()}
+    if serial in ca_serials:
         raise Refused(
             f"{serial} is a CA and cannot be revoked; nothing was changed",
             "replace it with `rotate-certs --ca`",

@@ -72,8 +72,9 @@ def revoke(session: Session, consent: Consent, wanted: RevokeOptions) -> Plan:
 
     desired = apply.with_archives(session, desired, state, dry_run=consent.dry_run)
     planned = with_unsigned(plan(desired, state, before, targets), desired)
-    sealed = not wanted.crl and any(isinstance(ca.key, Sealed) for ca in before.authorities.by_port.values())
-    if planned and sealed:
+    signers = before.authorities.by_port.values()
+    needs_sealed_key = not wanted.crl and any(isinstance(ca.key, Sealed) for ca in signers)
+    if planned and needs_sealed_key:
         planned = replace(planned, notes=tuple(dict.fromkeys((*planned.notes, SEALED))))
     coverage = [_coverage(session, wanted.name, targets)] if wanted.name else []
     if consent.dry_run:
@@ -81,12 +82,10 @@ def revoke(session: Session, consent: Consent, wanted: RevokeOptions) -> Plan:
 
     def run(session: Session) -> None:
         nonlocal desired, planned
-        if sealed:
-            desired = replace(
-                desired,
-                generation=replace(after, revocations=build_revocations(before, targets, wanted, now)),
-            )
-        if sealed or after.pending:
+        if needs_sealed_key:  # a placeholder CA has signed the planned list
+            signed = build_revocations(before, targets, wanted, now)
+            desired = replace(desired, generation=replace(after, revocations=signed))
+        if needs_sealed_key or after.pending:
             desired = apply.sign_certificates(session, desired)
             planned = plan(desired, state, before, targets)
             apply.check_leaves(session, desired, state, planned)
@@ -106,10 +105,10 @@ def revoke(session: Session, consent: Consent, wanted: RevokeOptions) -> Plan:
 def _coverage(session: Session, name: str, targets: Sequence[ToRevoke]) -> str:
     """Say which certificates a revocation by name covers, and which it cannot know."""
     serials = ", ".join(target.revoked.serial for target in targets)
-    unknown = "and not shared" if session.cluster.pki.shared else "since the store was copied"
+    condition = "and not shared" if session.cluster.pki.shared else "since the store was copied"
     return (
         f"this covers the certificates of {name} that this folder knows: {serials}. Any that another folder has issued "
-        f"{unknown} stays valid: revoke it from that folder, or with `certs.revoke --serial SERIAL`"
+        f"{condition} stays valid: revoke it from that folder, or with `certs.revoke --serial SERIAL`"
     )
 
 
@@ -120,8 +119,8 @@ def plan(desired: DesiredState, state: ClusterState, before: Generation, targets
     if not state.has_quorum:
         raise lost_quorum(desired, state)
     drift = planner.plan(replace(desired, generation=before), state)
-    unaccounted = [target.revoked.serial for target in targets if not target.accounted]
-    if drift and any(_newly_refused(desired, state, serial) for serial in unaccounted):
+    unregistered = [target.revoked.serial for target in targets if not target.accounted]
+    if drift and any(_newly_refused(desired, state, serial) for serial in unregistered):
         switch_certificates.refuse_lost_revocations(replace(desired, generation=before), state)
         raise Refused(
             "the nodes do not match the inventory and may still use the certificate, "

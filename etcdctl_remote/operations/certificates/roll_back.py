@@ -1,4 +1,4 @@
-"""`rotate-certs --back`: return to the certificates before the newest change. Run again, it undoes that.
+"""`rotate-certs --back`: return to the certificates before the newest change. A second run undoes the first.
 
 Leaves are switched as `rotate` does it. If the CAs differ too, every member restarts, by deploy's plan. Dangers, and
 what is done about them:
@@ -42,9 +42,9 @@ def roll_back(session: Session, consent: Consent) -> Plan:
     if expired_ca.interrupted(desired, state):
         return expired_ca.replace_expired_ca(session, consent, current)
 
-    restarts = bool(running_with_other_cas(desired, state))
+    needs_restarts = bool(running_with_other_cas(desired, state))
     plan = with_unsigned(
-        planner.plan(desired, state) if restarts else rotate.plan(desired, state, now), desired
+        planner.plan(desired, state) if needs_restarts else rotate.plan(desired, state, now), desired
     )
     title = f"roll back to the previous certificates of {cluster.name}"
     plan = replace(plan, title=title, notes=(*plan.notes, *_trust_changes(current, desired.generation)))
@@ -53,7 +53,7 @@ def roll_back(session: Session, consent: Consent) -> Plan:
 
     def run(session: Session) -> None:
         apply.execute(session, desired, state, plan)
-        if restarts:
+        if needs_restarts:
             apply.verify(session, desired)
         else:
             rotate.verify(session, desired, now)

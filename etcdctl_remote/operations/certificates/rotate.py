@@ -6,7 +6,7 @@ Dangers, and what is done about them:
   it is installed, and both ports get a new connection before the next member is touched.
 - A wrong clock on this computer finds everything expired, or dates leaves that no member accepts: refused.
 - An older copy of the store brings back other CAs, or certificates that were revoked: refused.
-- A member that is unhealthy for another reason may leave none to spare: no other member is touched.
+- A member is unhealthy for another reason, so one more failure may cost the quorum: no other member is touched.
 
 Unhealthy members get their certificates first, all at once; those that crashed are started. An unreachable
 host is left out, and the task ends as incomplete. An expired CA needs an outage: see `expired_ca`.
@@ -79,8 +79,8 @@ def rotate(session: Session, consent: Consent, due: Due) -> Plan:
     if planned:
         carry_out(session, consent, planned, state, run)
     elif not (planned.incomplete or planned.notes):
-        first = min(stored.leaves.values(), key=lambda leaf: leaf.not_after)
-        text = f"no node's certificate is due; the first expires on {first.not_after:%Y-%m-%d}"
+        first_to_expire = min(stored.leaves.values(), key=lambda leaf: leaf.not_after)
+        text = f"no node's certificate is due; the first expires on {first_to_expire.not_after:%Y-%m-%d}"
         planned = planned.with_notes(
             [Fact(f"{text}, and is due in the last third of its life. --force renews them now")]
         )
@@ -91,26 +91,27 @@ def plan(desired: DesiredState, state: ClusterState, now: datetime) -> Plan:
     """Plan which members get which certificates, in which order; or refuse and say what was seen."""
     refuse_non_members(desired, state)
     switch_certificates.refuse_lost_revocations(desired, state)
-    if behind := switch_certificates.running_with_other_cas(desired, state):
-        raise _other_cas(desired, behind)
+    if with_other_cas := switch_certificates.running_with_other_cas(desired, state):
+        raise _other_cas_refusal(desired, with_other_cas)
     writes = _writes(desired, state)
     reachable = [node.name for node in desired.cluster.nodes if node.name in state.hosts]
     serving = [name for name in reachable if state.hosts[name].health.ok]
-    broken = [name for name in writes if name not in serving]
-    awaited = [*serving, *(name for name in broken if not _stopped(state.hosts[name]))]
-    _refuse_down(desired, state, [name for name in reachable if name not in awaited], writes)
+    unhealthy_to_update = [name for name in writes if name not in serving]
+    awaited = [*serving, *(name for name in unhealthy_to_update if not _stopped(state.hosts[name]))]
+    not_awaited = [name for name in reachable if name not in awaited]
+    _refuse_unrelated_failure(desired, state, not_awaited, writes)
 
     crashed = _crashed(state, writes)
-    repaired = broken if state.has_quorum else [*broken, *crashed]
+    to_repair = unhealthy_to_update if state.has_quorum else [*unhealthy_to_update, *crashed]
     leader_last = sorted(serving, key=lambda name: (name == state.leader, name))
-    stages = list(_repair_stages(desired, state, {name: writes.get(name, ()) for name in repaired}))
+    stages = list(_repair_stages(desired, state, {name: writes.get(name, ()) for name in to_repair}))
     for name in leader_last:
         if name in writes:
             node = desired.cluster.node(name)
             stages.append(switch_certificates.switch(desired, node, writes[name], awaited))
-    notes = list(_notes(desired, state, broken, now))
+    notes = list(_notes(desired, state, unhealthy_to_update, now))
     if state.has_quorum:
-        notes += map(_left_down, crashed)
+        notes += map(_crashed_note, crashed)
     return Plan(
         f"rotate the certificates of {desired.cluster.name}",
         tuple(stage for stage in stages if stage.steps),
@@ -121,7 +122,7 @@ def plan(desired: DesiredState, state: ClusterState, now: datetime) -> Plan:
 
 
 def _writes(desired: DesiredState, state: ClusterState) -> dict[str, tuple[WriteFiles, ...]]:
-    """Return the steps that install the wanted certificates, for each host that lacks some."""
+    """Return the steps that install the desired certificates, for each host that lacks some."""
     by_node = {
         node.name: switch_certificates.write_steps(desired, desired.spec(node, host, formed=True), host)
         for node in desired.cluster.nodes
@@ -130,9 +131,9 @@ def _writes(desired: DesiredState, state: ClusterState) -> dict[str, tuple[Write
     return {name: steps for name, steps in by_node.items() if steps}
 
 
-def _other_cas(desired: DesiredState, behind: Collection[str]) -> Refused:
+def _other_cas_refusal(desired: DesiredState, members: Collection[str]) -> Refused:
     """Say why members may run with other CAs than the store has."""
-    names = ", ".join(behind)
+    names = ", ".join(members)
     if desired.generation.rotation:
         return Refused(
             f"{names}: not yet restarted with the current CAs or with edited settings; "
@@ -148,8 +149,8 @@ def _other_cas(desired: DesiredState, behind: Collection[str]) -> Refused:
     )
 
 
-def _refuse_down(
-    desired: DesiredState, state: ClusterState, others: list[str], to_update: Collection[str]
+def _refuse_unrelated_failure(
+    desired: DesiredState, state: ClusterState, not_awaited: list[str], to_update: Collection[str]
 ) -> None:
     """Refuse to touch members while another one is unhealthy for a reason other than its certificates.
 
@@ -157,7 +158,7 @@ def _refuse_down(
     """
     expired = any(renewal.expired for renewal in renewals(desired.generation.issued))
     unhealthy = {
-        name: conditions.why_unhealthy(state, name) for name in others if state.hosts[name].unit.running
+        name: conditions.why_unhealthy(state, name) for name in not_awaited if state.hosts[name].unit.running
     }
     if unhealthy and state.has_quorum and to_update and not expired:
         raise Refused(
@@ -173,7 +174,7 @@ def _repair_stages(
 ) -> tuple[Stage, ...]:
     """Give unhealthy members their certificates, and start those that crashed."""
     awaited = [name for name in writes if not _stopped(state.hosts[name])]
-    dead = [name for name in awaited if not state.hosts[name].unit.running]
+    down = [name for name in awaited if not state.hosts[name].unit.running]
     ready = conditions.all_gates(
         *(switch_certificates.shows(desired, name) for name in awaited), conditions.all_serve(awaited)
     )
@@ -183,19 +184,19 @@ def _repair_stages(
     )
     start = Stage(
         "Start the members that are down",
-        start_steps(desired.cluster, state, dead, desired.generation),
-        gate=data_stayed(desired, state, dead),
+        start_steps(desired.cluster, state, down, desired.generation),
+        gate=data_stayed(desired, state, down),
         until=ready,
         deadline=RESTART_DEADLINE,
         dials=tuple(awaited),
     )
-    if dead:
+    if down:
         return write, start
     return (replace(write, until=ready, deadline=RESTART_DEADLINE, dials=tuple(awaited)),)
 
 
 def _crashed(state: ClusterState, to_update: Collection[str]) -> tuple[str, ...]:
-    """Name the crashed members whose certificates are correct: a rescue was interrupted before starting them."""
+    """Name the crashed members whose certificates are correct, as after a run that was killed before it started them."""
     return tuple(
         name
         for name, host in state.hosts.items()
@@ -210,13 +211,13 @@ def _stopped(host: HostState) -> bool:
     return not host.unit.running and (on_purpose or lost_data)
 
 
-def _notes(desired: DesiredState, state: ClusterState, broken: list[str], now: datetime) -> Iterator[str]:
+def _notes(desired: DesiredState, state: ClusterState, unhealthy: list[str], now: datetime) -> Iterator[str]:
     """Say why each certificate is renewed or repaired, and what differs from a normal run."""
     yield from map(Fact, desired.generation.news)
-    back = any(isinstance(change, Reversal) for change in desired.generation.issued)
+    rolls_back = any(isinstance(change, Reversal) for change in desired.generation.issued)
     for name, host in state.hosts.items():
         spec = desired.spec(desired.cluster.node(name), host, formed=True)
-        issued = back or any(renewal.node == name for renewal in renewals(desired.generation.issued))
+        issued = rolls_back or any(renewal.node == name for renewal in renewals(desired.generation.issued))
         if damaged := list(switch_certificates.damaged(desired, spec, host)):
             yield f"{name}: {', '.join(damaged)}"
         elif not issued and not switch_certificates.linked_to(desired, spec, host):
@@ -224,10 +225,10 @@ def _notes(desired: DesiredState, state: ClusterState, broken: list[str], now: d
                 f"the certificates on {name} differ from the certificate store: "
                 "an earlier run was interrupted, or they were changed on the host"
             )
-    if broken:
-        verbs = "is unhealthy and gets its" if len(broken) == 1 else "are unhealthy and get their"
-        yield f"{', '.join(broken)} {verbs} certificates first, before the other members"
-    for name in broken:
+    if unhealthy:
+        verbs = "is unhealthy and gets its" if len(unhealthy) == 1 else "are unhealthy and get their"
+        yield f"{', '.join(unhealthy)} {verbs} certificates first, before the other members"
+    for name in unhealthy:
         if _stopped(state.hosts[name]):
             yield f"{name} was stopped: it gets its certificates, but is not started"
     for name, why in state.unreachable.items():
@@ -235,7 +236,7 @@ def _notes(desired: DesiredState, state: ClusterState, broken: list[str], now: d
     yield from _ca_notes(desired.generation, now)
 
 
-def _left_down(name: str) -> str:
+def _crashed_note(name: str) -> str:
     return (
         f"{name} has crashed, and this task does not start it because its certificates are correct; "
         f"check `logs --node {name}`, then run `start`"
@@ -262,11 +263,11 @@ def verify(session: Session, desired: DesiredState, now: datetime) -> None:
         return {name: why for name in running if (why := switch_certificates.not_shown(desired, state, name))}
 
     state = look_again(lambda: observe_stable(session, paths(desired), tuple(session.fleet.hosts)), not_shown)
-    left = plan(replace(desired, generation=session.certs.prepare()), state, now)
+    remaining = plan(replace(desired, generation=session.certs.prepare()), state, now)
     wrong = not_shown(state)
-    if left or wrong:
+    if remaining or wrong:
         raise Failed(
             "the certificates were renewed, but the final check found differences",
             "run the task again; it continues from here",
-            left.by_host | wrong,
+            remaining.by_host | wrong,
         )
