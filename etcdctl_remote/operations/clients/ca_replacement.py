@@ -15,20 +15,22 @@ from .deliver import STEPS, deliver
 
 
 def notes(cluster: ClusterSpec, first: Generation) -> Plan:
-    """Say what the clients get. An API server that nothing restarts would be locked out."""
+    """Say what the clients get, and warn of each API server without `reload`, which would be locked out."""
     if not cluster.clients or "client" not in rotation.under_way(first):
         return Plan("")
     names = ", ".join(client.name for client in cluster.clients)
     without_reload = [client for client in cluster.clients if not client.reload]
-    unsure = [client.name for client in without_reload if client.kind in ("grpc", "gateway")]
+    may_need_restart = [client.name for client in without_reload if client.kind in ("grpc", "gateway")]
     plan = Plan(
         "",
         notes=(f"after each state, these clients get their files, and are reloaded host by host: {names}",),
     )
-    if unsure:
+    if may_need_restart:
         pauses = "stop with --pause-before-leaves and --pause-before-drop to restart it, or to copy its files"
         plan = plan.with_notes(
-            [f"{', '.join(unsure)}: there is no `reload`. Unless it reads its files again, {pauses}"]
+            [
+                f"{', '.join(may_need_restart)}: there is no `reload`. Unless it reads its files again, {pauses}"
+            ]
         )
     danger = "has no `reload`, and reads its CAs only when it starts: it will be locked out"
     return plan.with_dangers(
@@ -39,13 +41,16 @@ def notes(cluster: ClusterSpec, first: Generation) -> Plan:
 
 
 def follow(session: Session, reached: Generation) -> None:
-    """Give the clients the files of this state. Failed unless all are seen to have them: the next state needs that."""
+    """Give the clients the files of the state that was reached, unless it is the last one.
+
+    Failed if a client does not have them afterwards, because the next state would lock it out.
+    """
     if not session.cluster.clients or "client" not in rotation.under_way(reached):
         return
     session = allow_announced(session, *STEPS)
-    if rotation.require_rotation(reached).state is not State.TRUST_NEW and (
-        behind := deliver(session, Job())
-    ):
+    if rotation.require_rotation(reached).state is State.TRUST_NEW:
+        return
+    if behind := deliver(session, Job()):
         raise Failed(
             f"paused after {rotation.ca_state_title(reached)}; the cluster keeps working. "
             "The next state would lock out clients",

@@ -34,14 +34,12 @@ def rows(session: Session, survey: Survey) -> Iterator[Row]:
             if place in problems:
                 yield replace(row, faults=(Flaw(Validity.NOT_SEEN, problems[place], ""),))
             elif leaves := leaf_checks.parse_bundle(delivered[place].texts.get(CERTIFICATE)):
-                flaws = _flaws(survey, client, delivered[place], leaves[0], stored.get(client.name))
-                yield replace(
-                    row, leaf=leaves[0], left=leaves[0].not_after - survey.now, faults=worst_first(flaws)
-                )
+                leaf = leaves[0]
+                flaws = _flaws(survey, client, delivered[place], leaf, stored.get(client.name))
+                yield replace(row, leaf=leaf, left=leaf.not_after - survey.now, faults=worst_first(flaws))
             else:
-                yield replace(
-                    row, faults=(Flaw(Validity.MISSING, f"{client.to} has no certificate", "`deploy`"),)
-                )
+                missing = Flaw(Validity.MISSING, f"{client.to} has no certificate", "`deploy`")
+                yield replace(row, faults=(missing,))
 
 
 def _flaws(

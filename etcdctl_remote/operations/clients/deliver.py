@@ -2,10 +2,10 @@
 
 Dangers, and what is done about them:
 - New files that do not work lock a client out: its access is granted and tried before it gets them.
-- A reload takes an instance down: one host at a time, and a client's first failure ends its turn.
+- A reload takes an instance down: one host at a time, and after a failure the client's other hosts are skipped.
 - Enabling auth locks out what is not prepared: it comes last, once every client has its files. All are tried again at
   once, and if one is denied, auth is turned off again.
-- The run may be killed: secrets are saved first, and the link `loaded` shows which reload is still owed.
+- The run may be killed: secrets are saved first, and the link `loaded` shows which client still needs a reload.
 """
 
 from __future__ import annotations
@@ -40,7 +40,10 @@ STEPS = (ChangeAuth, WriteClientFiles, WriteFolder, Reload)
 
 
 def survey(session: Session, job: Job, *, ahead: bool = False) -> tuple[DesiredClients, ClientState]:
-    """Observe, and work out what is wanted. With `ahead`, as if the members were those of the inventory already."""
+    """Observe the clients, and work out what they should have.
+
+    With `ahead`, work it out for the time after the task, when the members are those of the inventory.
+    """
     cluster = session.cluster
     desired = read_desired_clients(session, job)
     logins = [*desired.logins.values(), *desired.retired.values()]
@@ -48,21 +51,24 @@ def survey(session: Session, job: Job, *, ahead: bool = False) -> tuple[DesiredC
         logins.append(own_login)
     observed = state.observe(session, logins)
     nodes = [node for node in cluster.nodes if node.name != job.leaving]
-    listed = {
+    member_urls = {
         member.name: member.client_urls[0] for member in observed.cluster_state.voters if member.started
     }
-    planned = {node.name: cluster.client_url(node) for node in nodes if node.address or node.advertise}
-    urls = planned if ahead or not listed else listed
-    serving = (
+    inventory_urls = {node.name: cluster.client_url(node) for node in nodes if node.address or node.advertise}
+    urls = inventory_urls if ahead or not member_urls else member_urls
+    configurations = (
         [cluster] if ahead and job.sets_auth else [session.observer.running(node.name) for node in nodes]
     )
-    if not any(each.tls.plain_clients for each in serving):  # `tls.clients: both` still advertises http
+    # With `tls.clients: both`, members serve https but still advertise http.
+    if not any(configuration.tls.plain_clients for configuration in configurations):
         urls = {name: url.replace("http://", "https://", 1) for name, url in urls.items()}
-    keeping = dict.fromkeys(
-        (*(node.name for node in nodes), *(name for name in listed if name != job.leaving))
-    )
+    staying = [node.name for node in nodes]
+    staying += [name for name in member_urls if name != job.leaving]
     desired = replace(
-        desired, nodes=tuple(keeping), endpoints=dict(sorted(urls.items())), new_ca=ahead and job.new_ca
+        desired,
+        nodes=tuple(dict.fromkeys(staying)),
+        endpoints=dict(sorted(urls.items())),
+        new_ca=ahead and job.new_ca,
     )
     return with_logins(desired, observed.accounts, renew=job.new_passwords), observed
 
@@ -76,7 +82,7 @@ def forecast(session: Session, desired: DesiredClients, observed: ClientState) -
     restrictions = planner.restrictions(desired, observed, files.left_out)
     admin = observed.admin or Admin(desired.cluster.nodes[0].name, _fail_to_connect, observed.accounts)
     stages = (
-        *admin.stages(_first_title(desired), grants),
+        *admin.stages(_access_title(desired), grants),
         *files.stages.values(),
         *admin.stages(RESTRICT, restrictions),
     )
@@ -98,13 +104,13 @@ def forecast(session: Session, desired: DesiredClients, observed: ClientState) -
 def deliver(session: Session, job: Job) -> dict[Place, str]:
     """Grant access, deliver the files, then restrict access. Call this within `carry_out`.
 
-    Return why some places are still behind; Failed if auth is not as wanted.
+    Return the places that still lack their files, each with the reason. Failed if auth is not as the inventory says.
     """
     desired, observed = survey(session, job)
     if observed.denied and (desired.auth is not None or job.rebuilds):
         raise observed.denied
     desired = issue_and_save(session, desired)
-    _change_auth(session, observed, _first_title(desired), planner.access(desired, observed))
+    _change_auth(session, observed, _access_title(desired), planner.access(desired, observed))
     files = planner.deliveries(desired, observed)
     failed = _deliver_files(session, desired, observed, files)
 
@@ -116,7 +122,7 @@ def deliver(session: Session, job: Job) -> dict[Place, str]:
         _refuse_denied(session, desired, observed, "etcd's auth was not enabled")
     _change_auth(session, observed, RESTRICT, restrictions)
     if desired.auth is not None:
-        _verify_auth(session, without_renewals, behind, enabled=ENABLE in restrictions)
+        _verify_auth(session, without_renewals, behind, just_enabled=ENABLE in restrictions)
     if desired.auth and not (observed.accounts.enabled or ENABLE in restrictions):
         hosts = {str(place): why for place, why in behind.items()}
         raise Failed("etcd's auth is STILL OFF, because not every client has its password", "fix that", hosts)
@@ -124,7 +130,7 @@ def deliver(session: Session, job: Job) -> dict[Place, str]:
 
 
 def departed(session: Session) -> tuple[str, ...]:
-    """Report the clients that have left the inventory. A damaged register is left to `certs`."""
+    """Report the clients that have left the inventory. A damaged register is ignored here: `certs` reports it."""
     try:
         generation = session.certs.held()
         register = read_register(session.certs.store().root)
@@ -135,7 +141,7 @@ def departed(session: Session) -> tuple[str, ...]:
     return tuple(client_certificates.departed(session.cluster, generation, register, datetime.now(UTC)))
 
 
-def _first_title(desired: DesiredClients) -> str:
+def _access_title(desired: DesiredClients) -> str:
     return GRANT if desired.auth else "Open etcd to all clients"
 
 
@@ -174,33 +180,35 @@ def _change_auth(session: Session, observed: ClientState, title: str, changes: I
     session.execute(Plan(title, observed.admin.stages(title, changes)))
 
 
-def _refuse_denied(session: Session, desired: DesiredClients, observed: ClientState, result: str) -> None:
-    tried = {
+def _refuse_denied(
+    session: Session, desired: DesiredClients, observed: ClientState, consequence: str
+) -> None:
+    reasons = {
         client.name: trial.try_access(session, desired, observed, client)
         for client in desired.cluster.clients
     }
-    if failures := {name: why for name, why in tried.items() if why}:
-        raise Failed(f"{result}, because not every client has access", "fix that", failures)
+    if failures := {name: why for name, why in reasons.items() if why}:
+        raise Failed(f"{consequence}, because not every client has access", "fix that", failures)
 
 
-def _verify_auth(session: Session, job: Job, behind: Iterable[Place], *, enabled: bool) -> None:
-    """Observe again: nothing may be left to change. If auth was just `enabled`, every client must have access."""
+def _verify_auth(session: Session, job: Job, behind: Iterable[Place], *, just_enabled: bool) -> None:
+    """Observe again: nothing may be left to change. If auth was `just_enabled`, every client must have access."""
     desired, observed = survey(session, job)
-    if enabled:
+    if just_enabled:
         try:
             _refuse_denied(session, desired, observed, "etcd's auth was turned off again")
         except Failed:
             _change_auth(session, observed, "Turn auth off again", [DISABLE])
             raise
-    left = planner.restrictions(desired, observed, tuple(behind))
+    remaining = planner.restrictions(desired, observed, tuple(behind))
     if observed.accounts.enabled or not desired.auth:
-        left += planner.access(desired, observed)
+        remaining += planner.access(desired, observed)
     if observed.admin is None:
         raise observed.denied or Failed(
             "etcd's auth could not be checked, because no member serves", "see `health`"
         )
-    if left:
-        raise Failed(f"etcd's auth is not as the inventory says; left to do: {left[0].title}")
+    if remaining:
+        raise Failed(f"etcd's auth is not as the inventory says; left to do: {remaining[0].title}")
 
 
 def _fail_to_connect() -> NoReturn:

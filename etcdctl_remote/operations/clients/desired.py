@@ -23,7 +23,7 @@ from ..session.duties import Job
 from ..session.session import Session
 
 RETIRED = "@retired"
-"""Follows a client's name in the file of passwords. No client's own name has an `@`."""
+"""The suffix that marks a retired login in the file of passwords. No client's own name has an `@`."""
 
 
 @dataclass(frozen=True)
@@ -32,9 +32,9 @@ class DesiredClients:
 
     cluster: ClusterSpec
     held: Generation | None
-    """None before the first deploy."""
+    """The certificate store's generation; None before the first deploy."""
     auth: bool | None
-    """What this task makes of etcd's auth; None: it stays as it is."""
+    """Whether this task turns etcd's auth on or off; None if it stays as it is."""
     logins: Mapping[str, Login]
     certificates: Mapping[str, Issued] = field(default_factory=dict)
     due: Mapping[str, str] = field(default_factory=dict)
@@ -44,9 +44,9 @@ class DesiredClients:
     endpoints: Mapping[str, str] = field(default_factory=dict)
     """The client URL of each member."""
     was_on: bool = False
-    """Whether the clients had their passwords before this task replaced the data, so that auth waits for none."""
+    """Whether this task replaces the data. The clients have their passwords already, so auth need not wait for them."""
     retired: Mapping[str, Login] = field(default_factory=dict)
-    """The last login of each client that is known by its certificate now. It is kept, since a restore revives it."""
+    """The last login of each client that now logs in by certificate. A restore may make that login valid again."""
     new_ca: bool = False
     """Whether a new CA will sign by the time that the clients get their files."""
 
@@ -103,8 +103,8 @@ def read_desired_clients(session: Session, job: Job) -> DesiredClients:
     cluster = session.cluster
     generation = session.certs.held()
     store = session.certs.store()
-    present = client_certificates.newest(store) if cluster.clients or cluster.auth else {}
-    due = client_certificates.due(cluster, generation, present, datetime.now(UTC), job.due or EXPIRED)
+    newest = client_certificates.newest(store) if cluster.clients or cluster.auth else {}
+    due = client_certificates.due(cluster, generation, newest, datetime.now(UTC), job.due or EXPIRED)
     all_logins = passwords.read(store) if cluster.clients else {}
     logins = {name: login for name, login in all_logins.items() if not name.endswith(RETIRED)}
     retired = {name.removesuffix(RETIRED): login for name, login in all_logins.items() if name not in logins}
@@ -114,7 +114,7 @@ def read_desired_clients(session: Session, job: Job) -> DesiredClients:
         generation,
         auth=auth,
         logins=logins,
-        certificates=present,
+        certificates=newest,
         due=due,
         was_on=job.rebuilds,
         retired=retired,
@@ -151,13 +151,13 @@ def with_logins(desired: DesiredClients, accounts: Accounts, *, renew: bool) -> 
 
 
 def superseded(desired: DesiredClients, accounts: Accounts, user: str) -> bool:
-    """Whether a change of passwords has left this user behind: its client has a later one, which works."""
+    """Whether this user has been replaced by a change of passwords: its client has a later user, whose login works."""
     login = desired.logins.get(client_of(user)) if desired.cluster.auth else None
     return login is not None and login in accounts.logins and _number(user) < _number(login.user)
 
 
 def client_of(user: str) -> str:
-    """Return the name of the client that one of our users would belong to."""
+    """Return the name of the client that a user such as `NAME@2` belongs to."""
     return user.partition("@")[0]
 
 

@@ -1,4 +1,4 @@
-"""Take the clients along when endpoints go: with a new port or address, or with their members.
+"""Keep the clients connected when a member's endpoint goes away: its port or address changes, or it is removed.
 
 Dangers, and what is done about them:
 
@@ -57,7 +57,7 @@ class EndpointChange:
 
     session: Session
     going: set[str] = field(default_factory=set)
-    """The members whose clients have yet to be taken along."""
+    """The members whose endpoint will go away, and whose clients have not been prepared for that yet."""
 
     def forecast(self, plan: Plan) -> Plan:
         """Find the members whose endpoints the plan takes away, and say what that means for the clients."""
@@ -70,7 +70,9 @@ class EndpointChange:
         if not changed:
             return Plan("")
         if len(patroni.serving(session)) > 1:
-            self.going = {name for name in changed if _hosts([before[name]]) != _hosts([after[name]])}
+            self.going = {
+                name for name in changed if _host_ports([before[name]]) != _host_ports([after[name]])
+            }
         for_clients = Plan("").with_dangers(_not_reloaded(session, {**before, **after}.values()))
         if self.going and session.cluster.clients:
             for_clients = for_clients.with_notes(
@@ -102,7 +104,7 @@ class EndpointChange:
         return Plan("", notes=(LossNote(danger),))  # a stopped cluster shows no keys
 
     def before_stage(self, stage: Stage) -> None:
-        """Take a member's clients along, if this stage is the first that touches it."""
+        """Prepare the clients for the loss of a member's endpoint, if this stage is the first that touches the member."""
         touched = {step.host for step in stage.steps if isinstance(step, InstallUnit)}
         touched |= {intent.target for intent in map(disturbance, stage.steps) if intent}
         for name in sorted(self.going & touched):
@@ -114,7 +116,7 @@ class EndpointChange:
 
 
 def refuse_pending(session: Session) -> None:
-    """Refuse new endpoints in a task that applies the inventory, but takes no client along."""
+    """Refuse changed endpoints in a task that applies the inventory, but does not prepare the clients for them."""
     cluster = session.cluster
     changed = any(url != cluster.client_url(cluster.node(name)) for name, url in _endpoints(session).items())
     if changed and (cluster.clients or _refresh_seconds(session)):
@@ -148,13 +150,14 @@ def _planned_endpoints(session: Session, plan: Plan) -> dict[str, str]:
     return urls
 
 
-def _hosts(urls: Iterable[str]) -> set[str]:
+def _host_ports(urls: Iterable[str]) -> set[str]:
+    """Return the URLs as `host:port`, without their scheme."""
     return {url.lower().partition("://")[2] for url in urls}
 
 
 def _stranded(session: Session, staying: Iterable[str]) -> list[Place]:
-    """List the places whose files have none of these endpoints, or were not followed by their reload."""
-    hosts = _hosts(staying)
+    """List the places whose files have none of these endpoints, or that have not been reloaded with their files."""
+    staying_endpoints = _host_ports(staying)
     if not session.cluster.clients:
         return []
     places, _ = state.observe_directories(session)
@@ -163,20 +166,20 @@ def _stranded(session: Session, staying: Iterable[str]) -> list[Place]:
         if not delivered.current:
             continue
         awaits_reload = delivered.loaded != delivered.current
-        if awaits_reload or hosts.isdisjoint(_known_hosts(delivered)):
+        if awaits_reload or staying_endpoints.isdisjoint(_delivered_host_ports(delivered)):
             stranded.append(place)
     return stranded
 
 
-def _known_hosts(delivered: Delivered) -> set[str]:
+def _delivered_host_ports(delivered: Delivered) -> set[str]:
     """Return the endpoints in a client's files, as `host:port`."""
-    return _hosts(delivered.texts[ENDPOINTS].decode("latin-1").strip().split(","))
+    return _host_ports(delivered.texts[ENDPOINTS].decode("latin-1").strip().split(","))
 
 
 def _not_reloaded(session: Session, staying: Iterable[str]) -> Iterator[Coded]:
     """Warn of each client that knows no staying endpoint and has no `reload`.
 
-    Prometheus follows its files by itself, and Patroni the member list.
+    Prometheus needs no reload because it watches its files, and Patroni because it reads the member list.
     """
     stranded = {place.client for place in _stranded(session, staying)}
     for client in session.cluster.clients:
@@ -188,21 +191,26 @@ def _not_reloaded(session: Session, staying: Iterable[str]) -> Iterator[Coded]:
 def _rebuild_dangers(
     session: Session, before: Mapping[str, str], after: Mapping[str, str]
 ) -> Iterator[Coded]:
-    """Warn if no endpoint is left. Blank hosts do not show the old ones, but the clients' files or certificates do."""
+    """Warn if a rebuild keeps no endpoint that the clients know.
+
+    Blank hosts do not show the old endpoints. The nodes' certificates in the store and the clients' files do.
+    """
     generation = session.certs.readable()
     certified = {name for leaf in generation.leaves.values() for name in leaf.names} if generation else set()
-    stays = (
-        {*before.values()} & {*after.values()}
-        if before
-        else certified & {urlsplit(url).hostname for url in after.values()}
-    )
-    if not stays or _stranded(session, after.values()):
+    if before:
+        any_stays = bool({*before.values()} & {*after.values()})
+    else:
+        any_stays = bool(certified & {urlsplit(url).hostname for url in after.values()})
+    if not any_stays or _stranded(session, after.values()):
         yield Coded("locks-out", f"{_NONE_STAYS}. {RESTART}")
 
 
 def _deliver_first(session: Session, state: ClusterState, name: str) -> None:
-    others = [url for other, url in _endpoints(session).items() if other != name and other in state.serving]
-    if not (stranded := _stranded(session, others)):
+    """If some client may know no endpoint but that of the member `name`, give the clients new files now."""
+    other_urls = [
+        url for other, url in _endpoints(session).items() if other != name and other in state.serving
+    ]
+    if not (stranded := _stranded(session, other_urls)):
         return
     behind = deliver(allow_announced(confirmed_session(session, Plan("")), *STEPS), Job())
     if failed := {str(place): behind[place] for place in stranded if place in behind}:
@@ -220,19 +228,21 @@ def _refresh_seconds(session: Session) -> int:
     return max((10 * scope.seconds("ttl") + 2 * scope.seconds("loop_wait") for scope in running), default=0)
 
 
-def unknown_for(own: float, others: Collection[float], refresh: int) -> float:
-    """Return the seconds for which a member's Patroni may still know no other one, given how long each has run.
+def unknown_for(age: float, other_ages: Collection[float], refresh: int) -> float:
+    """Return the seconds for which a Patroni that uses one member may still know no other member.
 
-    Patroni has read the member list since its own member started, so it knows every member that has run as long.
+    `age` and `other_ages` are the seconds for which that member and the others have run. Patroni has read the member
+    list since its member started, so it knows every member that has run at least as long.
     """
-    return 0 if max(others) + TOGETHER >= own else max(0, refresh - max(others))
+    return 0 if max(other_ages) + TOGETHER >= age else max(0, refresh - max(other_ages))
 
 
 def _await_patroni(session: Session, state: ClusterState, name: str) -> None:
+    """Wait until Patroni is sure to know another member than `name`, or until no client is connected to that member."""
     unit = state.hosts[name].unit
     port = session.observer.running(name).ports.client
-    others = [state.hosts[other].unit.age or 0 for other in state.serving if other != name]
-    if not (seconds := unknown_for(unit.age or float("inf"), others, _refresh_seconds(session))):
+    other_ages = [state.hosts[other].unit.age or 0 for other in state.serving if other != name]
+    if not (seconds := unknown_for(unit.age or float("inf"), other_ages, _refresh_seconds(session))):
         return
     last_used = time.monotonic()
     end = last_used + seconds

@@ -1,14 +1,15 @@
-"""What the operator should know of the clients' part of a plan, and what in it needs the cluster's name."""
+"""The notes and dangers of the clients' part of a plan. A danger must be confirmed with the cluster's name."""
 
 from __future__ import annotations
 
 import ipaddress
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 from ...desired.client_files import CURRENT, ENDPOINTS, PASSWORD
 from ...desired.inventory.model import ClientSpec
 from ...observed.clients.accounts import MARK, ROLE_PREFIX, Accounts
 from ...observed.clients.connections import is_this_computer, read_client_addresses
+from ...observed.clients.delivered import Delivered
 from ...observed.member import auth
 from ...observed.member.ports import ports_of
 from ...plan.step import Fact, LossNote, Plan
@@ -23,61 +24,69 @@ from .state import ClientState, Place, places_of
 
 
 def notes(desired: DesiredClients, observed: ClientState, deliveries: Deliveries) -> Iterator[str]:
-    """Say which clients are affected and why, what they must do themselves, and which users are not ours."""
+    """Say which clients are affected and why, what they must do themselves, and which users others have created."""
     for name, reason in desired.due.items():
         yield Fact(f"certificate for the client {name} ({reason})")
     for client in desired.cluster.clients:
         changed = [observed.places[place] for place in places_of(client) if place in deliveries.stages]
-        (endpoints,) = (file for file in desired.files(client).files if file.path.endswith(f"/{ENDPOINTS}"))
-        if any(not delivered.current for delivered in changed):
-            yield Fact(
-                f"{client.name} gets its first files in {client.to}/{CURRENT}: point it to them, and restart it yourself"
-            )
-        if any(delivered.current and not delivered.has(endpoints) for delivered in changed):
-            yield Fact(f"{client.name} gets the new endpoints {','.join(desired.endpoints.values())}")
-        if client.name in desired.retired and any(PASSWORD in delivered.files for delivered in changed):
-            yield (
-                f"{client.name} is known by its certificate from now on: its files `username` and `password` are "
-                "removed, and its password ends once all its hosts are reloaded"
-            )
-        if (
-            any(delivered.current for delivered in changed)
-            and not client.reload
-            and client.kind != "prometheus"
-        ):
-            yield f"{client.name} has no `reload`: if it reads its files only when it starts, restart it afterwards"
+        yield from _new_files_notes(desired, client, changed)
     yield from (
         deleted_mount(place) for place, delivered in observed.places.items() if delivered.deleted_mount
     )
     yield from _lost_access(desired, observed.accounts)
     yield from (f"{place} is left out: {why}" for place, why in deliveries.left_out.items())
-    wanted = {each.user for each in desired.accounts} if desired.auth else observed.accounts.users
-    if others := sorted(observed.accounts.users.keys() - {*wanted, *observed.accounts.ours}):
+    expected_users = (
+        {account.user for account in desired.accounts} if desired.auth else observed.accounts.users
+    )
+    if foreign_users := sorted(observed.accounts.users.keys() - {*expected_users, *observed.accounts.ours}):
         yield Fact(
-            f"users that etcdctl-remote did not create stay as they are: {untrusted.line(', '.join(others))}"
+            f"users that etcdctl-remote did not create stay as they are: {untrusted.line(', '.join(foreign_users))}"
         )
 
 
+def _new_files_notes(
+    desired: DesiredClients, client: ClientSpec, changed: Sequence[Delivered]
+) -> Iterator[str]:
+    """Say what new files mean for one client. `changed` is the present content of each place that has a stage."""
+    (endpoints,) = (file for file in desired.files(client).files if file.path.endswith(f"/{ENDPOINTS}"))
+    if any(not delivered.current for delivered in changed):
+        yield Fact(
+            f"{client.name} gets its first files in {client.to}/{CURRENT}: point it to them, and restart it yourself"
+        )
+    if any(delivered.current and not delivered.has(endpoints) for delivered in changed):
+        yield Fact(f"{client.name} gets the new endpoints {','.join(desired.endpoints.values())}")
+    if client.name in desired.retired and any(PASSWORD in delivered.files for delivered in changed):
+        yield (
+            f"{client.name} is known by its certificate from now on: its files `username` and `password` are "
+            "removed, and its password ends once all its hosts are reloaded"
+        )
+    if any(delivered.current for delivered in changed) and not client.reload and client.kind != "prometheus":
+        yield f"{client.name} has no `reload`: if it reads its files only when it starts, restart it afterwards"
+
+
 def deleted_mount(place: Place) -> str:
-    """Warn of a container that no delivery can reach."""
+    """Warn of a container that cannot get new files, because the files that it has mounted were deleted."""
     return (
         f"{place}: a container has mounted files that were deleted since, so it gets no new ones: restart it"
     )
 
 
 def _lost_access(desired: DesiredClients, accounts: Accounts) -> Iterator[str]:
-    """Name the prefixes that a client's role has now, and will not have. A typo in the inventory looks like that."""
-    wanted = {account.role: {grant.key for grant in account.permissions} for account in desired.accounts}
+    """Name the prefixes that a client's role will lose. The cause may be a typo in the inventory."""
+    desired_keys = {
+        account.role: {grant.key for grant in account.permissions} for account in desired.accounts
+    }
     if not (desired.auth and accounts.enabled):
         return
     for role, permissions in sorted(accounts.roles.items()):
-        if lost := sorted(grant.prefix for grant in permissions if grant.key not in wanted.get(role, ())):
+        staying = desired_keys.get(role, ())
+        if lost := sorted(grant.prefix for grant in permissions if grant.key not in staying):
             client = role.removeprefix(ROLE_PREFIX)
             yield LossNote(untrusted.line(f"the client {client} LOSES its access to {', '.join(lost)}"))
 
 
 def dangers(desired: DesiredClients, observed: ClientState) -> Iterator[Coded]:
-    """Warn of a password that ends without a reload, and of a client's name that is another's user already."""
+    """Warn of a password that ends without a reload, and of a client whose name is an existing user of someone else."""
     accounts = observed.accounts
     yield from _unknown_clients(desired, accounts)
     if not desired.auth:
@@ -97,11 +106,11 @@ def dangers(desired: DesiredClients, observed: ClientState) -> Iterator[Coded]:
 
 
 def _unknown_clients(desired: DesiredClients, accounts: Accounts) -> Iterator[Coded]:
-    """Warn before a client loses its access that this folder never had, even if the hosts have no record of it."""
+    """Warn before a client that this folder never knew loses its access. This needs no record on the hosts."""
     if not (desired.auth and accounts.enabled):
         return
-    known = {*desired.certificates, *(client.name for client in desired.cluster.clients)}
-    for name in sorted({*map(client_of, accounts.ours)} - known):
+    known_clients = {*desired.certificates, *(client.name for client in desired.cluster.clients)}
+    for name in sorted({*map(client_of, accounts.ours)} - known_clients):
         if name != ROOT and not name.startswith(auth.user("")):
             text = (
                 f"the client {untrusted.line(name)} loses its access, but this certificate store never had it"
@@ -168,8 +177,10 @@ def _list_connected(session: Session, observed: ClientState) -> list[str]:
         addresses = read_client_addresses(
             host, ports_of(member, session.cluster.ports).client, member.unit.pid
         )
-        own = session.observer.running(host.name).node(host.name).bind
-        return {own if ipaddress.ip_address(address).is_loopback else address for address in addresses}
+        node_address = session.observer.running(host.name).node(host.name).bind
+        return {
+            node_address if ipaddress.ip_address(address).is_loopback else address for address in addresses
+        }
 
     by_member = session.fleet.each(ask, members, doing="list the connected clients")
     return sorted(set().union(*by_member.values()))

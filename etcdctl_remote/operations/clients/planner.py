@@ -26,7 +26,7 @@ _TITLES = {CERTIFICATE: "certificate", CA: "CAs", ENDPOINTS: "endpoints", PASSWO
 
 @dataclass(frozen=True)
 class Deliveries:
-    """The stage of each place that lacks something, in their order, and why others get nothing."""
+    """A stage for each place that needs files or a reload, in order, and the reason for each place that is left out."""
 
     stages: Mapping[Place, Stage]
     left_out: Mapping[Place, str]
@@ -64,41 +64,50 @@ def restrictions(desired: DesiredClients, observed: ClientState, behind: Collect
     """Plan to delete what is no longer wanted, and to enable auth. Both wait for the clients that are `behind`."""
     accounts = observed.accounts
     waiting = {place.client for place in behind}
-    ended = [
+    password_ends = [
         plan_password_end(login)
         for name, login in desired.retired.items()
         if login in accounts.logins and name not in waiting
     ]
     if desired.auth is None:
-        kept = set(_logins_in_use(desired, observed))
-        kept.update(map(auth.user, desired.nodes))
-        kept.update(account.user for account in desired.node_accounts)
-        of_former_nodes = [
-            user for user in accounts.ours if user.startswith(auth.user("")) and user not in kept
-        ]
-        with_old_passwords = [
-            user
-            for user in accounts.ours
-            if client_of(user) not in waiting and superseded(desired, accounts, user)
-        ]
-        return [*ended, *plan_deletions([*of_former_nodes, *with_old_passwords], accounts)]
+        return [*password_ends, *plan_deletions(_obsolete_users(desired, observed, waiting), accounts)]
     if desired.auth is False:
         return list(plan_deletions(accounts.ours, accounts, kept_roles=()))
     removable = {user for user in accounts.ours if client_of(user) not in waiting}
     users = {account.user for account in desired.accounts}
     roles = {account.role for account in desired.accounts}
     unwanted = removable - users - set(_logins_in_use(desired, observed))
-    changes = [*ended, *plan_deletions(unwanted, accounts, kept_roles={*roles, MARK})]
-    unprepared = waiting & desired.logins.keys() and not desired.was_on
-    return changes if accounts.enabled or unprepared else [*changes, ENABLE]
+    changes = [*password_ends, *plan_deletions(unwanted, accounts, kept_roles={*roles, MARK})]
+    awaits_passwords = bool(waiting & desired.logins.keys()) and not desired.was_on
+    return changes if accounts.enabled or awaits_passwords else [*changes, ENABLE]
+
+
+def _obsolete_users(desired: DesiredClients, observed: ClientState, waiting: Collection[str]) -> list[str]:
+    """Name the users that are deleted even by a task that leaves etcd's auth as it is.
+
+    They are the users of former nodes, and those with replaced passwords, unless their client is `waiting` for files.
+    """
+    accounts = observed.accounts
+    needed = set(_logins_in_use(desired, observed))
+    needed.update(map(auth.user, desired.nodes))
+    needed.update(account.user for account in desired.node_accounts)
+    of_former_nodes = [
+        user for user in accounts.ours if user.startswith(auth.user("")) and user not in needed
+    ]
+    with_old_passwords = [
+        user
+        for user in accounts.ours
+        if client_of(user) not in waiting and superseded(desired, accounts, user)
+    ]
+    return [*of_former_nodes, *with_old_passwords]
 
 
 def _logins_in_use(desired: DesiredClients, observed: ClientState) -> Iterator[str]:
-    """Name the earlier users of our own tasks, while a host may still log in as one."""
+    """Name the users that tasks log in as, earlier ones too, as long as a host may still have an earlier login."""
     generation = desired.held
-    if not (generation and generation.login) or (
-        generation.rotation and generation.rotation.state is State.TRUST_BOTH
-    ):
+    has_login = generation and generation.login
+    replacing_login = generation and generation.rotation and generation.rotation.state is State.TRUST_BOTH
+    if not has_login or replacing_login:
         yield from filter(shared_secrets.USERS.fullmatch, observed.accounts.ours)
 
 
@@ -152,7 +161,7 @@ def _steps(client: ClientSpec, host: str, files: ClientFiles, delivered: Deliver
 
 def _title(client: ClientSpec, files: ClientFiles, delivered: Delivered) -> str:
     changed = {file.path.rpartition("/")[2] for file in files.files if not delivered.has(file)}
-    what = [title for name, title in _TITLES.items() if name in changed] if delivered.current else []
+    new_parts = [title for name, title in _TITLES.items() if name in changed] if delivered.current else []
     if delivered.outdated_mount:
-        what.append("files for a container that has earlier ones")
-    return f"write {client.to}/{CURRENT}" + (f": new {', '.join(what)}" if what else "")
+        new_parts.append("files for a container that has earlier ones")
+    return f"write {client.to}/{CURRENT}" + (f": new {', '.join(new_parts)}" if new_parts else "")

@@ -1,4 +1,4 @@
-"""Observe the clients' directories and etcd's accounts. A client's host that fails is named, and stops nothing."""
+"""Observe the clients' directories and etcd's accounts. A failing host of a client is reported, not raised."""
 
 from __future__ import annotations
 
@@ -38,9 +38,9 @@ class ClientState:
     cluster_state: ClusterState
     places: Mapping[Place, Delivered]
     problems: Mapping[Place, str]
-    """Why a place cannot get its files, with what helps."""
+    """Why a place cannot get its files, with a hint."""
     admin: Admin | None = None
-    """None if auth is not used, no member serves, or we are `denied`."""
+    """The access to etcd with the role root. None if auth is not used, no member serves, or access is `denied`."""
     denied: NoRootAccess | None = None
 
     @property
@@ -51,7 +51,8 @@ class ClientState:
 
 def places_of(client: ClientSpec) -> list[Place]:
     """List a client's places, in the inventory's order."""
-    return [Place(client.name, name) for name in [host.name for host in client.hosts] or [LAPTOP]]
+    host_names = [host.name for host in client.hosts] or [LAPTOP]
+    return [Place(client.name, name) for name in host_names]
 
 
 def observe(session: Session, logins: Collection[Login]) -> ClientState:
@@ -67,7 +68,7 @@ def observe(session: Session, logins: Collection[Login]) -> ClientState:
 
 
 def observe_directories(session: Session) -> tuple[dict[Place, Delivered], dict[Place, str]]:
-    """Look at every place at once. Return what is there, and the problems of the others."""
+    """Look at every place at once. Return the content of each usable place, and the problem of each other one."""
     fleet, unreachable = session.client_hosts()
     clients = {client.name: client for client in session.cluster.clients}
 

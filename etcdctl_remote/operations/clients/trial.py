@@ -27,7 +27,7 @@ def try_access(session: Session, desired: DesiredClients, observed: ClientState,
     for node in observed.cluster_state.serving:
         try:
             with closing(admin.connect(session, node, caller)) as etcd:
-                _read(etcd, account.permissions if account else ())
+                _read_keys(etcd, account.permissions if account else ())
             if account and client.uses_gateway:
                 with closing(admin.connect(session, node, caller, gateway=True)) as etcd:
                     _log_in(etcd, caller.login if observed.accounts.enabled else None)
@@ -39,7 +39,7 @@ def try_access(session: Session, desired: DesiredClients, observed: ClientState,
     return why
 
 
-def _read(etcd: MemberApi, permissions: Collection[Permission]) -> None:
+def _read_keys(etcd: MemberApi, permissions: Collection[Permission]) -> None:
     """Read from each range of keys that the client may read.
 
     Some versions give their status only to root, so it is asked only if there are no keys to read.

@@ -1,4 +1,4 @@
-"""Let a task look after the clients too: their part is shown with its plan, confirmed with it, and done after it."""
+"""Add the clients' part to a task. That part is shown and confirmed with the task's plan, and is done after it."""
 
 from __future__ import annotations
 
@@ -25,21 +25,22 @@ def with_clients(operation: Operation, job: Job) -> Operation:
     """Return the operation, followed by the `job`."""
 
     def run(session: Session, consent: Consent) -> Plan:
-        move = EndpointChange(session)
+        endpoint_change = EndpointChange(session)
         sequel = Sequel(
-            consent, lambda task_plan: move.forecast(task_plan).then(_forecast(session, job, task_plan))
+            consent,
+            lambda task_plan: endpoint_change.forecast(task_plan).then(_forecast(session, job, task_plan)),
         )
-        task_plan = operation(before_each_stage(session, move.before_stage), sequel.consent)
-        planned = sequel.part(task_plan)
-        unlisted = STEPS if sequel.asked else ()
+        task_plan = operation(before_each_stage(session, endpoint_change.before_stage), sequel.consent)
+        clients_plan = sequel.part(task_plan)
+        announced_steps = STEPS if sequel.asked else ()
         if consent.dry_run:
             return sequel.after(task_plan)
-        has_work = _has_clients_or_auth(session) if sequel.asked else bool(planned)
+        has_work = _has_clients_or_auth(session) if sequel.asked else bool(clients_plan)
         if not has_work:
             return sequel.after(task_plan)
-        behind = _finish(allow_announced(sequel.confirm(session, task_plan), *unlisted), job)
-        planned = _without_served(planned, behind)
-        return _with_result(task_plan.then(planned), planned, behind, job)
+        behind = _finish(allow_announced(sequel.confirm(session, task_plan), *announced_steps), job)
+        clients_plan = _without_served(clients_plan, behind)
+        return _with_result(task_plan.then(clients_plan), clients_plan, behind, job)
 
     return run
 
@@ -66,7 +67,7 @@ def _has_clients_or_auth(session: Session) -> bool:
 def _forecast(session: Session, job: Job, task_plan: Plan) -> Plan:
     """Plan the clients' part that follows the task's own plan.
 
-    Only a task that is about auth is refused for the clients' sake: nothing here may hold up a repair.
+    A problem with the clients refuses only a task that sets auth and rebuilds nothing. It must not hold up a repair.
     """
     plan = Plan("")
     try:
@@ -87,7 +88,8 @@ def _forecast(session: Session, job: Job, task_plan: Plan) -> Plan:
 def _finish(session: Session, job: Job) -> Mapping[Place, str]:
     """Carry out the clients' part; return the places that stay behind.
 
-    A failure here must not advise the task itself again: a second restore would cost the undo.
+    After a failure, the advice must not be to repeat the task: a second restore would make the first impossible
+    to undo.
     """
     try:
         return deliver(session, job)
@@ -118,5 +120,5 @@ def _with_result(plan: Plan, shown: Plan, behind: Mapping[Place, str], job: Job)
     """Add the places that turned out to stay behind. The task then exits with 1."""
     newly_behind = {str(place): why for place, why in behind.items() if str(place) not in shown.left_out}
     notes = [f"{place} is left out: {why}" for place, why in newly_behind.items()]
-    again = [f"when that is fixed, {_advise_finishing(job)}"] if behind else []
-    return plan.then(Plan("", notes=(*notes, *again), left_out=tuple(newly_behind), incomplete=bool(behind)))
+    advice = [f"when that is fixed, {_advise_finishing(job)}"] if behind else []
+    return plan.then(Plan("", notes=(*notes, *advice), left_out=tuple(newly_behind), incomplete=bool(behind)))
