@@ -42,7 +42,7 @@ class NoRootAccess(Refused):
 
 @dataclass(frozen=True)
 class Caller:
-    """What a connection presents."""
+    """The certificate and the login that a connection presents to etcd."""
 
     certificate: Credential | None
     login: Login | None = None
@@ -50,7 +50,7 @@ class Caller:
 
 @dataclass(frozen=True)
 class Admin:
-    """A way to a member with the role root, and what was read through it."""
+    """A way to connect to a member with the role root, and the accounts that were read that way."""
 
     node: str
     connect: Callable[[], MemberApi]
@@ -58,7 +58,9 @@ class Admin:
 
     def stages(self, title: str, changes: Iterable[Change]) -> tuple[Stage, ...]:
         """Return the stage that makes these changes; none if there are none."""
-        steps = tuple(ChangeAuth(self.node, each.title, each.requests, self.connect) for each in changes)
+        steps = tuple(
+            ChangeAuth(self.node, change.title, change.requests, self.connect) for change in changes
+        )
         return (Stage(title, steps),) if steps else ()
 
 
@@ -103,14 +105,14 @@ def connect(
 
 
 def answering(state: ClusterState) -> list[str]:
-    """Name the nodes whose member serves, or answers that it will not serve us."""
+    """Name the nodes whose member serves, or denies access because of etcd's auth."""
     return list(dict.fromkeys((*state.serving, *state.denied)))
 
 
 def find(
     session: Session, state: ClusterState, logins: Collection[Login] = (), root: Login | None = None
 ) -> Admin | None:
-    """Read the accounts with the first caller that may, and try `logins`. None if no member serves.
+    """Read the accounts as the first caller that has the role root, and test `logins`. None if no member serves.
 
     `root` is root's login, if the operator gave it. NoRootAccess if every caller is denied.
     """
@@ -145,30 +147,30 @@ def _try_callers(session: Session, node: str, callers: Iterable[Caller], logins:
         ),
         "run the task in a terminal, where it asks for the password of etcd's root user"
         if session.certs.login()
-        else auth.advise_users([each.name for each in cluster.nodes], cluster.paths.etcdctl),
+        else auth.advise_users([spec.name for spec in cluster.nodes], cluster.paths.etcdctl),
     )
 
 
 def _callers(session: Session, node: str, root: Login | None) -> Iterator[Caller]:
     """Yield the callers that may have the role root. Callers that need a passphrase or a question come last."""
     generation = require_certificates(session)
-    own = _node_caller(generation, node, root)
-    yield own
+    node_caller = _node_caller(generation, node, root)
+    yield node_caller
     if session.observer.running(node).knows_certificates:
-        others = (
-            each
-            for (name, kind), each in generation.credentials.items()
+        of_other_nodes = (
+            credential
+            for (name, kind), credential in generation.credentials.items()
             if kind is Kind.CLIENT and name != node
         )
-        yield from map(Caller, others)
+        yield from map(Caller, of_other_nodes)
         yield from map(Caller, _root_certificates(session, generation))
     yield from (
-        replace(own, login=former)
+        replace(node_caller, login=former)
         for former in former_logins(session.certs.store().root)
         if former != generation.login
     )
     if generation.login and session.ui.password and not root:
-        yield replace(own, login=Login("root", session.ui.password("password of etcd's root user")))
+        yield replace(node_caller, login=Login("root", session.ui.password("password of etcd's root user")))
 
 
 def _root_certificates(session: Session, generation: Generation) -> Iterator[Credential]:

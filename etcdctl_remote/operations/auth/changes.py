@@ -1,7 +1,7 @@
-"""The requests that bring etcd's users and roles to what is wanted. Pure.
+"""Plan the requests that bring etcd's users and roles to the desired state. Pure.
 
-Any change makes all JWT tokens stale, so nothing is written that is already so. Only what we created is ever
-narrowed or deleted.
+Any change makes all JWT tokens stale, so only real differences are written. Only users and roles that
+etcdctl-remote created ever lose permissions or are deleted.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ class Account:
     user: str
     role: str = ROOT
     password: Secret | None = None
-    """None: it is known by its certificate."""
+    """None if the user logs in by certificate."""
     permissions: frozenset[Permission] = frozenset()
     access: str = ""
     """The permissions in words."""
@@ -43,15 +43,15 @@ ENABLE = Change("enable etcd's auth", (("enable", {}),))
 DISABLE = Change("disable etcd's auth", (("disable", {}),))
 
 
-def plan_grants(wanted: Iterable[Account], in_etcd: Accounts) -> Iterator[Change]:
+def plan_grants(desired: Iterable[Account], in_etcd: Accounts) -> Iterator[Change]:
     """Create or correct these accounts."""
     create_mark: list[Request] = [] if MARK in in_etcd.roles else [("role/add", {"name": MARK})]
-    for account in wanted:
+    for account in desired:
         if requests := tuple(_role_requests(account, in_etcd)):
             yield Change(f"let the role {account.role} {account.access}, and nothing else", requests)
         if account.user not in in_etcd.users:
-            known = "with a password" if account.password else "for login by certificate only"
-            title = f"create the user {account.user} {known}, with the role {account.role}"
+            login_method = "with a password" if account.password else "for login by certificate only"
+            title = f"create the user {account.user} {login_method}, with the role {account.role}"
             yield Change(title, (*create_mark, *_new_user(account)))
             create_mark = []
         else:
@@ -61,7 +61,7 @@ def plan_grants(wanted: Iterable[Account], in_etcd: Accounts) -> Iterator[Change
 def plan_deletions(
     users: Collection[str], in_etcd: Accounts, kept_roles: Collection[str] | None = None
 ) -> Iterator[Change]:
-    """Delete each of `users` that we created. If `kept_roles` is given, also delete all our other roles."""
+    """Delete those of `users` that etcdctl-remote created. With `kept_roles`, also delete its roles except these."""
     for name in in_etcd.ours:
         if name in users:
             yield Change(f"delete the user {untrusted.clean(name)}", (("user/delete", {"name": name}),))
@@ -86,7 +86,8 @@ def plan_password_end(login: Login) -> Change:
 def _role_requests(account: Account, in_etcd: Accounts) -> Iterator[Request]:
     """Yield the requests that give an account's role exactly its permissions.
 
-    Grant before revoking, so that a client never lacks what it keeps. A grant replaces one for the same keys.
+    Grants come first, so that a client never loses access to keys that it keeps. A grant replaces an earlier
+    grant for the same range of keys.
     """
     if account.role == ROOT:
         return
@@ -103,8 +104,8 @@ def _role_requests(account: Account, in_etcd: Accounts) -> Iterator[Request]:
 
 
 def _new_user(account: Account) -> Iterator[Request]:
-    how = {"password": account.password} if account.password else {"options": {"no_password": True}}
-    yield "user/add", {"name": account.user, **how}
+    login_fields = {"password": account.password} if account.password else {"options": {"no_password": True}}
+    yield "user/add", {"name": account.user, **login_fields}
     for role in (MARK, account.role):
         yield "user/grant", {"user": account.user, "role": role}
 

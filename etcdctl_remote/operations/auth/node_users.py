@@ -1,8 +1,9 @@
-"""The etcd users by which our tasks work. They are kept in order however auth was turned on.
+"""Create the etcd users that tasks connect as, whoever turned auth on.
 
 Dangers, and what is done about them:
 - A task that is denied half-way leaves a member removed or a restore unfinished: users are created before any change.
-- An adopted certificate may be an application's too: its name never gets the role root (`pki/shared_secrets`).
+- An application may use the same certificate as an adopted node: that name never gets the role root
+  (see `pki.shared_secrets`).
 """
 
 from __future__ import annotations
@@ -53,14 +54,14 @@ def plan_missing(
 def with_missing_users(
     session: Session, state: ClusterState, generation: Generation, nodes: Collection[str], plan: Plan
 ) -> Plan:
-    """Let a plan begin with the users of the nodes that it adds."""
+    """Put a stage that creates the missing users of `nodes` before the stages of `plan`."""
     return replace(plan, stages=(*plan_missing(session, state, generation, nodes).stages, *plan.stages))
 
 
 def create_before_task(session: Session, consent: Consent) -> None:
     """Create the users that the members lack, as a small plan of its own: without them nothing can be observed.
 
-    If that is impossible, say what helps. The task refuses by itself if it needs them.
+    If that is impossible, only warn: a task that needs these users refuses later.
     """
     generation = session.certs.readable()
     if generation is None or not _detect_auth(session):

@@ -43,10 +43,10 @@ def restart_notes(session: Session) -> Iterator[str]:
 def rebuild_notes(session: Session, *, in_backup: bool | None = None) -> Iterator[str]:
     """Warn before a restore, a recovery or an undo. `in_backup` says whether the backup has auth on, if known."""
     on_now = seen_on(session)
-    wanted = session.cluster.auth
-    if wanted is not None:
+    desired_auth = session.cluster.auth
+    if desired_auth is not None:
         users = "The inventory's clients keep today's passwords. Users that you made by hand come from the restored data"
-        yield f"afterwards etcd's auth is on. {users}" if wanted else "afterwards etcd's auth is off"
+        yield (f"afterwards etcd's auth is on. {users}" if desired_auth else "afterwards etcd's auth is off")
     elif in_backup:
         yield "etcd auth is enabled in the backup: users and passwords go back to the time of the backup"
     elif on_now and in_backup is False:
@@ -55,5 +55,5 @@ def rebuild_notes(session: Session, *, in_backup: bool | None = None) -> Iterato
             "on, set `auth: true` in the inventory first"
         )
     on_in_new_data = on_now if in_backup is None else in_backup
-    if wanted is not False and on_in_new_data and simple(session):
+    if desired_auth is not False and on_in_new_data and simple(session):
         yield AT_REBUILD
