@@ -26,7 +26,7 @@ _NAMES = {CAS: BUNDLES, NODES: tuple(f"{kind.stem}.crt" for kind in Kind), REVOC
 
 
 def directory(stored: Generation, node: str) -> str:
-    """Name the directory in which a node gets these certificates; empty if it lacks one."""
+    """Name the directory in which a node gets these certificates; empty if one of its certificates is missing."""
     with suppress(Refused):
         return generation(stored.node_files(node))
     return ""
@@ -38,7 +38,8 @@ def own_directories(store: Store, stored: Generation, node: str) -> Iterator[str
     with suppress(UsageError):
         for _, earlier in reading.generations_with_leaves(store.root, store.keys.open):
             secrets = (*earlier.shared.items(), *earlier.former_shared)
-            for count in range(len(earlier.shared) + 1):  # a generation does not record its secrets
+            # A generation does not record which secrets it was installed with, so each combination is tried.
+            for count in range(len(earlier.shared) + 1):
                 for subset in combinations(secrets, count):
                     yield directory(replace(earlier, shared=dict(subset)), node)
 
@@ -52,26 +53,31 @@ def read_public_files(cluster: ClusterSpec, host: Host) -> Files:
 
 
 def newer_parts(stored: Generation, node: str, files: Files) -> set[str]:
-    """Name the parts that differ, for files that this store has not made; none if they are only older."""
+    """Name the parts in which a host is ahead of the store, for files that this store has not made.
+
+    If the host's certificates are only older, or cannot be compared, only its revocations can be ahead.
+    """
     pairs = list(_leaves(stored, node, files))
-    newer = any(theirs.not_before > ours.not_before for ours, theirs in pairs)
-    older = any(theirs.not_before < ours.not_before for ours, theirs in pairs)
+    newer = any(on_host.not_before > in_store.not_before for in_store, on_host in pairs)
+    older = any(on_host.not_before < in_store.not_before for in_store, on_host in pairs)
     if not (pairs and directory(stored, node)) or (older and not newer):
         return {REVOCATIONS} if lost_revocations(stored, files) else set()
-    own = stored.node_files(node)
-    differ = {
-        part for part, names in _NAMES.items() if any(own.get(name) != files.get(name) for name in names)
+    stored_files = stored.node_files(node)
+    differing = {
+        part
+        for part, names in _NAMES.items()
+        if any(stored_files.get(name) != files.get(name) for name in names)
     }
-    return differ or {SECRETS}
+    return differing or {SECRETS}  # the public files are equal, so the difference is in the secrets
 
 
 def proves_renewal(stored: Generation, node: str, files: Files) -> bool:
-    """Whether our CA has signed a later certificate for this node. A host cannot make that up."""
+    """Whether the host has a later certificate for this node from a CA that the store trusts. It cannot forge that."""
     return any(
-        theirs.not_before > ours.not_before
-        and (theirs.subject, theirs.names) == (ours.subject, ours.names)
-        and theirs.trusted_by(stored.ca_bundle + stored.peer_ca_bundle)
-        for ours, theirs in _leaves(stored, node, files)
+        on_host.not_before > in_store.not_before
+        and (on_host.subject, on_host.names) == (in_store.subject, in_store.names)
+        and on_host.trusted_by(stored.ca_bundle + stored.peer_ca_bundle)
+        for in_store, on_host in _leaves(stored, node, files)
     )
 
 

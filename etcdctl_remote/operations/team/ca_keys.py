@@ -1,4 +1,4 @@
-"""Who has the CA keys: never this folder alone, and not a colleague who has left."""
+"""Check who has the CA keys: this folder must not have the only copy, and a removed recipient must have none in use."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ def trusted(generation: Generation) -> list[Authority]:
 
 
 def hashes(authorities: Iterable[Authority]) -> tuple[str, ...]:
-    """Name CAs for the hosts' record."""
+    """Return the hashes by which the hosts' record names these CAs."""
     return tuple(sorted({history.digest([ca.trust]) for ca in authorities}))
 
 
@@ -49,7 +49,7 @@ def has_new_key(session: Session, duties: Duties, generation: Generation, record
 
 
 def unshared_refusal(duties: Duties, reason: str) -> Refused:
-    """Say why no host gets the new CA, and how a repair goes on."""
+    """Say why no host gets the new CA, and how to go on with an urgent repair."""
     override = "point `pki.shared.at` to a local folder" if duties.unshared is None else "add --unshared"
     return Refused(
         Coded("store-not-shared", f"no host gets a new CA while its key cannot be shared: {reason}"),

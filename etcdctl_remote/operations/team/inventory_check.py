@@ -1,7 +1,7 @@
 """Find what another folder has applied from its inventory, and this folder's inventory would revert.
 
-Nothing tells a deliberate rollback from an old copy, except whether this folder ever had that value. Its journal knows:
-it has the ids of its own runs, and of the others' runs whose values this inventory has matched.
+A differing value is a deliberate rollback if this folder once had the applied value. Otherwise the inventory is an old
+copy. The journal decides: it has the ids of this folder's runs, and of other runs whose values this inventory has matched.
 """
 
 from __future__ import annotations
@@ -74,13 +74,14 @@ def applies(duties: Duties, key: str) -> bool:
 
 def unseen_changes(session: Session) -> list[Revert]:
     """List all keys in which this inventory differs from a change that it never saw, or names a removed recipient."""
-    ours = summary(session.cluster)
+    our_values = summary(session.cluster)
     last = session.records.last
-    reverts = [
-        Revert(key, ours.get(key, ""), entry.value, entry.by)
-        for key, entry in sorted(last.inventory.items() if last else ())
-        if entry.by and entry.value != ours.get(key, "") and (key in ours or not key.startswith("tls."))
-    ]
+    reverts = []
+    for key, entry in sorted(last.inventory.items() if last else ()):
+        if key.startswith("tls.") and key not in our_values:
+            continue
+        if entry.by and entry.value != our_values.get(key, ""):
+            reverts.append(Revert(key, our_values.get(key, ""), entry.value, entry.by))
     if not reverts:
         return []
     known_runs = set[str]()
@@ -94,7 +95,11 @@ def unseen_changes(session: Session) -> list[Revert]:
 
 
 def reverted_by_task(duties: Duties, reverts: Sequence[Revert]) -> list[Revert]:
-    """Keep what this task would revert. New CAs or endpoints never reach a client that the inventory lacks."""
+    """Keep the changes that this task would revert.
+
+    A change of `clients` also counts for a task that only delivers files: a removed client would get files again,
+    and a client that this inventory lacks would miss new CAs or endpoints.
+    """
 
     def misses_client(revert: Revert) -> bool:
         delivers = duties.clients is not None and revert.key.startswith("clients.")
@@ -141,10 +146,10 @@ def _is_upgrade(revert: Revert) -> bool:
     return False
 
 
-def matched_runs(ours: Mapping[str, str], applied: Mapping[str, Entry]) -> list[str]:
+def matched_runs(our_values: Mapping[str, str], applied: Mapping[str, Entry]) -> list[str]:
     """Name the runs of which this inventory has every value."""
     runs = {entry.by.run for entry in applied.values() if entry.by}
     differing = {
-        entry.by.run for key, entry in applied.items() if entry.by and entry.value != ours.get(key, "")
+        entry.by.run for key, entry in applied.items() if entry.by and entry.value != our_values.get(key, "")
     }
     return sorted(runs - differing)

@@ -26,9 +26,9 @@ COMES_BACK = {
 
 
 def dangers(session: Session) -> Plan:
-    """Name each part that is behind. Hosts that still have their files also show the CAs and serials."""
-    parts = (consequence for part, consequence in COMES_BACK.items() if part in session.access.behind)
-    warnings = coded("store-outdated", (store_check.describe(session), *parts))
+    """Warn of each outdated part of the store. If hosts still have their files, also name the CAs and serials."""
+    consequences = (consequence for part, consequence in COMES_BACK.items() if part in session.access.behind)
+    warnings = coded("store-outdated", (store_check.describe(session), *consequences))
     return Plan("").with_dangers(warnings).with_notes(_details(session))
 
 
@@ -46,7 +46,7 @@ def _details(session: Session) -> Iterator[str]:
     for serial in sorted(serials):
         holder = f" of {names[serial]}" if serial in names else ""
         yield f"the revoked certificate{holder} works again, until you run `certs.revoke --serial {serial}`"
-    trusted = b"".join(files.get(name, b"") for files in files_by_host.values() for name in BUNDLES)
+    host_bundles = b"".join(files.get(name, b"") for files in files_by_host.values() for name in BUNDLES)
     for ca in dict.fromkeys(chain.load(generation.ca_bundle + generation.peer_ca_bundle)):
-        if trusted and chain.pem([ca]).strip() not in trusted:
+        if host_bundles and chain.pem([ca]).strip() not in host_bundles:
             yield f"the dropped CA {plain_name(ca.subject)!r} is trusted again"

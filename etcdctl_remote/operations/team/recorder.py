@@ -1,7 +1,7 @@
 """Leave the record of a change on the hosts: before its first step, and again whenever the store has changed.
 
-The order is the store's history, the shared location, the hosts. So after a kill at any point, this folder knows the
-hosts' state, and the hosts name no file that is missing.
+The store's history is written first, then the shared location, then the hosts. So after a kill at any point, this
+folder knows the hosts' state, and the hosts name no file that is missing.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ from .store_check import token_of
 
 SECONDS = 15.0
 PLAUSIBLE = 10**9
-"""No store has had more states. A forged number near the limit would make the next record invalid."""
+"""A higher state number counts as forged. One near the record's limit would make the next record invalid."""
 
 
 class Recorder:
@@ -41,17 +41,17 @@ class Recorder:
         self._session = session
         self._duties = duties
         self._journal = journal
-        self._by = Author(journal.run, operator(), duties.task, f"{datetime.now(UTC):%Y-%m-%dT%H:%M:%SZ}")
-        self._blank = Record(session.cluster.name, self._by)
-        self._record = _inherited(session, self._blank)
+        self._author = Author(journal.run, operator(), duties.task, f"{datetime.now(UTC):%Y-%m-%dT%H:%M:%SZ}")
+        self._blank_record = Record(session.cluster.name, self._author)
+        self._record = _inherited(session, self._blank_record)
         self._written: dict[str, Record] = {}
-        self._failed: set[str] = set()
+        self._failed_hosts: set[str] = set()
         self._shares = session.cluster.pki.shared is not None and duties.installs
         self._share_failure = ""
-        self._admitted: tuple[str, ...] = ()
+        self._checked_cas: tuple[str, ...] = ()
         self._started = False
         self._summary = summary(session.cluster)
-        self._unseen = {revert.key for revert in inventory_check.unseen_changes(session)}
+        self._unseen_keys = {revert.key for revert in inventory_check.unseen_changes(session)}
         generation = session.certs.readable()
         root = session.certs.store().root
         self._first_parts = history.parts(root, generation) if generation and duties.installs else {}
@@ -99,7 +99,7 @@ class Recorder:
         if newly_exposed and generation and ca_keys.trusts_exposed_ca(generation, self._record):
             self._session.ui.warn(ca_keys.NOT_LOCKED_OUT)
         for part in (
-            self._unshared(),
+            self._report_unshared(),
             ca_keys.exposed_by_replacement(self._first_generation, generation, self._record),
         ):
             if part.incomplete:
@@ -111,13 +111,13 @@ class Recorder:
         if generation is None or is_shared(self._session, self._record):
             return
         authorities = ca_keys.hashes(ca_keys.trusted(generation))
-        if authorities != self._admitted and ca_keys.has_new_key(
+        if authorities != self._checked_cas and ca_keys.has_new_key(
             self._session, self._duties, generation, self._record
         ):
             raise ca_keys.unshared_refusal(self._duties, self._share_failure)
-        self._admitted = authorities
+        self._checked_cas = authorities
 
-    def _unshared(self) -> Plan:
+    def _report_unshared(self) -> Plan:
         """Report what the shared location lacks at the end of the run."""
         certs = self._session.certs
         if not (self._shares and certs.readable()) or is_shared(self._session, self._record):
@@ -133,38 +133,42 @@ class Recorder:
         with suppress(UsageError):
             edited = summary(reader.load(self._session.cluster.source))
             keys = {key for key in self._summary.keys() - edited.keys() if key.startswith("nodes.")}
-            if edited["version"] != self._summary["version"]:  # our default settings depend on it
+            if edited["version"] != self._summary["version"]:  # the default settings depend on the version
                 keys |= {key for key in (*self._summary, *edited) if key.startswith(("version", "settings."))}
             self._summary |= {key: edited.get(key, "") for key in keys}
 
     def _update(self, *, again: bool = False) -> None:
-        recipients = self._record.recipients
-        self._record = replace(self._record, inventory=self._inventory())
-        if self._first_generation and recipients - self._record.recipients:
+        """Bring the record in memory up to date, and share the store. `again` is passed on to `publish`."""
+        former_recipients = self._record.recipients
+        self._record = replace(self._record, inventory=self._inventory_entries())
+        if self._first_generation and former_recipients - self._record.recipients:
+            # A recipient was removed, and still has the CAs from before this run.
             self._record = replace(
                 self._record, exposed=ca_keys.hashes(ca_keys.trusted(self._first_generation))
             )
         if not (self._duties.installs and (self._started or self._shares)):
             return
         if generation := self._session.certs.readable():
-            state = self._state(generation)
+            state = self._record_store_state(generation)
             self._record = replace(self._record, token=token_of(generation), store=state)
             self._record = replace(self._record, shared=self._share(state, again=again))
 
-    def _inventory(self) -> Mapping[str, Entry]:
+    def _inventory_entries(self) -> Mapping[str, Entry]:
         """Take the keys that this task applies. Another folder's change is reverted only by a confirmed plan."""
         entries = dict(self._record.inventory)
         for key in {*entries, *self._summary}:
             value = self._summary.get(key, "")
             applies = inventory_check.applies(self._duties, key)
-            taken = (
-                (applies and self._started) if key in self._unseen else (applies or key.startswith(RECIPIENT))
-            )
-            if taken and (key not in entries or entries[key].value != value):
-                entries[key] = Entry(value, self._by)
+            if key in self._unseen_keys and not (applies and self._started):
+                continue
+            if not (applies or key.startswith(RECIPIENT)):
+                continue
+            if key not in entries or entries[key].value != value:
+                entries[key] = Entry(value, self._author)
         return entries
 
-    def _state(self, generation: Generation) -> StoreState:
+    def _record_store_state(self, generation: Generation) -> StoreState:
+        """Return the store's state for the record. A changed store gets the next number, which enters its history."""
         root = self._session.certs.store().root
         before = self._record.store
         parts = history.parts(root, generation)
@@ -174,7 +178,9 @@ class Recorder:
         def entry(name: str, value: str) -> Entry:
             if before and before.digests.get(name) == value:
                 return before.parts[name]
-            return Entry(value, self._by if before or self._first_parts.get(name) != value else None)
+            # In the first record, the author of a part that this run has not changed is unknown.
+            author_known = before or self._first_parts.get(name) != value
+            return Entry(value, self._author if author_known else None)
 
         directories = {
             node: by_certificates.directory(generation, node) for node, _ in generation.credentials
@@ -209,7 +215,7 @@ class Recorder:
         if self._duties.installs:
             return self._record
         host = self._session.records.hosts.get(name)
-        return replace(host.record if host and host.record else self._blank, by=self._by)
+        return replace(host.record if host and host.record else self._blank_record, by=self._author)
 
     def _write(self, names: Collection[str]) -> None:
         """Write the record to these hosts. A failure only warns, so that a full disk does not block its own repair."""
@@ -228,19 +234,19 @@ class Recorder:
         due = [
             name
             for name in names
-            if name not in self._failed and self._written.get(name) != self._record_for(name)
+            if name not in self._failed_hosts and self._written.get(name) != self._record_for(name)
         ]
         written, failed = split_answers(
             fleet.spread({name: fleet.hosts[name] for name in due}, write), "record"
         )
         self._written |= written
-        self._failed |= failed.keys()
+        self._failed_hosts |= failed.keys()
         for problem in failed.values():
             self._session.ui.warn(problem.what)
 
 
 def _inherited(session: Session, blank: Record) -> Record:
-    """Continue the hosts' record, without the parts that a single host could forge: this run writes it to all."""
+    """Continue the hosts' record. This run writes it to all hosts, so drop what a single host could have forged."""
     last = session.records.last or blank
     plausible = last.store and last.store.number < PLAUSIBLE
     return replace(last, by=blank.by, store=last.store if plausible else None, shared=session.records.shared)

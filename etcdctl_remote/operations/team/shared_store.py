@@ -45,19 +45,19 @@ from .store_check import read_records, token_of
 def publish(session: Session, record: Record, number: int, *, again: bool = False) -> SharedCopy | None:
     """Write the store as a new file, unless the record's file has it already. Return the file for the record.
 
-    With `again` it is written in that case too, which proves that the location takes files.
+    With `again`, a new file is written even then, to prove that the location accepts files.
     """
-    _, location = _location(session)
+    _, location = _open_location(session)
     store = session.certs.store()
-    last = record.shared
-    if last and last.number == number and last.name not in history.read(store.root).copies:
-        return last  # this folder has not taken that file, which may have more than this store
+    recorded = record.shared
+    if recorded and recorded.number == number and recorded.name not in history.read(store.root).copies:
+        return recorded  # this folder has not taken that file, which may have more than this store
     recipients = _recipients(session, record)
     if not recipients:
         raise Failed("another folder has removed all recipients that this inventory lists")
-    store.signer()  # or each folder would make a key of its own
-    if last and not again and is_shared(session, record) and last.name in location.sizes():
-        return last
+    store.signer()  # create the key for backups before sharing, or each folder would create its own
+    if recorded and not again and is_shared(session, record) and recorded.name in location.sizes():
+        return recorded
 
     name = f"{session.cluster.name}-store-{datetime.now(UTC):{STAMP}}-{secrets.token_hex(4)}.tar.age"
     history.extend(store.root, copies=[name])
@@ -96,11 +96,16 @@ def _recipients(session: Session, record: Record) -> dict[str, str]:
 
 
 def _files(root: Path, *, requests: bool = False) -> archive.Tree:
-    """Read what is shared, or else the `requests` that wait for an external CA: those stay with their folder."""
+    """Read the files of a store that are shared.
+
+    With `requests`, read the others instead: the requests that wait for an external CA, which stay in their folder.
+    """
     files = archive.tree(root) if root.exists() else {}
-    return {
-        name: each for name, each in files.items() if name.startswith(("pending/", "requests/")) == requests
-    }
+    return {name: content for name, content in files.items() if _is_request(name) == requests}
+
+
+def _is_request(name: str) -> bool:
+    return name.startswith(("pending/", "requests/"))
 
 
 def content_of(root: Path) -> str:
@@ -120,7 +125,7 @@ def catch_up(session: Session, duties: Duties, records: Records) -> None:
         hint = f"; {problem.hint}" if problem.hint else ""
         session.ui.warn(f"the shared certificate store was not taken: {problem.what}{hint}")
     if duties.backup and not root.exists() and records.last and records.last.shared:
-        raise _unvouched(session, records)  # the restore would make new CAs
+        raise _unvouched_refusal(session, records)  # the restore would make new CAs
 
 
 def restore_from_shared(session: Session, duties: Duties) -> str:
@@ -129,7 +134,7 @@ def restore_from_shared(session: Session, duties: Duties) -> str:
     records = read_records(session, duties)  # the session has only those that fit this store
     copy = _vouched(duties, records)
     if copy is None:
-        raise _unvouched(session, records)
+        raise _unvouched_refusal(session, records)
     if _only_here(session, records):
         raise unchanged(
             Refused("this folder's certificate store is newer than the shared one", "run `deploy`")
@@ -138,8 +143,8 @@ def restore_from_shared(session: Session, duties: Duties) -> str:
 
 
 def _vouched(duties: Duties, records: Records) -> SharedCopy | None:
-    """Return the shared file that most hosts name, or else the one that a manifest with our signature names."""
-    signed = [each.record for each in records.backup.values() if duties.backup and duties.backup.proven]
+    """Return the shared file that most hosts name, or else the one that a manifest with a verified signature names."""
+    signed = [backup.record for backup in records.backup.values() if duties.backup and duties.backup.proven]
     return records.shared or next((record.shared for record in signed if record), None)
 
 
@@ -158,7 +163,7 @@ def _is_needed(session: Session, records: Records, copy: SharedCopy) -> bool:
 
 
 def _only_here(session: Session, records: Records) -> bool:
-    """Whether this store has the hosts' state, and the location does not."""
+    """Whether this store has the state that the hosts have recorded, and the shared location lacks that state."""
     last = records.last
     generation = session.certs.readable()
     if not (last and last.store and last.unshared and generation):
@@ -166,8 +171,8 @@ def _only_here(session: Session, records: Records) -> bool:
     return last.store.digests == history.parts(session.certs.store().root, generation)
 
 
-def _unvouched(session: Session, records: Records) -> Refused:
-    _, location = _location(session)
+def _unvouched_refusal(session: Session, records: Records) -> Refused:
+    _, location = _open_location(session)
     url = location.url
     last = records.last
     command = (
@@ -189,16 +194,16 @@ def _take(session: Session, records: Records, copy: SharedCopy, *, replacing: bo
         archive.write(
             replace(fetched, tree={**fetched.tree, **_files(store.root, requests=True)}), newer.root
         )
-        if not replacing and (own := ", ".join(_unshared(store, newer))):
+        if not replacing and (only_here := ", ".join(_missing_from_newer(store, newer))):
             raise Refused(
-                f"this folder and another have both changed, and only {store.root} has {own}",
+                f"this folder and another have both changed, and only {store.root} has {only_here}",
                 "run `certs.restore --from-shared`, which moves this folder's store aside",
             )
         return swap_in(store, newer.root, datetime.now(UTC))
 
 
 def _fetch(session: Session, copy: SharedCopy) -> archive.StoreArchive:
-    spec, location = _location(session)
+    spec, location = _open_location(session)
     if copy.name not in location.sizes():
         raise unchanged(Failed(f"{location.url} has no {copy.name}", "if that folder is in git, pull it"))
     with work_folder() as folder:
@@ -216,15 +221,15 @@ def _fetch(session: Session, copy: SharedCopy) -> archive.StoreArchive:
         raise
 
 
-def _unshared(store: Store, newer: Store) -> Iterator[str]:
+def _missing_from_newer(store: Store, newer: Store) -> Iterator[str]:
     """Name what this store has, and the newer one never had."""
     generation = store.load()
     newer_generation = newer.load()
     if generation is None:
         return
-    own = Stamp.of(0, history.parts(store.root, generation)).content
+    our_content = Stamp.of(0, history.parts(store.root, generation)).content
     # After a destroy, a store has a state of its own, but no host depends on that.
-    if generation.leaves and own not in {state.content for state in history.read(newer.root).states}:
+    if generation.leaves and our_content not in {state.content for state in history.read(newer.root).states}:
         yield "its present certificates and passwords"
     if (
         newer_generation
@@ -234,7 +239,7 @@ def _unshared(store: Store, newer: Store) -> Iterator[str]:
         yield "a CA's key"
 
 
-def _location(session: Session) -> tuple[SharedSpec, BackupStore]:
+def _open_location(session: Session) -> tuple[SharedSpec, BackupStore]:
     spec = session.cluster.pki.shared
     if spec is None:
         raise UsageError("the inventory has no `pki.shared`", "add it, or give --from FILE")

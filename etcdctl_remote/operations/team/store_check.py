@@ -3,8 +3,9 @@
 Dangers, and what is done about them:
 
 - An old store brings back revoked certificates, dropped CAs and leaked keys. A task that would install it is refused.
-- A host may lie. It is outvoted by a majority, unless our own CA's signature proves it right.
-- A host that missed the last change makes an old store look current. So hosts that cannot be asked count against it.
+- A host may lie. It is outvoted by a majority, unless the signature of the store's CA proves it right.
+- A host that missed the last change makes an old store look current. So a host that cannot be asked counts as a
+  vote that the store is outdated.
 """
 
 from __future__ import annotations
@@ -31,7 +32,10 @@ SECONDS = {"read": 10.0, "command": 10.0, "change": 60.0}
 
 
 def read_records(session: Session, duties: Duties) -> Records:
-    """Ask all hosts. If most are blank, the manifest of the backup that is to be restored answers for them."""
+    """Read each host's record.
+
+    If most are blank, also use the record in the manifest of the backup that is to be restored.
+    """
     cluster = session.cluster
     fleet = session.fleet
     answers = fleet.spread(fleet.hosts, lambda host: change_record.read(cluster, host, SECONDS[duties.mode]))
@@ -90,29 +94,35 @@ def _forbids(duties: Duties, behind: Behind) -> bool:
 
 
 def token_of(generation: Generation) -> str:
-    """Return what a record has in place of the cluster token."""
+    """Return the hash of the cluster token, which a record has instead of the token."""
     return history.digest([generation.token.encode()])
 
 
 def _of_this_cluster(session: Session, duties: Duties, generation: Generation) -> Records:
-    """Drop the records that a destroyed cluster of this name has left, unless it had this store or a later one."""
+    """Drop the records that a destroyed cluster of the same name has left.
+
+    A record stays if its state is in this store's history. A task that has the flag `--outdated` also keeps a
+    record of a later state, if this store's cluster was ever seen running.
+    """
     records = session.records
-    known = history.read(session.certs.store().root)
+    store_history = history.read(session.certs.store().root)
     revives = duties.outdated is not None and generation.formed is not None
 
-    def ours(record: Record | None) -> bool:
+    def belongs_here(record: Record | None) -> bool:
         state = record.store if record else None
-        if state and (state.stamp in known.states or (revives and state.number > known.number)):
+        if state and (
+            state.stamp in store_history.states or (revives and state.number > store_history.number)
+        ):
             return True
         return record is not None and record.token in ("", token_of(generation))
 
     return replace(
         records,
         hosts={
-            name: host if ours(host.record) else replace(host, record=None)
+            name: host if belongs_here(host.record) else replace(host, record=None)
             for name, host in records.hosts.items()
         },
-        backup={name: host for name, host in records.backup.items() if ours(host.record)},
+        backup={name: host for name, host in records.backup.items() if belongs_here(host.record)},
     )
 
 
@@ -121,17 +131,20 @@ def _find_outdated_parts(session: Session, generation: Generation, records: Reco
     store = session.certs.store()
     voters = records.voters
     parts = history.parts(store.root, generation)
-    known = history.read(store.root).states
+    known_states = history.read(store.root).states
     states = {name: host.record.store for name, host in voters.items() if host.record and host.record.store}
-    votes = {name: _changes(parts, state) for name, state in states.items() if state.stamp not in known}
-    unknown = {
+    votes = {
+        name: _changes(parts, state) for name, state in states.items() if state.stamp not in known_states
+    }
+    with_unknown_files = {
         name: host
         for name, host in session.fleet.hosts.items()
-        if session.access.proven and name in voters.keys() - states.keys()
-        if voters[name].directory not in by_certificates.own_directories(store, generation, name)
+        if session.access.proven
+        and name in voters.keys() - states.keys()
+        and voters[name].directory not in by_certificates.own_directories(store, generation, name)
     }
     answers = session.fleet.spread(
-        unknown, lambda host: by_certificates.read_public_files(session.cluster, host)
+        with_unknown_files, lambda host: by_certificates.read_public_files(session.cluster, host)
     )
     files, failed = split_answers(answers, "read certificates")
     votes |= {
@@ -139,18 +152,18 @@ def _find_outdated_parts(session: Session, generation: Generation, records: Reco
         for name, host_files in files.items()
     }
     votes |= {name: {history.NODES: None} for name in failed}
-    against = {name: vote for name, vote in votes.items() if vote}
-    proven = any(
+    objecting = {name: vote for name, vote in votes.items() if vote}
+    renewal_proven = any(
         by_certificates.proves_renewal(generation, name, host_files) for name, host_files in files.items()
     )
-    if against and records.majority(len(voters) - len(against)) and not proven:
+    if objecting and records.majority(len(voters) - len(objecting)) and not renewal_proven:
         session.ui.warn(
-            f"{', '.join(against)}: its certificates are from an unknown state of certs/{session.cluster.name}. The "
+            f"{', '.join(objecting)}: its certificates are from an unknown state of certs/{session.cluster.name}. The "
             "other hosts agree with this folder, and outvote it"
         )
         return {}
-    objections = list(against.values())
-    return max(objections, key=objections.count, default={})
+    objections = list(objecting.values())
+    return max(objections, key=objections.count, default={})  # the most common objection
 
 
 def _changes(parts: Mapping[str, str], state: StoreState) -> Behind:
@@ -167,14 +180,16 @@ def describe(session: Session) -> Coded:
 
 def _by_author(behind: Behind) -> Iterator[str]:
     for author in dict.fromkeys(behind.values()):
-        what = ", ".join(title for name, title in TITLES.items() if name in behind and behind[name] == author)
-        yield f"the {what} were changed by {author or 'a run that left no record'}"
+        parts = ", ".join(
+            title for name, title in TITLES.items() if name in behind and behind[name] == author
+        )
+        yield f"the {parts} were changed by {author or 'a run that left no record'}"
 
 
 def advise(session: Session, duties: Duties | None = None) -> str:
     """Say how to catch up, and what is left if the newer store is lost.
 
-    A task for the other folder has no backticks: the output would add this folder's `-i` to it.
+    Commands for the other folder have no backticks, because the output adds this folder's `-i` to commands in backticks.
     """
     name = session.cluster.name
     last = session.records.last
