@@ -115,7 +115,7 @@ def test_the_codes_of_risks_refusals_and_advice_are_unchanged() -> None:
 
 
 def test_the_names_of_checks_are_unchanged() -> None:
-    assert {*arguments("Finding", 1), *arguments("says", 0)} == listed(CHECKS)
+    assert {*arguments("Finding", 1), *arguments("finding", 0)} == listed(CHECKS)
 
 
 def test_the_verdicts_on_certificates_are_unchanged() -> None:
