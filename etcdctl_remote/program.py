@@ -38,10 +38,10 @@ class EtcdctlRemote(Program):
     """Invoke's program with our help screens, and with exit code 2 for wrong usage."""
 
     def core_args(self) -> list[Argument]:
-        kept = [argument for argument in super().core_args() if argument.name in OPTIONS]
-        for argument in kept:
+        options = [argument for argument in super().core_args() if argument.name in OPTIONS]
+        for argument in options:
             argument.help = OPTIONS[str(argument.name)]
-        return kept
+        return options
 
     def create_config(self) -> None:
         """Ignore Invoke's own files if they cannot be read: `sudo -u` often keeps the caller's HOME."""

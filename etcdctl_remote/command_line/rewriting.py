@@ -7,34 +7,41 @@ from itertools import pairwise
 
 from ..tasks import all_tasks, tasks_up_to
 
-BARE = {"overview": "--file", "help": "--topic", "completion": "--shell"}
+IMPLIED_FLAGS = {"overview": "--file", "help": "--topic", "completion": "--shell"}
 """The tasks that take words without a flag, and the flag that these stand for."""
-_EARLY = ("-i", "--inventory", "-o", "--output")
+_EARLY_FLAGS = ("-i", "--inventory", "-o", "--output")
+"""The flags that may stand before the task. Each takes a value."""
 
 
 def rewritten(words: Sequence[str]) -> list[str]:
     """Turn `-i FILE backup list` into `backup.list -i FILE`, and `help logs` into `help --topic logs`."""
     rest = list(words)
     early = list[str]()
-    while len(rest) > 1 and rest[0].partition("=")[0] in _EARLY:
+    while len(rest) > 1 and rest[0].partition("=")[0] in _EARLY_FLAGS:
         count = 1 if "=" in rest[0] else 2
         early = [*early, *rest[:count]]
         rest = rest[count:]
     if not rest:
         return early
     task, *rest = rest
-    # `certs backup` stays two tasks, one after the other, as it always was.
+    # If the second word is a task itself, as in `certs backup`, the two tasks run one after the other.
     if rest and f"{task}.{rest[0]}" in tasks_up_to(task).task_names and rest[0] not in all_tasks():
         task = f"{task}.{rest.pop(0)}"
     if task == "may":
         rest = _with_act_flag(rest)
-    if flag := BARE.get(task):
-        takes_value = [False, *(word in (*_EARLY, flag) for word in rest)]
-        rest = [
-            word if taken or word.startswith("-") else f"{flag}={word}"
-            for word, taken in zip(rest, takes_value, strict=False)
-        ]
-    return list(words) if early and _has_second_task(task, rest) else [task, *early, *rest]
+    if flag := IMPLIED_FLAGS.get(task):
+        rest = _with_implied_flag(rest, flag)
+    if early and _has_second_task(task, rest):
+        return list(words)
+    return [task, *early, *rest]
+
+
+def _with_implied_flag(words: list[str], flag: str) -> list[str]:
+    """Put `flag` before each word that is neither a flag nor the value of one."""
+    return [
+        word if before in (*_EARLY_FLAGS, flag) or word.startswith("-") else f"{flag}={word}"
+        for before, word in pairwise(("", *words))
+    ]
 
 
 def _with_act_flag(words: list[str]) -> list[str]:
@@ -45,7 +52,7 @@ def _with_act_flag(words: list[str]) -> list[str]:
     for place, (before, word) in enumerate(pairwise(("", *words))):
         if word.partition("=")[0] in ("--act", "--node"):
             break
-        if not word.startswith("-") and before not in _EARLY:
+        if not word.startswith("-") and before not in _EARLY_FLAGS:
             return [*words[:place], "--act", *words[place:]]
     return words
 

@@ -52,7 +52,7 @@ def _meant(word: str, task: str) -> str | None:
     """Find the task or the flag that a mistyped word is near to."""
     if word.startswith("--"):
         return nearest(word, _flags(task) or _CORE)
-    names = [name for own, others in all_tasks().task_names.items() for name in (own, *others)]
+    names = [name for task_name, aliases in all_tasks().task_names.items() for name in (task_name, *aliases)]
     if not task:
         return nearest(word, names)
     family = task.partition(".")[0]

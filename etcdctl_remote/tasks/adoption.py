@@ -81,8 +81,8 @@ def attach(
     with naming(str(path)):  # no variable chooses the file to write
         out = screen(output)
     ui = user_interface(out)
-    root = passphrase_from(root_password, ui.password, "--root-password")
-    request = LookRequest(cluster, host, SshFlags(user, key, known_hosts=known_hosts), root)
+    password = passphrase_from(root_password, ui.password, "--root-password")
+    request = LookRequest(cluster, host, SshFlags(user, key, known_hosts=known_hosts), password)
     attached_cluster = operation(path, request, choice, ui)
     out.result(table(attached_cluster), document(attached_cluster))
 
@@ -110,7 +110,7 @@ def _check_flag(flag: str, check: Callable[[str], str], value: str) -> str | Non
 )
 def adopt(
     context: Context,
-    asked: ChangeFlags,
+    flags: ChangeFlags,
     cluster: str = "",
     host: list[str] = [],  # noqa: B006 (Invoke reads the default as "repeatable")
     user: str = "",
@@ -138,67 +138,67 @@ def adopt(
     from ..operations.adoption.write_inventory import LookRequest
     from ..operations.certificates.init import Imports
 
-    looks = bool(cluster or host or user or key or known_hosts)
-    imports = bool(import_ or import_peer)
-    if [looks, imports, undo, finish].count(True) > 1:
+    has_look_flags = bool(cluster or host or user or key or known_hosts)
+    has_import_flags = bool(import_ or import_peer)
+    if [has_look_flags, has_import_flags, undo, finish].count(True) > 1:
         raise UsageError(
             "--host, --import, --undo and --finish belong to different steps",
             "first look with --cluster and --host; then take over, with --import if you want",
         )
-    ask = user_interface(screen(asked.output)).password
-    root = passphrase_from(root_password, ask, "--root-password")
-    if looks:
-        _look(asked, LookRequest(cluster, host, SshFlags(user, key, known_hosts=known_hosts), root))
+    ask = user_interface(screen(flags.output)).password
+    password = passphrase_from(root_password, ask, "--root-password")
+    if has_look_flags:
+        _look(flags, LookRequest(cluster, host, SshFlags(user, key, known_hosts=known_hosts), password))
     elif undo or finish:
-        _undo_or_finish(asked, undo=undo)
-    elif not (loaded := load(inventory_path(asked.inventory))).managed:
-        _look_attached(asked, loaded, root)
+        _undo_or_finish(flags, undo=undo)
+    elif not (loaded := load(inventory_path(flags.inventory))).managed:
+        _look_attached(flags, loaded, password)
     else:
-        _take_over(asked, Imports(import_, import_peer, passphrase_from(passphrase, ask)), root)
+        _take_over(flags, Imports(import_, import_peer, passphrase_from(passphrase, ask)), password)
 
 
-def _look(asked: ChangeFlags, request: LookRequest) -> None:
+def _look(flags: ChangeFlags, request: LookRequest) -> None:
     from ..console.views.adoption import survey_document, survey_table
     from ..operations.adoption.write_inventory import look
 
-    path = Path(asked.inventory or DEFAULT).expanduser()
-    written = not asked.dry_run
+    path = Path(flags.inventory or DEFAULT).expanduser()
+    written = not flags.dry_run
     with naming(str(path)):  # no variable chooses the file to write
-        out = screen(asked.output)
-    survey = look(path, request, user_interface(out), dry_run=asked.dry_run)
+        out = screen(flags.output)
+    survey = look(path, request, user_interface(out), dry_run=flags.dry_run)
     out.result(survey_table(survey, written=written), survey_document(survey, written=written))
 
 
-def _look_attached(asked: ChangeFlags, cluster: ClusterSpec, root: Passphrase) -> None:
+def _look_attached(flags: ChangeFlags, cluster: ClusterSpec, password: Passphrase) -> None:
     from ..console.views.adoption import survey_document, survey_table
     from ..operations.adoption.write_inventory import look_attached
 
-    out = screen(asked.output)
-    written = not asked.dry_run
-    survey = look_attached(cluster, root, user_interface(out), dry_run=asked.dry_run)
+    out = screen(flags.output)
+    written = not flags.dry_run
+    survey = look_attached(cluster, password, user_interface(out), dry_run=flags.dry_run)
     out.result(survey_table(survey, written=written), survey_document(survey, written=written))
 
 
-def _take_over(asked: ChangeFlags, imports: Imports, root: Passphrase) -> None:
+def _take_over(flags: ChangeFlags, imports: Imports, password: Passphrase) -> None:
     from ..operations.adoption.take_over import take_over
 
-    run = functools.partial(take_over, imports=imports, root_password=root, backup=_backup)
-    noted = {"import": bool(imports.client or imports.peer)}
-    change(ADOPT, run, asked, "every member runs from our unit", noted=noted)
+    run = functools.partial(take_over, imports=imports, root_password=password, backup=_take_backup)
+    journal_flags = {"import": bool(imports.client or imports.peer)}
+    change(ADOPT, run, flags, "every member runs from our unit", journal_flags=journal_flags)
 
 
-def _undo_or_finish(asked: ChangeFlags, *, undo: bool) -> None:
+def _undo_or_finish(flags: ChangeFlags, *, undo: bool) -> None:
     from ..operations.adoption.finish import finish
     from ..operations.adoption.undo import undo as give_back
 
     duties = replace(ADOPT, writes_units=False)
     if undo:
-        change(duties, give_back, asked, "every member runs from its old unit", noted={"undo": True})
+        change(duties, give_back, flags, "every member runs from its old unit", journal_flags={"undo": True})
     else:
-        change(duties, finish, asked, "done", noted={"finish": True})
+        change(duties, finish, flags, "done", journal_flags={"finish": True})
 
 
-def _backup(session: Session) -> None:
+def _take_backup(session: Session) -> None:
     """Take the backup that comes before the first restart, as `backup` does."""
     from ..backups.open import open_backup_stores
     from ..console.views.backup_results import saved

@@ -44,7 +44,7 @@ def backup_save(
 
     Example: `etcdctl-remote backup`
     """
-    from ..backups.open import open_backup_stores as stores_of
+    from ..backups.open import open_backup_stores
     from ..console.run.progress import progress
     from ..console.views.backup_results import saved, saved_document
     from ..desired.inventory.reader import load
@@ -58,17 +58,18 @@ def backup_save(
     arguments.refuse_unknown_names(path, node)
     cluster = load(path)
     refuse_locked_out(cluster)
-    stores = stores_of(cluster, user_interface(out).password)
+    stores = open_backup_stores(cluster, user_interface(out).password)
     if with_pki:
         catch_up(path, user_interface(out))
     pki = seal_pki(cluster) if with_pki else b""
-    noted = {"node": node, "drill": drill, "with_pki": with_pki, "accept": accept}
+    journal_flags = {"node": node, "drill": drill, "with_pki": with_pki, "accept": accept}
     with progress(out) as listen, work_folder() as folder:
         ui = user_interface(out, listen)
-        with open_session(path, looking("backup", "command"), ui=ui, arguments=noted) as opened:
-            result = operation(opened, stores, folder, BackupRequest(drill, node, pki, accept, partial))
-            if result.problems and opened.journal:
-                opened.journal.exit = 1
+        with open_session(path, looking("backup", "command"), ui=ui, arguments=journal_flags) as session:
+            request = BackupRequest(drill, node, pki, accept, partial)
+            result = operation(session, stores, folder, request)
+            if result.problems and session.journal:
+                session.journal.exit = 1
     for warning in (*result.problems, *result.warnings):
         out.warn(warning)
     out.result(saved(result), saved_document(result))
@@ -91,7 +92,7 @@ def backup_verify(
 
     Example: `etcdctl-remote backup.verify --all`
     """
-    from ..backups.open import open_backup_stores as stores_of
+    from ..backups.open import open_backup_stores
     from ..console.run.progress import progress
     from ..console.views.backup_results import verified, verified_document
     from ..operations.backups.verify import verify as operation
@@ -99,17 +100,19 @@ def backup_verify(
 
     out = screen(output)
     path = inventory_path(inventory)
-    noted = {"name": name, "all": all_}
+    journal_flags = {"name": name, "all": all_}
     with progress(out) as listen, work_folder() as folder:
         ui = user_interface(out, listen)
-        with open_session(path, looking("backup.verify", "command"), ui=ui, arguments=noted) as opened:
+        with open_session(
+            path, looking("backup.verify", "command"), ui=ui, arguments=journal_flags
+        ) as session:
             verification = operation(
-                opened, stores_of(opened.cluster, ui.password), folder, name, everything=all_
+                session, open_backup_stores(session.cluster, ui.password), folder, name, everything=all_
             )
-            if not verification.ok and opened.journal:
-                opened.journal.exit = 1
-    for silent in verification.silent:
-        out.warn(silent)
+            if not verification.ok and session.journal:
+                session.journal.exit = 1
+    for warning in verification.silent:
+        out.warn(warning)
     out.result(verified(verification), verified_document(verification))
     if not verification.ok:
         raise Exit(code=1)
@@ -138,16 +141,16 @@ def backup_list(
     from ..operations.session.prometheus import require_writable
 
     out = screen(output)
-    file = Path(metrics).expanduser() if metrics else None
-    if file:
-        require_writable(file)
+    metrics_file = Path(metrics).expanduser() if metrics else None
+    if metrics_file:
+        require_writable(metrics_file)
     cluster = load(inventory_path(inventory))
     report = read_listings(
         cluster, open_backup_stores(cluster, user_interface(out).password), datetime.now(UTC)
     )
     out.result(BackupsView(report), document(report))
-    if file:
-        write_metrics(file, report)
+    if metrics_file:
+        write_metrics(metrics_file, report)
     if report.silent or (check and not report.ok):
         raise Exit(code=1)
 
@@ -175,24 +178,26 @@ def backup_prune(
 
     out = screen(output)
     ui = user_interface(out)
-    noted = {"yes": yes, "dry_run": dry_run}
-    with open_journal(inventory_path(inventory), "backup.prune", noted, ui) as (cluster, journal):
+    journal_flags = {"yes": yes, "dry_run": dry_run}
+    with open_journal(inventory_path(inventory), "backup.prune", journal_flags, ui) as (cluster, journal):
         stores = open_backup_stores(cluster, ui.password)
         report = read_listings(cluster, stores, datetime.now(UTC))
         for line in describe_unknown_files(report):
             out.warn(line)
-        to_delete = BackupsView(report, going=True)
+        to_delete = BackupsView(report, only_to_delete=True)
         if dry_run:
             out.show(to_delete)
-            done = PruneResult((), tuple(report.silent.values()))
+            result = PruneResult((), tuple(report.silent.values()))
         else:
             out.inform(to_delete)
-            done = prune(report, stores, lambda: yes or TerminalAsker(out).confirm(question(report)), journal)
-        journal.exit = 1 if done.problems else 0
-    for problem in done.problems:
+            result = prune(
+                report, stores, lambda: yes or TerminalAsker(out).confirm(question(report)), journal
+            )
+        journal.exit = 1 if result.problems else 0
+    for problem in result.problems:
         out.warn(str(problem))
-    out.result(*pruned(report, done, dry_run=dry_run))
-    if done.problems:
+    out.result(*pruned(report, result, dry_run=dry_run))
+    if result.problems:
         raise Exit(code=1)
 
 

@@ -56,13 +56,13 @@ def certs_init(
     out = screen(output)
     ui = user_interface(out)
     imports = Imports(import_, import_peer, passphrase_from(passphrase, ui.password))
-    noted = {"import": bool(import_), "import_peer": bool(import_peer), "dry_run": dry_run}
+    journal_flags = {"import": bool(import_), "import_peer": bool(import_peer), "dry_run": dry_run}
     path = inventory_path(inventory)
-    with changing_store(path, "certs.init", noted, ui) as (cluster, keys):
+    with changing_store(path, "certs.init", journal_flags, ui) as (cluster, keys):
         store = Store.beside(cluster, keys)
         if store.load() is None and deployed(cluster):
-            with open_session(path, looking("certs.init"), ui=ui) as opened:
-                refuse_second_ca(opened)
+            with open_session(path, looking("certs.init"), ui=ui) as session:
+                refuse_second_ca(session)
         result = operation(cluster, store, imports, dry_run=dry_run)
     for warning in result.warnings:
         out.warn(warning)
@@ -109,9 +109,9 @@ def certs_backup(
         recipients = [] if passphrase else list(recipient or cluster.pki.ca_key.recipients)
         archive = operation(cluster, store, path, recipients, phrase)
     count = len(archive.tree)
-    how = f"for {counted(len(recipients), 'recipient')}" if recipients else "with the passphrase"
+    protection = f"for {counted(len(recipients), 'recipient')}" if recipients else "with the passphrase"
     terminal.result(
-        f"{path} written: {count} files, encrypted {how}. Now copy it to another computer.",
+        f"{path} written: {count} files, encrypted {protection}. Now copy it to another computer.",
         {"backup": str(path), "files": count, "bytes": archive.bytes},
     )
 
@@ -167,13 +167,13 @@ def certs_restore(
         default_identity = cluster.backup.identity if from_.endswith(PKI) else cluster.pki.ca_key.identity
         if not default_identity and cluster.pki.shared:
             default_identity = cluster.pki.shared.identity
-        key = Path(identity).expanduser() if identity else default_identity
-        keys = replace(keys, spec=replace(keys.spec, identity=key))
+        identity_file = Path(identity).expanduser() if identity else default_identity
+        keys = replace(keys, spec=replace(keys.spec, identity=identity_file))
         keys.passphrase = phrase
-        done = operation(cluster, Store.beside(cluster), Path(from_).expanduser(), keys, datetime.now(UTC))
+        outcome = operation(cluster, Store.beside(cluster), Path(from_).expanduser(), keys, datetime.now(UTC))
     out.result(
-        done or "nothing to do: the certificate store already matches the backup",
-        {"restored": bool(done), "what": done},
+        outcome or "nothing to do: the certificate store already matches the backup",
+        {"restored": bool(outcome), "what": outcome},
     )
 
 
@@ -182,22 +182,22 @@ def _restore_from_hosts(inventory: str, out: Output, ui: UserInterface) -> None:
     from .runner.open_session import open_session
 
     path = inventory_path(inventory)
-    noted = {"from_hosts": True}
-    with open_session(path, RESTORE, ui=ui, arguments=noted) as opened:
-        result = restore_from_hosts(opened, datetime.now(UTC))
+    journal_flags = {"from_hosts": True}
+    with open_session(path, RESTORE, ui=ui, arguments=journal_flags) as session:
+        result = restore_from_hosts(session, datetime.now(UTC))
     for note in result.notes:
         out.warn(note)
-    done = result.done or "nothing to do: this computer already has the cluster's certificates"
-    out.result(done, {"restored": bool(result.done), "what": result.done, "notes": list(result.notes)})
+    outcome = result.done or "nothing to do: this computer already has the cluster's certificates"
+    out.result(outcome, {"restored": bool(result.done), "what": result.done, "notes": list(result.notes)})
 
 
 def _restore_from_shared(inventory: str, out: Output, ui: UserInterface) -> None:
     from ..operations.team.shared_store import restore_from_shared
     from .runner.open_session import open_session
 
-    with open_session(inventory_path(inventory), RESTORE, ui=ui, arguments={"from_shared": True}) as opened:
-        done = restore_from_shared(opened, RESTORE)
-    out.result(done, {"restored": True, "what": done})
+    with open_session(inventory_path(inventory), RESTORE, ui=ui, arguments={"from_shared": True}) as session:
+        outcome = restore_from_shared(session, RESTORE)
+    out.result(outcome, {"restored": True, "what": outcome})
 
 
 def passphrase_from(source: str, ask: Ask | None, flag: str = "--passphrase") -> Passphrase:

@@ -64,11 +64,11 @@ def certs_list(
     from ..operations.certificates import metrics as textfile
     from ..operations.certificates.list import certs as operation
 
-    window, limit, file = _parse_list_flags(within, fail_within, metrics)
-    report = look("certs", lambda opened: operation(opened, window), inventory, output, StoreUse.UNCHECKED)
+    window, limit, metrics_file = _parse_list_flags(within, fail_within, metrics)
+    report = look("certs", lambda session: operation(session, window), inventory, output, StoreUse.UNCHECKED)
     screen(output).result(CertificatesView(report, limit), document(report, limit))
-    if file:
-        textfile.write(file, report)
+    if metrics_file:
+        textfile.write(metrics_file, report)
     if report.unreachable:
         raise Exit(code=3)
     if limit is not None and (report.damaged or report.failing(limit)):
@@ -81,7 +81,7 @@ def _parse_list_flags(
     """Parse the flags of `certs`, and report all mistakes at once."""
     from ..operations.session.prometheus import require_writable
 
-    file = Path(metrics).expanduser() if metrics else None
+    metrics_file = Path(metrics).expanduser() if metrics else None
     mistakes: list[UsageError] = []
     window = None
     limit = None
@@ -89,11 +89,11 @@ def _parse_list_flags(
         window = parse_duration(within, "--within") if within is not None else None
     with collecting(mistakes):
         limit = parse_duration(fail_within, "--fail-within") if fail_within is not None else None
-    if file:
+    if metrics_file:
         with collecting(mistakes):
-            require_writable(file)
+            require_writable(metrics_file)
     refuse_mistakes(mistakes)
-    return window, limit, file
+    return window, limit, metrics_file
 
 
 # -- for applications --------------------------------------------------------------------------
@@ -138,10 +138,10 @@ def certs_issue(
 
     terminal = screen(output)
     options = IssueOptions(name=name, kind=kind, usage=usage, names=names, days=days, out=out, csr=csr)
-    noted = {"name": name, "kind": kind, "usage": usage, "out": bool(out), "csr": bool(csr)}
+    journal_flags = {"name": name, "kind": kind, "usage": usage, "out": bool(out), "csr": bool(csr)}
     path = inventory_path(inventory)
     ui = user_interface(terminal)
-    with changing_store(path, "certs.issue", noted, ui) as (cluster, keys):
+    with changing_store(path, "certs.issue", journal_flags, ui) as (cluster, keys):
         issuance = operation(cluster, options, datetime.now(UTC), keys)
     issuance = _with_auth_state(cluster, issuance, path, ui)
     document = applications.document(cluster, issuance)
@@ -178,10 +178,10 @@ def certs_export(
     path = inventory_path(inventory)
     ui = user_interface(terminal)
     with changing_store(path, "certs.export", {"name": name}, ui) as (cluster, keys):
-        known = fill_in_addresses(cluster, path, ui)
-        issuance = operation(known, IssueOptions(name, out=out), datetime.now(UTC), keys)
-    issuance = _with_auth_state(known, issuance, path, ui)
-    terminal.result(*applications.exported(known, issuance))
+        with_addresses = fill_in_addresses(cluster, path, ui)
+        issuance = operation(with_addresses, IssueOptions(name, out=out), datetime.now(UTC), keys)
+    issuance = _with_auth_state(with_addresses, issuance, path, ui)
+    terminal.result(*applications.exported(with_addresses, issuance))
     tell_notes(terminal, issuance.notes)
     exit_if_undone(ui)
 
@@ -201,7 +201,7 @@ def _with_auth_state(cluster: ClusterSpec, issuance: Issuance, path: Path, ui: U
     confirm="the cluster's name; confirms revoking an unknown serial, or a restart that interrupts service",
 )
 def certs_revoke(
-    context: Context, asked: ChangeFlags, name: str = "", serial: str = "", crl: str = ""
+    context: Context, flags: ChangeFlags, name: str = "", serial: str = "", crl: str = ""
 ) -> None:
     """Revoke a certificate.
 
@@ -218,15 +218,17 @@ def certs_revoke(
     from ..operations.certificates.revoke import revoke as operation
     from .runner.open_session import catch_up
 
-    refuse_attached(load(inventory_path(asked.inventory)), "certs.revoke")
+    refuse_attached(load(inventory_path(flags.inventory)), "certs.revoke")
     options = RevokeOptions(name, serial, crl)
-    catch_up(inventory_path(asked.inventory), user_interface(screen(asked.output)))
-    refuse_bad_input(inventory_path(asked.inventory), options)
+    catch_up(inventory_path(flags.inventory), user_interface(screen(flags.output)))
+    refuse_bad_input(inventory_path(flags.inventory), options)
     run = functools.partial(operation, wanted=options)
-    noted = {"name": name, "serial": serial, "crl": bool(crl)}
-    done = "on new connections, every member rejects the revoked certificate and accepts a valid one"
+    journal_flags = {"name": name, "serial": serial, "crl": bool(crl)}
+    on_success = "on new connections, every member rejects the revoked certificate and accepts a valid one"
     store = StoreUse.IMPORTS_REVOCATIONS if crl else StoreUse.INSTALLS
-    change(Duties("certs.revoke", store=store, clients=None), run, asked, done, noted=noted)
+    change(
+        Duties("certs.revoke", store=store, clients=None), run, flags, on_success, journal_flags=journal_flags
+    )
 
 
 namespace = Collection("certs")

@@ -58,11 +58,13 @@ def completion(context: Context, shell: str = "") -> None:
 
 
 def candidates(words: Sequence[str]) -> list[str]:
-    """Complete the last of these words; they are already rewritten as `command_line` does it."""
+    """Complete the last word. The words before it have passed through `command_line.rewriting`."""
     *before, last = words
     with suppress(Problem, OSError):
         choices = list(_following(before, last))
-        return choices if choices == [FILES] else [choice for choice in choices if choice.startswith(last)]
+        if choices == [FILES]:
+            return choices
+        return [choice for choice in choices if choice.startswith(last)]
     return []
 
 
@@ -101,11 +103,11 @@ def _values(task: str, flag: str, inventory: str, last: str) -> Iterable[str]:
 
     if flag in _CHOICES:
         return _CHOICES[flag].split()
-    names_backup = (task, flag) in (("restore", "from"), ("backup.verify", "name"))
-    if flag in _PATHS and not (names_backup and "/" not in last):
+    takes_backup = (task, flag) in (("restore", "from"), ("backup.verify", "name"))
+    if flag in _PATHS and not (takes_backup and "/" not in last):
         return [FILES]
     cluster = load(inventory_path(inventory))
-    if names_backup:
+    if takes_backup:
         from ..backups.folder import local_names
 
         return ["latest", *local_names(cluster)] if task == "restore" else list(local_names(cluster))
@@ -116,7 +118,7 @@ def _values(task: str, flag: str, inventory: str, last: str) -> Iterable[str]:
         if task == "upgrade":
             return [str(patch) for patch in patches if patch > cluster.version]
         return [str(patch) for patch in patches if patch < cluster.version]
-    names_node = flag in ("node", "with", "to") or (
+    takes_node = flag in ("node", "with", "to") or (
         flag == "name" and not task.startswith(("certs.", "lab."))
     )
-    return [node.name for node in cluster.nodes] if names_node else []
+    return [node.name for node in cluster.nodes] if takes_node else []

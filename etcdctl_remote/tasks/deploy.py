@@ -89,11 +89,11 @@ def check(context: Context, inventory: str = "", output: str = "text") -> None:
     out = screen(output)
     with progress(out) as listen:
         ui = user_interface(out, listen)
-        with open_session(inventory_path(inventory), looking("check", "command"), ui=ui) as opened:
-            findings = operation(opened)
+        with open_session(inventory_path(inventory), looking("check", "command"), ui=ui) as session:
+            findings = operation(session)
             failing = any(finding.result is Grade.FAIL for finding in findings)
-            if failing and opened.journal:
-                opened.journal.exit = 1
+            if failing and session.journal:
+                session.journal.exit = 1
     from ..console.views.reports import findings_grid, findings_table
 
     out.result((findings_grid if out.width else findings_table)(findings), document(findings))
@@ -117,15 +117,15 @@ def plan(context: Context, inventory: str = "", output: str = "text") -> None:
 
     out = screen(output)
     duties = replace(DEPLOY, task="plan", mode="read", needs_users=False)
-    with open_session(inventory_path(inventory), duties, ui=user_interface(out)) as opened:
-        deploy_plan = perform(opened, consent_on(out, yes=False, dry_run=True), duties, operation)
+    with open_session(inventory_path(inventory), duties, ui=user_interface(out)) as session:
+        deploy_plan = perform(session, consent_on(out, yes=False, dry_run=True), duties, operation)
     show_plan(out, deploy_plan)
     if deploy_plan:
         raise Exit(code=5)
 
 
 @changing
-def deploy(context: Context, asked: ChangeFlags, unshared: bool = False) -> None:
+def deploy(context: Context, flags: ChangeFlags, unshared: bool = False) -> None:
     """Install the cluster, or apply inventory changes.
 
     Shows the plan and asks once. The first deploy starts all members together.
@@ -142,10 +142,10 @@ def deploy(context: Context, asked: ChangeFlags, unshared: bool = False) -> None
 
         return deploy
 
-    done = (
+    on_success = (
         "every member is healthy. Next: `health`, `status`; `certs.backup` saves a copy of the certs folder"
     )
-    change(replace(DEPLOY, unshared=unshared), operation, asked, done)
+    change(replace(DEPLOY, unshared=unshared), operation, flags, on_success)
 
 
 @command
@@ -161,8 +161,8 @@ def start(
     """
     from ..operations.deploy.start_stop import start as operation
 
-    asked = ChangeFlags(inventory, output, yes, dry_run)
-    change(replace(START, during_adoption=True), operation, asked, "every started member is healthy")
+    flags = ChangeFlags(inventory, output, yes, dry_run)
+    change(replace(START, during_adoption=True), operation, flags, "every started member is healthy")
 
 
 @command
@@ -184,11 +184,11 @@ def stop(
     """
     from ..operations.deploy.start_stop import stop as operation
 
-    asked = ChangeFlags(inventory, output, yes, dry_run, confirm)
+    flags = ChangeFlags(inventory, output, yes, dry_run, confirm)
     change(
         replace(START, task="stop", needs_all_hosts=True),
         operation,
-        asked,
+        flags,
         "every member is stopped. Next: `start`",
     )
 
@@ -200,7 +200,7 @@ def stop(
 )
 def restart(
     context: Context,
-    asked: ChangeFlags,
+    flags: ChangeFlags,
     node: list[str] = [],  # noqa: B006 (Invoke reads the default as "repeatable")
     again: bool = False,
 ) -> None:
@@ -222,9 +222,9 @@ def restart(
 
         return functools.partial(restart, nodes=node)
 
-    refuse_unknown(node, load(inventory_path(asked.inventory)))
-    done = "every restarted member is healthy"
-    change(upkeep("restart"), run, asked, done, noted={"node": node, "again": again})
+    refuse_unknown(node, load(inventory_path(flags.inventory)))
+    on_success = "every restarted member is healthy"
+    change(upkeep("restart"), run, flags, on_success, journal_flags={"node": node, "again": again})
 
 
 @changing
@@ -236,7 +236,7 @@ def restart(
 )
 def reboot(
     context: Context,
-    asked: ChangeFlags,
+    flags: ChangeFlags,
     run: str | None = None,
     if_needed: bool = False,
     node: list[str] = [],  # noqa: B006 (Invoke reads the default as "repeatable")
@@ -255,13 +255,14 @@ def reboot(
     from ..operations.upkeep.reboot import RebootRequest
     from ..operations.upkeep.reboot import reboot as operation
 
-    refuse_unknown(node, load(inventory_path(asked.inventory)))
+    refuse_unknown(node, load(inventory_path(flags.inventory)))
     if run is not None and not run.strip():
         raise UsageError("--run was given no command", "leave it out to reboot without one")
     request = RebootRequest(node, run or "", if_needed, parse_duration(within, "--within").total_seconds())
-    noted = {"node": node, "run": bool(run), "if_needed": if_needed}
-    done = "every member is back and healthy"
-    change(upkeep("reboot"), functools.partial(operation, request=request), asked, done, noted=noted)
+    journal_flags = {"node": node, "run": bool(run), "if_needed": if_needed}
+    on_success = "every member is back and healthy"
+    reboot_hosts = functools.partial(operation, request=request)
+    change(upkeep("reboot"), reboot_hosts, flags, on_success, journal_flags=journal_flags)
 
 
 @command
@@ -294,26 +295,34 @@ def destroy(
     from ..operations.deploy.destroy import destroy as operation
     from ..operations.deploy.undo_destroy import undo_destroy
 
-    asked = ChangeFlags(inventory, output, yes, dry_run, confirm)
+    flags = ChangeFlags(inventory, output, yes, dry_run, confirm)
     if (undo and delete_data) or (date and not undo):
         raise UsageError("--undo cannot be used with --delete-data, and --date needs --undo")
     duties = replace(
         rebuilding("destroy", outdated=outdated), keeps_schedule=False, unshared=True, during_adoption=False
     )
     if undo:
-        done = "the cluster runs with its data again. Next: `health`, and `backup.schedule` if you had one"
-        change(duties, functools.partial(undo_destroy, date=date), asked, done, noted={"undo": True})
+        on_success = (
+            "the cluster runs with its data again. Next: `health`, and `backup.schedule` if you had one"
+        )
+        change(
+            duties,
+            functools.partial(undo_destroy, date=date),
+            flags,
+            on_success,
+            journal_flags={"undo": True},
+        )
         return
-    done = (
+    on_success = (
         f"the cluster is removed from its hosts{'' if delete_data else '; `destroy --undo` brings it back'}"
     )
     run = functools.partial(operation, delete_data=delete_data, outdated=outdated)
     change(
         replace(duties, writes_units=False, clients=None),
         run,
-        asked,
-        done,
-        noted={"delete_data": delete_data},
+        flags,
+        on_success,
+        journal_flags={"delete_data": delete_data},
     )
 
 

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from ..console.terminal.output import Output
     from ..observed.data.wal_size import WalSize
 
-DEEPEST = 20
+MAX_DEPTH = 20
 
 
 @command
@@ -38,7 +38,7 @@ def diagnose(context: Context, inventory: str = "", output: str = "text", since:
     from ..operations.diagnose.diagnose import diagnose as operation
 
     seconds = max(1, int(parse_duration(since, "--since").total_seconds()))
-    findings = look("diagnose", lambda opened: operation(opened, seconds), inventory, output)
+    findings = look("diagnose", lambda session: operation(session, seconds), inventory, output)
     screen(output).result(DiagnosisView(findings), document(findings))
     if findings.causes:
         raise Exit(code=1)
@@ -86,13 +86,13 @@ def usage(
             path = backup.path
             wal = None
         else:
-            title, path, wal = _snapshot(inventory_path(inventory), out, node, folder)
-        report = replace(operation(path, typed_key(prefix), min(depth, DEEPEST)), wal=wal)
+            title, path, wal = _take_snapshot(inventory_path(inventory), out, node, folder)
+        report = replace(operation(path, typed_key(prefix), min(depth, MAX_DEPTH)), wal=wal)
     wording = OURS if from_ else wording_of(load(inventory_path(inventory)))
     out.result(UsageView(title, report, not from_, wording), {"source": title, **document(report)})
 
 
-def _snapshot(inventory: Path, out: Output, node: str, folder: Path) -> tuple[str, Path, WalSize | None]:
+def _take_snapshot(inventory: Path, out: Output, node: str, folder: Path) -> tuple[str, Path, WalSize | None]:
     from ..console.run.progress import progress
     from ..observed.data.wal_size import measure
     from ..operations.backups.save import save_fresh_snapshot
@@ -102,14 +102,14 @@ def _snapshot(inventory: Path, out: Output, node: str, folder: Path) -> tuple[st
     refuse_unknown_names(inventory, node)
     with (
         progress(out) as listen,
-        open_session(inventory, looking("usage", "command"), ui=user_interface(out, listen)) as opened,
+        open_session(inventory, looking("usage", "command"), ui=user_interface(out, listen)) as session,
     ):
-        opened.require_a_host()
-        source, path = save_fresh_snapshot(opened, folder, node)
+        session.require_a_host()
+        source, path = save_fresh_snapshot(session, folder, node)
         try:
-            wal = measure(opened.observer.placement(source).wal, opened.fleet.hosts[source])
+            wal = measure(session.observer.placement(source).wal, session.fleet.hosts[source])
         except Problem as problem:
-            opened.ui.tell(f"warning: the size of the write-ahead log is unknown: {problem.message}")
+            session.ui.tell(f"warning: the size of the write-ahead log is unknown: {problem.message}")
             wal = None
     return f"the database of {source}", path, wal
 
@@ -132,11 +132,11 @@ def compare(context: Context, inventory: str = "", output: str = "text") -> None
     out = screen(output)
     with open_session(
         inventory_path(inventory), looking("compare", "command"), ui=user_interface(out)
-    ) as opened:
-        opened.require_a_host()
-        comparison = operation(opened, observe_stable(opened))
-        if not comparison.ok and opened.journal:
-            opened.journal.exit = 1
+    ) as session:
+        session.require_a_host()
+        comparison = operation(session, observe_stable(session))
+        if not comparison.ok and session.journal:
+            session.journal.exit = 1
     out.result(table(comparison), document(comparison))
     if not comparison.ok:
         raise Exit(code=1)

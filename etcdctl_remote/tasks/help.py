@@ -39,7 +39,7 @@ GROUPS = {
 """Every task once, in the order of the manual."""
 
 
-VALUES = {
+VALUE_NAMES = {
     "FILE": "inventory file metrics csr crl identity key known_hosts backup",
     "NAME": "node name cluster confirm user with topic",
     "TIME": "within fail_within older_than since",
@@ -52,10 +52,10 @@ VALUES = {
     "ARGS": "command",
     "BACKUP": "from",
 }
-"""What a flag's value is called in the help, unless that is the flag's own name."""
+"""What a flag's value is called in the help, with the flags that use each name. Other flags use their own name."""
 
-OWN_VALUES = {("salvage", "from"): "PATH", ("restore", "key"): "KEY"}
-"""The exceptions to `VALUES`, by task and flag."""
+VALUE_NAMES_BY_TASK = {("salvage", "from"): "PATH", ("restore", "key"): "KEY"}
+"""The exceptions to `VALUE_NAMES`, by task and flag."""
 
 FIRST_STEPS = """
 To create your first cluster:
@@ -108,11 +108,11 @@ def _value_name(task: str, flag: Argument, long: str) -> str:
         return f"NAME={pair['value']}"
     if flag.kind is int:
         return "N"
-    if (task, long) in OWN_VALUES:
-        return OWN_VALUES[task, long]
+    if (task, long) in VALUE_NAMES_BY_TASK:
+        return VALUE_NAMES_BY_TASK[task, long]
     if long == "to" and (noun := re.search(r"\b(version|node)\b", text)):
         return noun.group().upper()
-    for value_name, flags in VALUES.items():
+    for value_name, flags in VALUE_NAMES.items():
         if long.replace("-", "_") in flags.split():
             return value_name
     return long.upper()
@@ -136,7 +136,7 @@ def topics() -> dict[str, Path]:
 
 
 def sections(page: str) -> Iterator[tuple[str, str]]:
-    """Yield each heading as a link names it, with its text up to the next heading of its rank."""
+    """Yield the anchor of each heading, and its text up to the next heading of the same or a higher rank."""
     code_or_headings = re.finditer(r"(?s:```.*?```)|^(?P<rank>#+) (?P<title>.+)", page, re.M)
     headings = [match for match in code_or_headings if match["rank"]]
     for number, heading in enumerate(headings, 1):

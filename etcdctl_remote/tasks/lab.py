@@ -43,10 +43,12 @@ def lab_up(
     existing = lab.find(name)
     if existing is None:
         _require_writable(lab.DEFAULT_STATE)
-    kept = existing is not None and existing.inventory.is_file()
+    has_inventory = existing is not None and existing.inventory.is_file()
     started = lab.up(name, lab.Shape(nodes=nodes, os=os), say=out.note)
-    done = "kept as it was" if kept else "written"
-    out.result(f"{started.inventory} {done}. Next: `deploy -i {started.inventory}`.", _lab_document(started))
+    outcome = "kept as it was" if has_inventory else "written"
+    out.result(
+        f"{started.inventory} {outcome}. Next: `deploy -i {started.inventory}`.", _lab_document(started)
+    )
 
 
 @command
@@ -63,7 +65,7 @@ def lab_list(context: Context, output: str = "text") -> None:
     labs, others = _by_folder(nodes)
     rows = (f"{lab.name}  {node.name}  {node.address}" for lab in labs for node in lab.nodes)
     for lab in others:
-        out.note(_elsewhere(lab))
+        out.note(_describe_foreign_lab(lab))
     out.result("\n".join(rows) or "there is no lab", {"labs": [_lab_document(lab) for lab in labs]})
 
 
@@ -80,13 +82,16 @@ def lab_down(context: Context, name: str = "lab", output: str = "text") -> None:
     lab = _lab_nodes()
 
     out = screen(output)
-    gone = lab.down(name, say=out.note)
-    if not gone:
+    was_removed = lab.down(name, say=out.note)
+    if not was_removed:
         _, others = _by_folder(lab)
         for other in others:
             if other.name == name:
-                out.note(_elsewhere(other))
-    out.result(f"{name} is removed" if gone else f"there is no lab {name}", {"lab": name, "removed": gone})
+                out.note(_describe_foreign_lab(other))
+    out.result(
+        f"{name} is removed" if was_removed else f"there is no lab {name}",
+        {"lab": name, "removed": was_removed},
+    )
 
 
 def _lab_nodes() -> ModuleType:
@@ -114,11 +119,11 @@ def _by_folder(nodes: ModuleType) -> tuple[list[Lab], list[Lab]]:
     """Split the labs into those created in this folder and those of other folders."""
     here = nodes.DEFAULT_STATE.resolve()
     labs: list[Lab] = nodes.list_labs()
-    ours = [lab for lab in labs if lab.state.resolve().parent == here]
-    return ours, [lab for lab in labs if lab not in ours]
+    local_labs = [lab for lab in labs if lab.state.resolve().parent == here]
+    return local_labs, [lab for lab in labs if lab not in local_labs]
 
 
-def _elsewhere(lab: Lab) -> str:
+def _describe_foreign_lab(lab: Lab) -> str:
     """Say where another folder's lab was created, and how to remove it."""
     names = " ".join(node.container for node in (*lab.nodes, *filter(None, [lab.jump])))
     return (

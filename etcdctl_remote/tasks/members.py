@@ -38,27 +38,27 @@ def members(context: Context, inventory: str = "", output: str = "text") -> None
 
 @changing
 @helps(to="the node that becomes the leader (default: the most up-to-date follower)")
-def move_leader(context: Context, asked: ChangeFlags, to: str = "") -> None:
+def move_leader(context: Context, flags: ChangeFlags, to: str = "") -> None:
     """Transfer leadership to another member.
 
     Writes wait for one election, usually less than a second.
 
     Example: `etcdctl-remote move-leader --to n2`
     """
-    from ..operations.members import arguments as mistakes
+    from ..operations.members import arguments
     from ..operations.members.move_leader import move_leader as operation
 
-    mistakes.refuse_unknown_names(inventory_path(asked.inventory), to)
+    arguments.refuse_unknown_names(inventory_path(flags.inventory), to)
     run = functools.partial(operation, to=to)
-    done = f"{to or 'another member'} is the leader"
-    change(upkeep("move-leader"), run, asked, done, noted={"to": to})
+    on_success = f"{to or 'another member'} is the leader"
+    change(upkeep("move-leader"), run, flags, on_success, journal_flags={"to": to})
 
 
 @changing
 @helps(name="add only this node; can be repeated (default: all nodes of the inventory that are not members)")
 def add_node(
     context: Context,
-    asked: ChangeFlags,
+    flags: ChangeFlags,
     name: list[str] = [],  # noqa: B006 (Invoke reads the default as "repeatable")
 ) -> None:
     """Add new nodes of the inventory to the cluster.
@@ -69,18 +69,18 @@ def add_node(
 
     Example: `etcdctl-remote add-node --name n4`
     """
-    from ..operations.members import arguments as mistakes
+    from ..operations.members import arguments
     from ..operations.members.add import add_node as operation
 
-    mistakes.refuse_unknown_names(inventory_path(asked.inventory), *name)
+    arguments.refuse_unknown_names(inventory_path(flags.inventory), *name)
     run = functools.partial(operation, named=tuple(dict.fromkeys(name)))
-    done = "every new member is a healthy voter, confirmed by a majority. Next: `members`"
-    change(Duties("add-node", needs_all_hosts=False), run, asked, done, noted={"name": name})
+    on_success = "every new member is a healthy voter, confirmed by a majority. Next: `members`"
+    change(Duties("add-node", needs_all_hosts=False), run, flags, on_success, journal_flags={"name": name})
 
 
 @changing
 @helps(name="the learner's node (default: the current learner)")
-def promote(context: Context, asked: ChangeFlags, name: str = "") -> None:
+def promote(context: Context, flags: ChangeFlags, name: str = "") -> None:
     """Promote a learner to voter.
 
     `add-node` does this itself; use this task for a learner that was added by
@@ -89,18 +89,18 @@ def promote(context: Context, asked: ChangeFlags, name: str = "") -> None:
 
     Example: `etcdctl-remote promote --name n4`
     """
-    from ..operations.members import arguments as mistakes
+    from ..operations.members import arguments
     from ..operations.members.promote import promote as operation
 
-    mistakes.refuse_unknown_names(inventory_path(asked.inventory), name)
+    arguments.refuse_unknown_names(inventory_path(flags.inventory), name)
     run = functools.partial(operation, name=name)
     duties = Duties("promote", needs_all_hosts=False, writes_units=False)
-    change(duties, run, asked, "the member is a voter", noted={"name": name})
+    change(duties, run, flags, "the member is a voter", journal_flags={"name": name})
 
 
 @changing
 @helps(name="the node to remove; for a member that is not in the inventory, its name or hex id (required)")
-def remove_node(context: Context, asked: ChangeFlags, name: str = "") -> None:
+def remove_node(context: Context, flags: ChangeFlags, name: str = "") -> None:
     """Remove a member from the cluster.
 
     Removes the member from the member list, from its host (if reachable) and
@@ -110,15 +110,15 @@ def remove_node(context: Context, asked: ChangeFlags, name: str = "") -> None:
 
     Example: `etcdctl-remote remove-node --name n3`
     """
-    from ..operations.members import arguments as mistakes
+    from ..operations.members import arguments
     from ..operations.members.remove import remove_node as operation
 
-    mistakes.remove_node(inventory_path(asked.inventory), name)
+    arguments.remove_node(inventory_path(flags.inventory), name)
     run = functools.partial(operation, name=name)
-    noted = {"name": name}
-    done = "the member is removed from the cluster, confirmed by a majority"
+    journal_flags = {"name": name}
+    on_success = "the member is removed from the cluster, confirmed by a majority"
     duties = Duties("remove-node", needs_all_hosts=False, writes_units=False, clients=Job(leaving=name))
-    change(duties, run, asked, done, noted=noted)
+    change(duties, run, flags, on_success, journal_flags=journal_flags)
 
 
 @changing
@@ -126,7 +126,7 @@ def remove_node(context: Context, asked: ChangeFlags, name: str = "") -> None:
     name="the node whose member is replaced (required)",
     with_="the node that replaces it; must be in the inventory (default: the same node)",
 )
-def replace_node(context: Context, asked: ChangeFlags, name: str = "", with_: str = "") -> None:
+def replace_node(context: Context, flags: ChangeFlags, name: str = "", with_: str = "") -> None:
     """Replace a member that lost its data or its host.
 
     Without --with, the member is removed and joins again on the same host with
@@ -136,18 +136,18 @@ def replace_node(context: Context, asked: ChangeFlags, name: str = "", with_: st
 
     Example: `etcdctl-remote replace-node --name n3 --with n4`
     """
-    from ..operations.members import arguments as mistakes
+    from ..operations.members import arguments
     from ..operations.members.replace import replace_node as operation
 
-    mistakes.replace_node(inventory_path(asked.inventory), name, with_)
+    arguments.replace_node(inventory_path(flags.inventory), name, with_)
     run = functools.partial(operation, old=name, new=with_ or name)
-    noted = {"name": name, "with": with_}
-    done = "the new member is a healthy voter, confirmed by a majority"
+    journal_flags = {"name": name, "with": with_}
+    on_success = "the new member is a healthy voter, confirmed by a majority"
     leaving = name if with_ not in ("", name) else ""
     duties = Duties(
         "replace-node", needs_all_hosts=False, clients=Job(leaving=leaving), during_adoption=not leaving
     )
-    change(duties, run, asked, done, noted=noted)
+    change(duties, run, flags, on_success, journal_flags=journal_flags)
 
 
 @changing
@@ -155,7 +155,7 @@ def replace_node(context: Context, asked: ChangeFlags, name: str = "", with_: st
     name="move only this node (default: all members whose address differs from the inventory)",
     address="with --name: the node's new IP address, also written to the inventory (default: from the inventory)",
 )
-def readdress(context: Context, asked: ChangeFlags, name: str = "", address: str = "") -> None:
+def readdress(context: Context, flags: ChangeFlags, name: str = "", address: str = "") -> None:
     """Move members to new addresses.
 
     Change the addresses in the inventory first, or give --name and --address.
@@ -166,23 +166,23 @@ def readdress(context: Context, asked: ChangeFlags, name: str = "", address: str
 
     Example: `etcdctl-remote readdress --name n2 --address 10.0.1.12`
     """
-    from ..operations.members import arguments as mistakes
+    from ..operations.members import arguments
     from ..operations.recovery.hints import hint_on_lost_host
 
-    mistakes.readdress(inventory_path(asked.inventory), name, address)
+    arguments.readdress(inventory_path(flags.inventory), name, address)
 
-    def run(opened: Session, consent: Consent) -> Plan:
+    def run(session: Session, consent: Consent) -> Plan:
         from ..operations.members.readdress import readdress
 
-        return readdress(opened, consent, name, address)
+        return readdress(session, consent, name, address)
 
-    noted = {"name": name, "address": address}
-    done = (
+    journal_flags = {"name": name, "address": address}
+    on_success = (
         "every moved member is healthy at its new address and connected to the others. "
         "Next: give the new endpoints to applications that are not under `clients`"
     )
-    with hint_on_lost_host("readdress", inventory_path(asked.inventory)):
-        change(Duties("readdress"), run, asked, done, noted=noted)
+    with hint_on_lost_host("readdress", inventory_path(flags.inventory)):
+        change(Duties("readdress"), run, flags, on_success, journal_flags=journal_flags)
 
 
 TASKS = (members, move_leader, add_node, promote, remove_node, replace_node, readdress)

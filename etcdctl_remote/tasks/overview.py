@@ -38,10 +38,10 @@ def overview(context: Context, file: list[str] = [], output: str = "text") -> No
 
     documents: dict[Path, object] = {}
 
-    def look(path: Path) -> Summary:
+    def show_cluster(path: Path) -> Summary:
         try:
-            with open_session(inventory_path(str(path)), looking("overview")) as opened:
-                result = summary(opened, path)
+            with open_session(inventory_path(str(path)), looking("overview")) as session:
+                result = summary(session, path)
         except Problem as problem:
             result = Summary(path, problem=problem)
         with naming(str(path)), suppress(SystemExit):  # raised if the pipe's reader has gone
@@ -50,9 +50,9 @@ def overview(context: Context, file: list[str] = [], output: str = "text") -> No
         return result
 
     screen(output).show(OverviewRow(paths))
-    answers = Fleet({}).spread({str(path): path for path in paths}, look, HOSTS).values()
+    answers = Fleet({}).spread({str(path): path for path in paths}, show_cluster, HOSTS).values()
     for answer in answers:
-        if isinstance(answer, Exception):  # a bug: `look` catches every expected problem
+        if isinstance(answer, Exception):  # a bug: `show_cluster` catches every expected problem
             raise answer
     summaries = [answer for answer in answers if isinstance(answer, Summary)]
     screen(output).result("", {"clusters": [documents[path] for path in paths]})

@@ -33,7 +33,7 @@ if TYPE_CHECKING:
 )
 def restore(
     context: Context,
-    asked: ChangeFlags,
+    flags: ChangeFlags,
     from_: str = "",
     undo: bool = False,
     foreign: bool = False,
@@ -65,10 +65,10 @@ def restore(
             "--prefix and --key cannot be empty": "" in (*prefix, *key),
             "give either --from or --revision": bool(from_) == bool(revision),
         }
-        for mistake, is_made in mistakes.items():
-            if is_made:
+        for mistake, applies in mistakes.items():
+            if applies:
                 raise UsageError(mistake, "for example `restore --from latest --prefix /app/`")
-        _restore_keys(asked, from_ or revision, prefix, key, foreign=foreign, overwrite=overwrite)
+        _restore_keys(flags, from_ or revision, prefix, key, foreign=foreign, overwrite=overwrite)
         return
     if undo and (from_ or foreign):
         raise UsageError(
@@ -76,9 +76,9 @@ def restore(
             "use --undo alone to put back the data from before the last restore",
         )
     if undo:
-        _undo(asked, outdated=outdated)
+        _undo(flags, outdated=outdated)
     elif from_:
-        _restore(asked, from_, foreign=foreign, outdated=outdated, unshared=unshared)
+        _restore(flags, from_, foreign=foreign, outdated=outdated, unshared=unshared)
     else:
         raise UsageError(
             "restore needs a backup",
@@ -86,21 +86,21 @@ def restore(
         )
 
 
-def _restore(asked: ChangeFlags, source: str, *, foreign: bool, outdated: bool, unshared: bool) -> None:
+def _restore(flags: ChangeFlags, source: str, *, foreign: bool, outdated: bool, unshared: bool) -> None:
     from ..operations.recovery.hints import hint_on_lost_host
     from ..operations.recovery.restore import restore as operation
 
     with work_folder() as folder:
-        backup = _fetch_and_accept(asked, source, folder, foreign=foreign)
+        backup = _fetch_and_accept(flags, source, folder, foreign=foreign)
         run = functools.partial(operation, backup=backup, folder=folder)
         duties = replace(rebuilding("restore", outdated=outdated, backup=backup.record), unshared=unshared)
-        done = "every member is healthy and has the data of the backup. Next: `health`, `backup`"
-        with hint_on_lost_host("restore", inventory_path(asked.inventory)):
-            change(duties, run, asked, done, noted={"from": backup.name, "foreign": foreign})
+        on_success = "every member is healthy and has the data of the backup. Next: `health`, `backup`"
+        with hint_on_lost_host("restore", inventory_path(flags.inventory)):
+            change(duties, run, flags, on_success, journal_flags={"from": backup.name, "foreign": foreign})
 
 
 def _restore_keys(
-    asked: ChangeFlags,
+    flags: ChangeFlags,
     source: str | int,
     prefixes: list[str],
     keys: list[str],
@@ -108,19 +108,24 @@ def _restore_keys(
     foreign: bool,
     overwrite: bool,
 ) -> None:
+    """Restore some keys. `source` names a backup, or is a revision in the cluster's own history."""
     from ..observed.data.keys import Selection
     from ..operations.recovery.restore_keys import KeyRequest, restore_keys
     from ..values.untrusted import typed_key
 
     selection = Selection(tuple(map(typed_key, prefixes)), tuple(map(typed_key, keys)))
     with work_folder() as folder:
-        fetch = functools.partial(fetch_backup, asked.inventory, screen(asked.output), foreign=foreign)
-        request = KeyRequest(
-            selection, source if isinstance(source, int) else fetch(source, folder), overwrite
-        )
+        out = screen(flags.output)
+        if isinstance(source, int):
+            request = KeyRequest(selection, source, overwrite)
+        else:
+            backup = fetch_backup(flags.inventory, out, source, folder, foreign=foreign)
+            request = KeyRequest(selection, backup, overwrite)
         run = functools.partial(restore_keys, request=request)
-        noted = {"from": request.origin, "overwrite": overwrite}
-        change(upkeep("restore keys"), run, asked, "the keys in the plan are back", noted=noted)
+        journal_flags = {"from": request.origin, "overwrite": overwrite}
+        change(
+            upkeep("restore keys"), run, flags, "the keys in the plan are back", journal_flags=journal_flags
+        )
 
 
 def fetch_backup(
@@ -133,11 +138,11 @@ def fetch_backup(
 
     cluster = load(inventory_path(inventory))
     stores, name = locate_backup(cluster, source, user_interface(out).password)
-    with transfer_progress(out, "fetch the backup") as sent:
-        return Fetcher(cluster, stores, folder, sent, foreign=foreign).take(name, with_pki=with_pki)
+    with transfer_progress(out, "fetch the backup") as count_bytes:
+        return Fetcher(cluster, stores, folder, count_bytes, foreign=foreign).take(name, with_pki=with_pki)
 
 
-def _fetch_and_accept(asked: ChangeFlags, source: str, folder: Path, *, foreign: bool) -> FetchedBackup:
+def _fetch_and_accept(flags: ChangeFlags, source: str, folder: Path, *, foreign: bool) -> FetchedBackup:
     """Fetch the backup into `folder` and check it, before any host is locked."""
     from ..desired.inventory.abilities import has_store
     from ..desired.inventory.reader import load
@@ -145,32 +150,31 @@ def _fetch_and_accept(asked: ChangeFlags, source: str, folder: Path, *, foreign:
     from ..pki.store import Store
     from .runner.open_session import catch_up
 
-    cluster = load(inventory_path(asked.inventory))
-    out = screen(asked.output)
+    cluster = load(inventory_path(flags.inventory))
+    out = screen(flags.output)
     if not has_store(cluster):
-        return fetch_backup(asked.inventory, out, source, folder, foreign=foreign)
+        return fetch_backup(flags.inventory, out, source, folder, foreign=foreign)
     catch_up(cluster.source, user_interface(out))
     with_pki = Store.beside(cluster).load() is None
-    backup = fetch_backup(asked.inventory, out, source, folder, foreign=foreign, with_pki=with_pki)
+    backup = fetch_backup(flags.inventory, out, source, folder, foreign=foreign, with_pki=with_pki)
 
     def show(plan: Plan) -> None:
         out.warn(plan.title)
 
-    consent = consent_on(out, yes=asked.yes, dry_run=asked.dry_run)
-    out.note(
-        accept(cluster, backup, replace(consent, show=show, cluster=cluster.name, confirm=asked.confirm))
-    )
+    consent = consent_on(out, yes=flags.yes, dry_run=flags.dry_run)
+    consent = replace(consent, show=show, cluster=cluster.name, confirm=flags.confirm)
+    out.note(accept(cluster, backup, consent))
     return backup
 
 
-def _undo(asked: ChangeFlags, *, outdated: bool) -> None:
+def _undo(flags: ChangeFlags, *, outdated: bool) -> None:
     from ..operations.recovery.hints import hint_on_lost_host
     from ..operations.recovery.undo import undo as operation
 
-    done = "the cluster runs with the data from before the restore. Next: `health`, `backup`"
-    with work_folder() as folder, hint_on_lost_host("restore --undo", inventory_path(asked.inventory)):
+    on_success = "the cluster runs with the data from before the restore. Next: `health`, `backup`"
+    with work_folder() as folder, hint_on_lost_host("restore --undo", inventory_path(flags.inventory)):
         run = functools.partial(operation, folder=folder)
-        change(rebuilding("restore", outdated=outdated), run, asked, done, noted={"undo": True})
+        change(rebuilding("restore", outdated=outdated), run, flags, on_success, journal_flags={"undo": True})
 
 
 @changing
@@ -180,7 +184,7 @@ def _undo(asked: ChangeFlags, *, outdated: bool) -> None:
 )
 def recover(
     context: Context,
-    asked: ChangeFlags,
+    flags: ChangeFlags,
     node: str = "",
     salvage: bool = False,
     partial: bool = False,
@@ -204,13 +208,19 @@ def recover(
     from ..operations.recovery.hints import hint_on_lost_host
     from ..operations.recovery.recover import recover as operation
 
-    path = inventory_path(asked.inventory)
+    path = inventory_path(flags.inventory)
     arguments.refuse_unknown_names(path, node)
     with work_folder() as folder, hint_on_lost_host("recover", path):
         run = functools.partial(operation, folder=folder, node=node, salvage=salvage, partial=partial)
-        duties = replace(rebuilding("recover", outdated=outdated), needs_all_hosts=not asked.dry_run)
-        done = "every member is healthy. Next: `health`, `backup`"
-        change(duties, run, asked, done, noted={"node": node, "salvage": salvage, "partial": partial})
+        duties = replace(rebuilding("recover", outdated=outdated), needs_all_hosts=not flags.dry_run)
+        on_success = "every member is healthy. Next: `health`, `backup`"
+        change(
+            duties,
+            run,
+            flags,
+            on_success,
+            journal_flags={"node": node, "salvage": salvage, "partial": partial},
+        )
 
 
 TASKS = (restore, recover)

@@ -34,14 +34,14 @@ def versions(context: Context, inventory: str = "", output: str = "text") -> Non
     from ..releases import newer_patches
 
     report, release = look(
-        "versions", lambda opened: (look_up_versions(opened), opened.cluster.release), inventory, output
+        "versions", lambda session: (look_up_versions(session), session.cluster.release), inventory, output
     )
-    site = (
+    published = (
         newer_patches.PublishedPatches("")
         if release.distribution
         else newer_patches.ask(release, report.unlisted)
     )
-    screen(output).result(versions_table(report, site), versions_document(report, site))
+    screen(output).result(versions_table(report, published), versions_document(report, published))
 
 
 @changing
@@ -49,7 +49,7 @@ def versions(context: Context, inventory: str = "", output: str = "text") -> Non
     to="the version to upgrade to, X.Y.Z (required)",
     pause="stop after each member; run the same command again to continue",
 )
-def upgrade(context: Context, asked: ChangeFlags, to: str = "", pause: bool = False) -> None:
+def upgrade(context: Context, flags: ChangeFlags, to: str = "", pause: bool = False) -> None:
     """Upgrade etcd to a newer version.
 
     Saves a snapshot, then upgrades one member at a time, through every
@@ -71,14 +71,14 @@ def upgrade(context: Context, asked: ChangeFlags, to: str = "", pause: bool = Fa
             "give --to X.Y.Z; `versions` lists the newest patch of each minor version",
         )
     target = parse_upgrade_target(to)
-    load(inventory_path(asked.inventory))
+    load(inventory_path(flags.inventory))  # refuses an invalid inventory
     run = functools.partial(operation, request=UpgradeRequest(target, pause))
-    change(Duties("upgrade", clients=None), run, asked, "done", noted={"to": to, "pause": pause})
+    change(Duties("upgrade", clients=None), run, flags, "done", journal_flags={"to": to, "pause": pause})
 
 
 @changing
 @helps(to="the previous minor version, X.Y, or a patch of it or of the current one, X.Y.Z (required)")
-def downgrade(context: Context, asked: ChangeFlags, to: str = "") -> None:
+def downgrade(context: Context, flags: ChangeFlags, to: str = "") -> None:
     """Downgrade etcd to an older version.
 
     Goes back one minor version (3.7 to 3.6, or 3.6 to 3.5), or to an older
@@ -92,15 +92,15 @@ def downgrade(context: Context, asked: ChangeFlags, to: str = "") -> None:
 
     if not to:
         raise UsageError("downgrade needs a version", "give --to X.Y, or --to X.Y.Z for an older patch")
-    patch = to.count(".") == 2
-    target = parse_upgrade_target(to) if patch else parse_downgrade_target(to)
+    names_patch = to.count(".") == 2
+    target = parse_upgrade_target(to) if names_patch else parse_downgrade_target(to)
 
-    def run(opened: Session, consent: Consent) -> Plan:
+    def run(session: Session, consent: Consent) -> Plan:
         from ..operations.releases.downgrade import downgrade as operation
 
-        return operation(opened, consent, target, exact=patch)
+        return operation(session, consent, target, exact=names_patch)
 
-    change(Duties("downgrade", clients=None), run, asked, "done. Next: `backup`", noted={"to": to})
+    change(Duties("downgrade", clients=None), run, flags, "done. Next: `backup`", journal_flags={"to": to})
 
 
 TASKS = (versions, upgrade, downgrade)

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from .runner.running import Operation
 
 RENEWAL = Duties("rotate-certs", needs_all_hosts=False, writes_units=False, keeps_schedule=False)
-ONE_CA = ("client", "peer")
+CA_NAMES = ("client", "peer")
 """The values of --ca-only."""
 
 
@@ -45,7 +45,7 @@ ONE_CA = ("client", "peer")
 )
 def rotate_certs(
     context: Context,
-    asked: ChangeFlags,
+    flags: ChangeFlags,
     only: str = "",
     node: list[str] = [],  # noqa: B006 (Invoke reads the default as "repeatable")
     within: str | None = None,
@@ -74,43 +74,52 @@ def rotate_certs(
 
     Example: `etcdctl-remote rotate-certs --within 30d`
     """
-    replaces = ca or bool(ca_only)
-    for_leaves = {"--only": only, "--node": node, "--within": within is not None, "--force": force}
-    for_leaves |= {"--if-needed": if_needed, "--back": back}
+    replaces_ca = ca or bool(ca_only)
+    leaf_flags = {"--only": only, "--node": node, "--within": within is not None, "--force": force}
+    leaf_flags |= {"--if-needed": if_needed, "--back": back}
     pauses = {"--pause-before-leaves": pause_before_leaves, "--pause-before-drop": pause_before_drop}
-    for_cas = {"--ca": replaces, **pauses}
-    mistakes = [*_conflicts(for_leaves, for_cas), *_wrong_values(only, within, ca_only)]
-    if passwords and (others := [flag for flag, given in (for_leaves | for_cas).items() if given]):
+    ca_flags = {"--ca": replaces_ca, **pauses}
+    mistakes = [*_conflicts(leaf_flags, ca_flags), *_wrong_values(only, within, ca_only)]
+    if passwords and (others := _given(leaf_flags | ca_flags)):
         mistakes.append(
             UsageError(f"--passwords cannot be used with {' '.join(others)}", "run them one after the other")
         )
-    if fresh and not replaces:
+    if fresh and not replaces_ca:
         mistakes.append(UsageError("--fresh needs --ca", "add --ca"))
-    refuse_mistakes([*mistakes, *_unknown_values(asked.inventory, node, ca_only)])
+    refuse_mistakes([*mistakes, *_unknown_values(flags.inventory, node, ca_only)])
     if passwords:
         from ..operations.clients.with_clients import new_passwords
 
         duties = replace(RENEWAL, unshared=unshared, clients=Job(sets_auth=True, new_passwords=True))
-        change(duties, new_passwords, asked, "done", noted={"passwords": True})
+        change(duties, new_passwords, flags, "done", journal_flags={"passwords": True})
         return
-    if replaces:
+    if replaces_ca:
         from ..operations.certificates.replace_ca import replace_ca
 
-        task = _replacement(ca_only, leaves=pause_before_leaves, drop=pause_before_drop)
-        run = functools.partial(replace_ca, task=replace(task, fresh=fresh))
-        duties = Duties("rotate-certs", clients=Job(new_ca="client" in task.which), unshared=unshared)
-        change(duties, run, asked, "done", noted={"ca": ca_only or "all", "pause": task.pause})
+        request = _ca_request(
+            ca_only, pause_before_leaves=pause_before_leaves, pause_before_drop=pause_before_drop
+        )
+        run = functools.partial(replace_ca, task=replace(request, fresh=fresh))
+        duties = Duties("rotate-certs", clients=Job(new_ca="client" in request.which), unshared=unshared)
+        change(duties, run, flags, "done", journal_flags={"ca": ca_only or "all", "pause": request.pause})
         return
-    noted = {"only": only, "node": node, "within": within, "force": force, "back": back}
+    journal_flags = {"only": only, "node": node, "within": within, "force": force, "back": back}
     due = _due(only, node, within, force=force)
-    for_clients = not node and (not only or "client" in _words(only))
+    includes_clients = not node and (not only or "client" in _split_kinds(only))
     duties = replace(
         RENEWAL,
         unshared=unshared,
         writes_units=back,
-        clients=Job(due=due if for_clients and not back else None),
+        clients=Job(due=due if includes_clients and not back else None),
     )
-    change(duties, Deferred(lambda: _renewal(due, back=back)), asked, "done", noted=noted, quiet=if_needed)
+    change(
+        duties,
+        Deferred(lambda: _renewal(due, back=back)),
+        flags,
+        "done",
+        journal_flags=journal_flags,
+        quiet=if_needed,
+    )
 
 
 def _renewal(due: Due, *, back: bool) -> Operation:
@@ -125,27 +134,26 @@ def _due(only: str, nodes: list[str], within: str | None, *, force: bool) -> Due
     from ..pki.generation import Due
     from ..pki.profiles import Kind
 
-    words = _words(only)
+    words = _split_kinds(only)
     kinds = tuple(kind for kind in Kind if not words or kind.value in words)
-    return Due(
-        parse_duration(within, "--within") if within is not None else None, kinds, nodes or None, force
-    )
+    window = parse_duration(within, "--within") if within is not None else None
+    return Due(window, kinds, nodes or None, force)
 
 
-def _replacement(ca_only: str, *, leaves: bool, drop: bool) -> CaRequest:
+def _ca_request(ca_only: str, *, pause_before_leaves: bool, pause_before_drop: bool) -> CaRequest:
     """Return which CAs to replace, and where to pause."""
     from ..operations.certificates.replace_ca import CaRequest, Pause
     from ..pki.rotation import BOTH
 
     pause: Pause = ""
-    if leaves:
+    if pause_before_leaves:
         pause = "before-leaves"
-    elif drop:
+    elif pause_before_drop:
         pause = "before-drop"
     return CaRequest(frozenset(which for which in BOTH if ca_only in ("", which)), pause)
 
 
-def _words(only: str) -> list[str]:
+def _split_kinds(only: str) -> list[str]:
     return [word.strip() for word in only.split(",")] if only else []
 
 
@@ -156,12 +164,12 @@ def _wrong_values(only: str, within: str | None, ca_only: str) -> list[UsageErro
     if within is not None:
         with collecting(mistakes):
             parse_duration(within, "--within")
-    known = [kind.value for kind in Kind]
-    if unknown := [word for word in _words(only) if word not in known]:
+    kinds = [kind.value for kind in Kind]
+    if unknown := [word for word in _split_kinds(only) if word not in kinds]:
         mistakes.append(
-            UsageError(f"--only {', '.join(unknown)}: unknown kind", f"choose from {', '.join(known)}")
+            UsageError(f"--only {', '.join(unknown)}: unknown kind", f"choose from {', '.join(kinds)}")
         )
-    if ca_only and ca_only not in ONE_CA:
+    if ca_only and ca_only not in CA_NAMES:
         mistakes.append(UsageError(f"--ca-only {ca_only}: unknown CA", "use client or peer"))
     return mistakes
 
@@ -175,17 +183,21 @@ def _unknown_values(inventory: str, nodes: list[str], ca_only: str) -> list[Usag
         cluster = load(inventory_path(inventory))
         with collecting(mistakes):
             refuse_unknown(nodes, cluster)
-        if ca_only in ONE_CA:
+        if ca_only in CA_NAMES:
             from ..pki.rotation import BOTH, refuse_shared
 
             refuse_shared(cluster, [which for which in BOTH if ca_only == which])
     return mistakes
 
 
+def _given(values_by_flag: Mapping[str, object]) -> list[str]:
+    return [flag for flag, value in values_by_flag.items() if value]
+
+
 def _conflicts(leaves: Mapping[str, object], authorities: Mapping[str, object]) -> Iterator[UsageError]:
     """Yield an error for each combination of flags that does not work."""
-    leaf_flags = [flag for flag, value in leaves.items() if value]
-    ca_flags = [flag for flag, value in authorities.items() if value]
+    leaf_flags = _given(leaves)
+    ca_flags = _given(authorities)
     others = [flag for flag in leaf_flags if flag != "--back"]
     if leaf_flags and ca_flags:
         yield UsageError(

@@ -59,23 +59,23 @@ def backup_schedule(
         _show(inventory, output)
         return
 
-    def run(opened: Session, consent: Consent) -> Plan:
+    def run(session: Session, consent: Consent) -> Plan:
         if remove:
-            return operation.remove(opened, consent)
-        return operation.backup_schedule(opened, consent, wanted)
+            return operation.remove(session, consent)
+        return operation.backup_schedule(session, consent, wanted)
 
-    done = (
+    on_success = (
         "the timers are removed; existing backups stay"
         if remove
         else "the timers are running. Next: `backup.schedule --show`"
     )
-    noted = {"every": every, "keep": keep, "days": days, "max_size": max_size, "remove": remove}
-    asked = ChangeFlags(inventory, output, yes, dry_run)
-    change(upkeep("backup.schedule"), run, asked, done, noted=noted)
+    journal_flags = {"every": every, "keep": keep, "days": days, "max_size": max_size, "remove": remove}
+    flags = ChangeFlags(inventory, output, yes, dry_run)
+    change(upkeep("backup.schedule"), run, flags, on_success, journal_flags=journal_flags)
     if not remove:
-        line = operation.cron(load(inventory_path(inventory)), _program())
+        cron_line = operation.cron(load(inventory_path(inventory)), _program())
         screen(output).note(
-            f"to also take drilled backups from this computer, add this line to its crontab:\n{line}"
+            f"to also take drilled backups from this computer, add this line to its crontab:\n{cron_line}"
         )
 
 
@@ -83,7 +83,7 @@ def _show(inventory: str, output: str) -> None:
     from ..console.views.schedule import schedule_document, schedule_table
     from ..operations.backups.schedule import show as operation
 
-    report = look("backup.schedule", lambda opened: operation(opened, _program()), inventory, output)
+    report = look("backup.schedule", lambda session: operation(session, _program()), inventory, output)
     screen(output).result(schedule_table(report), schedule_document(report))
     if report.late:
         raise Exit(code=1)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
@@ -19,6 +19,8 @@ from .runner.last_lines import leave_out
 from .runner.running import look, screen, user_interface
 
 if TYPE_CHECKING:
+    from ..console.terminal.output import Output
+    from ..console.views.logs import LogLine
     from ..observed.health import HealthReport
     from ..observed.report import Status
     from ..operations.session.session import Session
@@ -88,8 +90,8 @@ def _watch(inventory: str, output: str) -> None:
     passwords = Passwords(ui.password)
     ui = replace(ui, password=passwords.ask if ui.password else None)
     with (
-        open_session(inventory_path(inventory), looking("status"), ui=ui) as opened,
-        watch_members(opened, passwords.repeat) as watch,
+        open_session(inventory_path(inventory), looking("status"), ui=ui) as session,
+        watch_members(session, passwords.repeat) as watch,
     ):
         show(out, watch)
 
@@ -120,7 +122,7 @@ def may(
     from ..operations.status.may import refuse_bad_arguments
 
     refuse_bad_arguments(inventory_path(inventory), act, node)
-    answer = look("may", lambda opened: operation(opened, act, node), inventory, output)
+    answer = look("may", lambda session: operation(session, act, node), inventory, output)
     screen(output).result(verdict_table(answer), verdict_document(answer))
     if not answer.free:
         raise Exit(code=4)
@@ -150,13 +152,13 @@ def etcdctl(context: Context, command: str = "", inventory: str = "", node: str 
     out = screen("text")
     path = inventory_path(inventory)
     arguments = {"node": node, "command": verb(command)}
-    typed = sys.stdin is None or sys.stdin.isatty()
-    stdin = None if typed else open(0, "rb", buffering=0, closefd=False)  # noqa: SIM115
+    has_no_input = sys.stdin is None or sys.stdin.isatty()
+    stdin = None if has_no_input else open(0, "rb", buffering=0, closefd=False)  # noqa: SIM115
     with open_session(
         path, looking("etcdctl", "command", StoreUse.UNCHECKED), ui=user_interface(out), arguments=arguments
-    ) as opened:
+    ) as session:
         code = operation(
-            opened, words, node, stdin=stdin, out=passthrough(sys.stdout), err=passthrough(sys.stderr)
+            session, words, node, stdin=stdin, out=passthrough(sys.stdout), err=passthrough(sys.stderr)
         )
     if code:
         raise Exit(code=code)
@@ -201,45 +203,50 @@ def logs(
     seconds = int(parse_duration(since, "--since").total_seconds()) if since else 0
     out = screen(output)
     readable = output == "text" and bool(out.width) and not raw
-    short = readable and not (lines or since or level)
-    if short:
+    shows_last_ten = readable and not (lines or since or level)
+    if shows_last_ten:
         lines = 10
     elif not lines:
         lines = SEARCHED_LINES if since else 100
     log_filter = LogFilter(lines, follow, level, seconds)
     with open_session(
         inventory_path(inventory), looking("logs", store=StoreUse.UNCHECKED), ui=user_interface(out)
-    ) as opened:
+    ) as session:
         from ..console.views import logs as view
 
         journals = {
             name: (view.LogLine(*fields) for fields in entries)
-            for name, entries in streams(opened, log_filter, node).items()
+            for name, entries in streams(session, log_filter, node).items()
         }
-        unreachable = {} if node else opened.unreachable
-        for line in (
-            *(problem.message for problem in unreachable.values()),
-            *log_file_notes(opened, journals),
-        ):
+        unreachable = {} if node else session.unreachable
+        warnings = [problem.message for problem in unreachable.values()]
+        warnings += log_file_notes(session, journals)
+        for line in warnings:
             out.warn(line)
         if output == "json":
             out.result("", view.document(view.merge(journals.values())))
         else:
-            log = view.ReadableLog(out, tuple(journals))
-            entries = (
-                view.follow(journals, out.warn, tick=log.write_counts)
-                if follow
-                else view.merge(journals.values())
-            )
-            if readable:
-                log.show(entries)
-            else:
-                view.show(out, entries, tuple(journals))
-    if short and not follow:
+            _show_journals(out, journals, follow=follow, readable=readable)
+    if shows_last_ten and not follow:
         out.note("These are the last 10 lines of each node.", "dim")
         out.note("For more, add --lines 100, --since 1h or --level warn.", "dim")
     if unreachable:
         raise Exit(code=3)
+
+
+def _show_journals(
+    out: Output, journals: Mapping[str, Iterable[LogLine]], *, follow: bool, readable: bool
+) -> None:
+    from ..console.views import logs as view
+
+    log = view.ReadableLog(out, tuple(journals))
+    entries = (
+        view.follow(journals, out.warn, tick=log.write_counts) if follow else view.merge(journals.values())
+    )
+    if readable:
+        log.show(entries)
+    else:
+        view.show(out, entries, tuple(journals))
 
 
 @command
@@ -265,7 +272,8 @@ def audit(context: Context, inventory: str = "", output: str = "text", run: str 
         chosen = history.find_run(lines, run)
         out.result(history.run_table(chosen), history.run_document(chosen))
         return
-    runs, older = history.newest(lines, last or (None if output == "json" else history.SHOWN), out.warn)
+    default_limit = None if output == "json" else history.SHOWN
+    runs, older = history.newest(lines, last or default_limit, out.warn)
     out.result(history.runs_table(runs, older=older), history.runs_document(runs))
 
 

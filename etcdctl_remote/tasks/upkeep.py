@@ -24,7 +24,7 @@ from .runner.running import ChangeFlags, change, changing, look, screen
 )
 def defrag(
     context: Context,
-    asked: ChangeFlags,
+    flags: ChangeFlags,
     node: list[str] = [],  # noqa: B006 (Invoke reads the default as "repeatable")
     free: int = 45,
     size: int = 100,
@@ -47,10 +47,10 @@ def defrag(
         raise UsageError(
             f"--free {free}: must be at most 100 per cent", "give a lower value; the default is 45"
         )
-    arguments.refuse_unknown_names(inventory_path(asked.inventory), *node)
+    arguments.refuse_unknown_names(inventory_path(flags.inventory), *node)
     run = functools.partial(operation, worth=Thresholds(free, size), budget=budget, nodes=node)
-    noted = {"node": node, "free": free, "size": size, "budget": budget}
-    change(upkeep("defrag"), run, asked, "every member has caught up", noted=noted)
+    journal_flags = {"node": node, "free": free, "size": size, "budget": budget}
+    change(upkeep("defrag"), run, flags, "every member has caught up", journal_flags=journal_flags)
 
 
 @changing
@@ -59,7 +59,7 @@ def defrag(
     older_than="discard the history older than this, for example 24h or 7d",
     confirm="the cluster's name; confirms compacting a cluster that a kube-apiserver compacts",
 )
-def compact(context: Context, asked: ChangeFlags, revision: int = 0, older_than: str = "") -> None:
+def compact(context: Context, flags: ChangeFlags, revision: int = 0, older_than: str = "") -> None:
     """Discard the old history of keys.
 
     Give --revision or --older-than. Current values stay. Discarded history can
@@ -80,9 +80,9 @@ def compact(context: Context, asked: ChangeFlags, revision: int = 0, older_than:
         )
     age = parse_duration(older_than, "--older-than") if older_than else None
     run = functools.partial(operation, wanted=CompactRequest(revision, age))
-    noted = {"revision": revision, "older_than": older_than}
-    done = "the old history is discarded. Next: `defrag` frees the disk space"
-    change(upkeep("compact"), run, asked, done, noted=noted)
+    journal_flags = {"revision": revision, "older_than": older_than}
+    on_success = "the old history is discarded. Next: `defrag` frees the disk space"
+    change(upkeep("compact"), run, flags, on_success, journal_flags=journal_flags)
 
 
 @command
@@ -104,7 +104,7 @@ def alarms_list(context: Context, inventory: str = "", output: str = "text") -> 
 
 
 @changing
-def alarms_resolve(context: Context, asked: ChangeFlags) -> None:
+def alarms_resolve(context: Context, flags: ChangeFlags) -> None:
     """Clear alarms so that the cluster accepts writes.
 
     NOSPACE: discards all history of keys, defragments the full members,
@@ -116,8 +116,8 @@ def alarms_resolve(context: Context, asked: ChangeFlags) -> None:
     """
     from ..operations.upkeep.resolve_alarms import resolve as operation
 
-    done = "the cluster accepts writes"
-    change(upkeep("alarms.resolve"), operation, asked, done)
+    on_success = "the cluster accepts writes"
+    change(upkeep("alarms.resolve"), operation, flags, on_success)
 
 
 TASKS = (defrag, compact)

@@ -1,7 +1,7 @@
-"""What follows the logins of a task: check whose the hosts are, lock them, and compare this folder with them.
+"""Prepare a session after the SSH logins: check that the hosts belong to the cluster, lock them, and check the store.
 
-`open_session` loads this module while the logins wait for the network. A duty that only some tasks have is imported
-where it begins.
+`open_session` loads this module while the logins wait for the network. Code that only some tasks need is imported
+where it is used.
 """
 
 from __future__ import annotations
@@ -61,13 +61,13 @@ def _prepare_managed(session: Session, duties: Duties) -> Iterator[Session]:
     """Prepare the session of a cluster that we manage. After a change, complete its record on the hosts."""
     cluster = session.cluster
     ui = session.ui
-    changes = duties.mode == "change"
+    is_change = duties.mode == "change"
     if session.unreachable and duties.needs_all_hosts:
         from ...operations.connect import unreachable_hosts
 
         raise unreachable_hosts.explain_unreachable(session)
     _guard_secrets(session, duties)
-    records = _start_reading_records(session, duties)
+    get_records = _start_reading_records(session, duties)
     session = refuse_others(session, duties)
     connections = MemberConnections(session.certs.tls_context, session.certs.login)
     with ExitStack() as stack:
@@ -76,7 +76,7 @@ def _prepare_managed(session: Session, duties: Duties) -> Iterator[Session]:
             contact=replace(session.contact, connections=connections),
             client_hosts=cache(lambda: stack.enter_context(_connect_client_hosts(cluster, ui, duties.mode))),
         )
-        if changes:
+        if is_change:
             connections.open_ahead(cluster, session.fleet.hosts)
             session = stack.enter_context(_hold_lock(session, duties))
             session.guards.unedited()
@@ -87,8 +87,9 @@ def _prepare_managed(session: Session, duties: Duties) -> Iterator[Session]:
         if duties.store is not StoreUse.UNCHECKED:
             from ...operations.team.store_check import check_store, read_records
 
-            session = check_store(session, duties, read_records(session, duties) if changes else records())
-        if changes and session.journal:
+            records = read_records(session, duties) if is_change else get_records()
+            session = check_store(session, duties, records)
+        if is_change and session.journal:
             from ...operations.team.recorder import Recorder
 
             recorder = Recorder(session, duties, session.journal)
@@ -106,7 +107,11 @@ def _guard_secrets(session: Session, duties: Duties) -> None:
 
 
 def _start_reading_records(session: Session, duties: Duties) -> Callable[[], Records]:
-    """Start reading the hosts' records where they are needed before the lock, and catch up with a shared store."""
+    """Start reading the hosts' records, and return a function that gives them. Catch up with a shared store.
+
+    Without a shared store to catch up with, nothing is read here for a change, which reads the records under the lock,
+    or for a task that does not check the store.
+    """
     catches_up = session.cluster.pki.shared and duties.store is not StoreUse.REPLACES
     if not catches_up and (duties.mode == "change" or duties.store is StoreUse.UNCHECKED):
         return Records
@@ -125,8 +130,9 @@ def _start_reading_records(session: Session, duties: Duties) -> Callable[[], Rec
 def _connect_client_hosts(
     cluster: ClusterSpec, ui: UserInterface, mode: Mode
 ) -> Iterator[tuple[Fleet, Mapping[str, Problem]]]:
-    """Connect to the hosts of the clients that can be reached. One that is also a node gets a second connection."""
-    hosts = tuple({host.name: host for client in cluster.clients for host in client.hosts}.values())
+    """Connect to the hosts of the clients that can be reached. A host that is also a node gets a second connection."""
+    hosts_by_name = {host.name: host for client in cluster.clients for host in client.hosts}
+    hosts = tuple(hosts_by_name.values())
     if not hosts:
         yield Fleet({}), {}
         return

@@ -44,7 +44,7 @@ HELP = {
 }
 """Flags that mean the same in all tasks. Other flags get their help beside their task: see `helps`."""
 
-SPANS = ("within", "fail_within", "older_than", "since")
+DURATION_FLAGS = ("within", "fail_within", "older_than", "since")
 """Flags that take a duration. A value like `-5d` is reported as a negative duration, not as a flag."""
 
 
@@ -56,14 +56,14 @@ class IntArgument(Argument):
     """A flag that takes a whole number. Invoke's own would crash with a traceback on any other value."""
 
     @classmethod
-    def of(cls, given: Argument) -> IntArgument:
+    def of(cls, flag: Argument) -> IntArgument:
         """Return a copy of the flag that checks its value."""
-        return cls(names=given.names, kind=int, default=given.default, help=given.help)
+        return cls(names=flag.names, kind=int, default=flag.default, help=flag.help)
 
     def set_value(self, value: Any, cast: bool = True) -> None:
         """Store a number from 1 up; store any other value as `NoNumber`."""
-        good = not cast or (str(value).isdecimal() and int(value) > 0)
-        super().set_value(value if good else NoNumber(value), cast and good)
+        is_valid = not cast or (str(value).isdecimal() and int(value) > 0)
+        super().set_value(value if is_valid else NoNumber(value), cast and is_valid)
 
 
 class ShortFlagTask(Task):  # type: ignore[type-arg]
@@ -91,14 +91,15 @@ def report_problems(output: str, *, changes: bool = False) -> Iterator[None]:
         yield
     except (Exit, BrokenPipeError):
         raise
-    except (Exception, KeyboardInterrupt) as ended:
+    except (Exception, KeyboardInterrupt) as error:
         from ...console.terminal.failures import show
         from ...console.terminal.output import Output
 
-        problem = _problem(unwrapped(ended), changes)
-        keys = ("backup",) if isinstance(problem, BadInventory) else ()  # a section, and also a task
+        problem = _problem(unwrapped(error), changes)
+        # In a message about the inventory, `backup` names a section and not the task.
+        keys = ("backup",) if isinstance(problem, BadInventory) else ()
         show(Output("json" if output == "json" else "text", commands=commands(but=keys)), problem)
-        raise Exit(code=problem.exit_code) from ended
+        raise Exit(code=problem.exit_code) from error
 
 
 def _problem(error: BaseException, changes: bool) -> Problem:
@@ -108,8 +109,8 @@ def _problem(error: BaseException, changes: bool) -> Problem:
     if isinstance(error, LeftAtQuestion):
         return Interrupted("interrupted at the question; nothing was changed")
     if isinstance(error, KeyboardInterrupt):
-        again = str(error) or "run the task again: it continues from the cluster's current state"
-        return Interrupted("interrupted", again if changes else "")
+        hint = str(error) or "run the task again: it continues from the cluster's current state"
+        return Interrupted("interrupted", hint if changes else "")
     print(redacted("".join(traceback.format_exception(error))), file=sys.stderr, end="")
     description = "".join(traceback.format_exception_only(error)).strip()
     return Failed(
@@ -123,10 +124,10 @@ def refuse_flags(arguments: dict[str, object]) -> None:
     for name, value in arguments.items():
         if isinstance(value, NoNumber):
             raise UsageError(f"--{name.replace('_', '-')} {value}: must be a whole number, 1 or more")
-        if name in SPANS and isinstance(value, str) and value[1:2].isdecimal():
+        if name in DURATION_FLAGS and isinstance(value, str) and value[1:2].isdecimal():
             continue
         values = value if isinstance(value, list) else [value]
-        flags = [v for v in values if isinstance(v, str) and v.startswith("-") and len(v) > 1]
+        flags = [word for word in values if isinstance(word, str) and word.startswith("-") and len(word) > 1]
         if flags and name != "command":
             raise UsageError(
                 f"--{name.replace('_', '-')} was given the value {flags[0]!r}, which looks like a flag",

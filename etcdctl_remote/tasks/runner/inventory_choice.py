@@ -10,7 +10,7 @@ from pathlib import Path
 from ...errors import UsageError
 
 ENVIRONMENT = "ETCDCTLREMOTE_INVENTORY"
-FORMER = "ETCDCTL_REMOTE_INVENTORY"
+FORMER_ENVIRONMENT = "ETCDCTL_REMOTE_INVENTORY"
 """The older name. etcdctl reads every `ETCDCTL_…` variable, and warns that it does not know this one."""
 DEFAULT = "inventory.yaml"
 INIT = "init --cluster NAME --node NAME=ADDRESS"
@@ -18,15 +18,17 @@ INIT = "init --cluster NAME --node NAME=ADDRESS"
 
 def inventory_path(given: str) -> Path:
     """Return the inventory to use. Raise UsageError if it is not a file, or is an example."""
-    from_environment = {os.environ[name] for name in (ENVIRONMENT, FORMER) if os.environ.get(name)}
+    from_environment = {
+        os.environ[name] for name in (ENVIRONMENT, FORMER_ENVIRONMENT) if os.environ.get(name)
+    }
     if not given and len(from_environment) > 1:
         raise UsageError(
-            f"${ENVIRONMENT} and ${FORMER} name different inventories: {' and '.join(sorted(from_environment))}",
-            f"choose the inventory with -i, or unset one of them: `unset {FORMER}`",
+            f"${ENVIRONMENT} and ${FORMER_ENVIRONMENT} name different inventories: {' and '.join(sorted(from_environment))}",
+            f"choose the inventory with -i, or unset one of them: `unset {FORMER_ENVIRONMENT}`",
         )
-    named = given or next(iter(from_environment), "")
+    chosen = given or next(iter(from_environment), "")
     try:
-        path = Path(named or DEFAULT).expanduser()
+        path = Path(chosen or DEFAULT).expanduser()
         mode = path.stat().st_mode
     except (FileNotFoundError, NotADirectoryError):
         raise UsageError(
@@ -37,7 +39,7 @@ def inventory_path(given: str) -> Path:
     except OSError as error:
         raise UsageError(f"{path}: cannot be read: {error.strerror}") from error
     except RuntimeError as error:
-        raise UsageError(f"{named}: {error}") from error
+        raise UsageError(f"{chosen}: {error}") from error
     if stat.S_ISDIR(mode):
         raise UsageError(f"{path} is a folder", f"give a file, for example -i {path / DEFAULT}")
     if stat.S_ISREG(mode):
@@ -50,9 +52,11 @@ def inventory_flag(given: str) -> str:
 
     A variable may have been set for one command only, so its inventory is named too.
     """
-    from_environment = [os.environ[name] for name in (ENVIRONMENT, FORMER) if os.environ.get(name)]
+    from_environment = [
+        os.environ[name] for name in (ENVIRONMENT, FORMER_ENVIRONMENT) if os.environ.get(name)
+    ]
     named = [given, *from_environment] if given else from_environment
-    if all(os.path.realpath(each) == os.path.realpath(DEFAULT) for each in named):
+    if all(os.path.realpath(path) == os.path.realpath(DEFAULT) for path in named):
         return ""
     return f" -i {shlex.quote(os.path.expanduser(named[0]))}"  # noqa: PTH111 (Path's raises for an unknown user)
 

@@ -1,4 +1,4 @@
-"""The composition root: inventory, hosts, lock, journal, made into the `Session` of a task."""
+"""Build the `Session` of a task: load the inventory, open the journal, and connect to the hosts."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 
 @Deferred
-def _checked() -> Callable[[Session, Path, Duties], AbstractContextManager[Session]]:
+def _prepare_session() -> Callable[[Session, Path, Duties], AbstractContextManager[Session]]:
     from .checked_session import prepare_session
 
     return prepare_session
@@ -37,7 +37,7 @@ def open_session(
     arguments: Mapping[str, object] | None = None,
     needs: Sequence[Callable[..., object]] = (),
 ) -> Iterator[Session]:
-    """Connect to all hosts of an inventory, and check them as the task's description says.
+    """Connect to all hosts of an inventory, and check them as the task's `duties` require.
 
     Those functions in `needs` that are `Deferred` are loaded while the logins wait for the network.
     """
@@ -53,9 +53,11 @@ def open_session(
         )
         # Before any connection is opened: a connection could reuse the number of a passphrase's file descriptor.
         keys = Keyring(cluster.pki.ca_key, ui.password)
-        source = cluster.attach.root_password
-        root = (
-            Passphrase(source, ui.password, by="`attach.root_password`", noun="password") if source else None
+        password_source = cluster.attach.root_password
+        root_password = (
+            Passphrase(password_source, ui.password, by="`attach.root_password`", noun="password")
+            if password_source
+            else None
         )
         fleet, unreachable = Fleet.connect(
             cluster,
@@ -63,16 +65,16 @@ def open_session(
             require_all=False,
             password=ui.password,
             tell=ui.tell,
-            meanwhile=partial(load, _checked, *needs),
+            meanwhile=partial(load, _prepare_session, *needs),
         )
         stack.enter_context(closing(fleet))
         from ...operations.session.local_certificates import StoreAccess
         from ...operations.session.session import Session
 
         connected = Session(
-            cluster, fleet, journal, ui, unreachable, access=StoreAccess(keys, root_password=root)
+            cluster, fleet, journal, ui, unreachable, access=StoreAccess(keys, root_password=root_password)
         )
-        yield stack.enter_context(_checked(connected, path, duties))
+        yield stack.enter_context(_prepare_session(connected, path, duties))
 
 
 @contextmanager
@@ -103,7 +105,7 @@ def _record_run(
 def open_offline(
     path: Path, task: str, arguments: Mapping[str, object], ui: UserInterface
 ) -> Iterator[tuple[ClusterSpec, Keyring]]:
-    """Work with the certificates beside an inventory: the journal is kept, no host is asked."""
+    """Open the journal and the keyring for work on the certificate store. Contacts no host."""
     from ...operations.connect import git_secrets
     from ...operations.unfinished.in_store import report_from_store
 
@@ -120,20 +122,21 @@ def changing_store(
 ) -> Iterator[tuple[ClusterSpec, Keyring]]:
     """Open the certificate store for a change, and keep the journal.
 
-    Hosts are contacted only for a shared store: it is changed under the cluster's lock, and they record its new file.
+    Hosts are contacted only for a shared store. That store is changed under the cluster's lock, and the hosts record
+    its new file.
     """
     duties = Duties(task, needs_all_hosts=False, writes_units=False, clients=None)
     with ExitStack() as stack:
-        opened = None
+        session = None
         if reader.load(path).pki.shared and not arguments.get("dry_run"):
             try:
-                opened = stack.enter_context(open_session(path, duties, ui=ui, arguments=arguments))
+                session = stack.enter_context(open_session(path, duties, ui=ui, arguments=arguments))
             except Unreachable as problem:
                 from ...operations.team.shared_store import not_shared
 
                 ui.undone.append(not_shared(problem.what))
-        if opened:
-            yield opened.cluster, opened.certs.store().keys
+        if session:
+            yield session.cluster, session.certs.store().keys
         else:
             yield stack.enter_context(open_offline(path, task, arguments, ui))
 
@@ -161,5 +164,5 @@ def fill_in_addresses(cluster: ClusterSpec, path: Path, ui: UserInterface) -> Cl
     if all(node.address or node.dns_name for node in cluster.nodes):
         return cluster
     duties = Duties("read addresses", "read", store=StoreUse.UNCHECKED)
-    with open_session(path, duties, ui=ui) as opened:
-        return opened.cluster
+    with open_session(path, duties, ui=ui) as session:
+        return session.cluster

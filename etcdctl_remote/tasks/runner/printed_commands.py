@@ -20,15 +20,18 @@ _FLAG = ContextVar("inventory_flag", default="")
 @contextmanager
 def naming(inventory: str) -> Iterator[None]:
     """Remember the inventory that a task was given, while it runs."""
-    before = _FLAG.set(inventory_flag(inventory))
+    token = _FLAG.set(inventory_flag(inventory))
     try:
         yield
     finally:
-        _FLAG.reset(before)
+        _FLAG.reset(token)
 
 
 def commands(but: Collection[str] = ()) -> Commands:
-    """Return what completes the commands of the running task. `init` is left alone: it refuses a file that exists."""
+    """Return the `Commands` that adds the running task's inventory to printed commands, except to those in `but`.
+
+    `init` never gets the inventory, because it refuses a file that exists.
+    """
     from ...console.terminal.commands import Commands
 
     return Commands(_FLAG.get(), lambda task: task not in ("init", *but) and task in _tasks_with_inventory())

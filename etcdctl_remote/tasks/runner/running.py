@@ -50,7 +50,7 @@ class ChangeFlags:
     diff: bool = False
 
     @property
-    def noted(self) -> dict[str, object]:
+    def for_journal(self) -> dict[str, object]:
         """The flags to record in the journal. Of `confirm`, only whether it was given."""
         return {"yes": self.yes, "dry_run": self.dry_run, "confirm": bool(self.confirm)}
 
@@ -68,17 +68,19 @@ FLAGS = {
 
 
 def changing(body: Callable[..., None]) -> ShortFlagTask:
-    """Make a function a task with `FLAGS` added to its own flags. It receives them as `asked`."""
+    """Make a function a task with `FLAGS` added to its own flags. It receives them as `flags`."""
 
     @wraps(body)
-    def run(context: Context, **given: Any) -> None:
-        flags: dict[str, Any] = {name: given.pop(name, default) for name, default in FLAGS.items()}
-        canary = not flags.pop("no_canary")
-        body(context, ChangeFlags(**flags, canary=canary), **given)
+    def run(context: Context, **arguments: Any) -> None:
+        values: dict[str, Any] = {name: arguments.pop(name, default) for name, default in FLAGS.items()}
+        canary = not values.pop("no_canary")
+        body(context, ChangeFlags(**values, canary=canary), **arguments)
 
-    shared = [Parameter(name, Parameter.KEYWORD_ONLY, default=default) for name, default in FLAGS.items()]
-    own = [each for name, each in signature(body).parameters.items() if name != "asked"]
-    run.__dict__["__signature__"] = Signature([*own, *shared])
+    shared_flags = [
+        Parameter(name, Parameter.KEYWORD_ONLY, default=default) for name, default in FLAGS.items()
+    ]
+    own_flags = [parameter for name, parameter in signature(body).parameters.items() if name != "flags"]
+    run.__dict__["__signature__"] = Signature([*own_flags, *shared_flags])
     return command(run)
 
 
@@ -86,9 +88,9 @@ def changing_without_question(body: Callable[..., None]) -> ShortFlagTask:
     """Make a function a task that changes something without asking. It accepts --yes, which scripts pass."""
 
     @wraps(body)
-    def run(context: Context, **given: Any) -> None:
-        given.pop("yes", None)
-        body(context, **given)
+    def run(context: Context, **arguments: Any) -> None:
+        arguments.pop("yes", None)
+        body(context, **arguments)
 
     yes = Parameter("yes", Parameter.KEYWORD_ONLY, default=False)
     run.__dict__["__signature__"] = Signature([*signature(body).parameters.values(), yes])
@@ -126,21 +128,22 @@ def look(
     ui = user_interface(screen(output))
     with open_session(
         inventory_path(inventory), looking(task, store=store), ui=ui, needs=[operation]
-    ) as opened:
-        return operation(opened)
+    ) as session:
+        return operation(session)
 
 
 def change(
     duties: Duties,
     operation: Operation,
-    asked: ChangeFlags,
-    done: str,
+    flags: ChangeFlags,
+    on_success: str,
     *,
-    noted: Mapping[str, object] | None = None,
+    journal_flags: Mapping[str, object] | None = None,
     quiet: bool = False,
 ) -> None:
-    """Run an operation that changes something: progress, consent, journal, a closing line.
+    """Run an operation that changes something: show its plan, ask, show the progress, and keep the journal.
 
+    `on_success` ends the closing line. `journal_flags` are the task's own flags, as the journal records them.
     With `quiet`, print nothing if there is nothing to do (for cron).
     """
     from ...console.run.progress import progress
@@ -148,34 +151,34 @@ def change(
     from ...plan.events import broadcast
     from .open_session import open_session
 
-    out = screen(asked.output)
-    path = inventory_path(asked.inventory)
+    out = screen(flags.output)
+    path = inventory_path(flags.inventory)
     with progress(out) as listen, canary_listener(out) as canary:
         numbers = StageNumbers(listen)
-        ui = replace(user_interface(out, broadcast(numbers, canary)), canary=asked.canary)
+        ui = replace(user_interface(out, broadcast(numbers, canary)), canary=flags.canary)
         if quiet:
             ui = replace(ui, tell=lambda line: None, unfinished=None)
-        duties = replace(duties, mode="read") if asked.dry_run else duties
-        arguments = {**asked.noted, **(noted or {})}
-        with open_session(path, duties, ui=ui, arguments=arguments, needs=[operation, _perform]) as opened:
-            followers = [numbers.follow, opened.journal.plan] if opened.journal else [numbers.follow]
+        duties = replace(duties, mode="read") if flags.dry_run else duties
+        arguments = {**flags.for_journal, **(journal_flags or {})}
+        with open_session(path, duties, ui=ui, arguments=arguments, needs=[operation, _perform]) as session:
+            followers = [numbers.follow, session.journal.plan] if session.journal else [numbers.follow]
             consent = replace(
-                consent_on(out, yes=asked.yes, dry_run=asked.dry_run, followers=followers, diffs=asked.diff),
-                cluster=opened.cluster.name,
-                confirm=asked.confirm,
-                unedited=opened.guards.unedited,
+                consent_on(out, yes=flags.yes, dry_run=flags.dry_run, followers=followers, diffs=flags.diff),
+                cluster=session.cluster.name,
+                confirm=flags.confirm,
+                unedited=session.guards.unedited,
             )
-            plan = _perform(opened, consent, duties, operation)
-            if (plan.incomplete or (canary.report and canary.report.lost_writes)) and opened.journal:
-                opened.journal.exit = 1
+            plan = _perform(session, consent, duties, operation)
+            if _has_failed(plan, canary.report) and session.journal:
+                session.journal.exit = 1
     for part in ui.undone:
         plan = plan.then(part)
-    if quiet and not plan and not plan.incomplete and asked.output != "json":
+    if quiet and not plan and not plan.incomplete and flags.output != "json":
         return
-    if asked.dry_run:
-        show_dry_run(out, plan, asked)
+    if flags.dry_run:
+        show_dry_run(out, plan, flags)
     else:
-        finish(out, plan, done, canary.report, canary.stopped)
+        finish(out, plan, on_success, canary.report, canary.stopped)
 
 
 class CanaryListener:
@@ -211,7 +214,11 @@ def canary_listener(out: Output) -> Iterator[CanaryListener]:
 
 
 def finish(
-    out: Output, plan: Plan, done: str, report: CanaryReport | None = None, stopped: Collection[str] = ()
+    out: Output,
+    plan: Plan,
+    on_success: str,
+    report: CanaryReport | None = None,
+    stopped: Collection[str] = (),
 ) -> None:
     """Show the result and the canary's report. Exit 1 if the plan was incomplete or the canary saw harm."""
     from ...console.run import canary
@@ -219,17 +226,21 @@ def finish(
 
     if plan.left_out or not plan:
         tell_notes(out, plan.notes)
-    end = done if plan else "nothing to do"
+    outcome = on_success if plan else "nothing to do"
     if plan.left_out:
-        end = f"{done if plan else 'nothing was started'}; left out: {' '.join(plan.left_out)}"
-    text = f"{plan.title}: {end}"
+        outcome = f"{on_success if plan else 'nothing was started'}; left out: {' '.join(plan.left_out)}"
+    text = f"{plan.title}: {outcome}"
     fields = document(plan)
     if report:
         text += f"\n{canary.summary(report, stopped)}"
         fields |= canary.document(report)
     out.result(text, fields)
-    if plan.incomplete or (report and report.lost_writes):
+    if _has_failed(plan, report):
         raise Exit(code=1)
+
+
+def _has_failed(plan: Plan, report: CanaryReport | None) -> bool:
+    return bool(plan.incomplete or (report and report.lost_writes))
 
 
 def exit_if_undone(ui: UserInterface) -> None:
@@ -290,11 +301,11 @@ def consent_on(
     return Consent(show, TerminalAsker(out), yes=yes, dry_run=dry_run)
 
 
-def show_dry_run(out: Output, plan: Plan, asked: ChangeFlags) -> None:
+def show_dry_run(out: Output, plan: Plan, flags: ChangeFlags) -> None:
     """Show the plan of a dry run. A pipe gets the diffs too, unless the plan has outlined stages."""
     is_outlined = any(stage.outlined for stage in plan.stages)
-    diffs = asked.diff or not (out.width or is_outlined)
-    show_plan(out, plan, diffs=diffs, confirmed=bool(asked.confirm))
+    diffs = flags.diff or not (out.width or is_outlined)
+    show_plan(out, plan, diffs=diffs, confirmed=bool(flags.confirm))
 
 
 def show_plan(out: Output, plan: Plan, *, diffs: bool = True, confirmed: bool = False) -> None:

@@ -26,7 +26,8 @@ def interrupt_on_sigterm() -> Iterator[None]:
     As with Ctrl-C, a second signal stops the program at once. But `timeout` sends SIGTERM to both the
     process and its group, so two signals in quick succession count as one.
 
-    Python drops an interrupt that arrives in a finalizer, and every import runs one. It is sent again.
+    Python drops an interrupt that arrives in a finalizer, and every import runs a finalizer. A dropped interrupt
+    is therefore sent again.
     """
     if threading.current_thread() is not threading.main_thread():
         yield
@@ -37,7 +38,7 @@ def interrupt_on_sigterm() -> Iterator[None]:
     signal_times: list[float] = []
     ended = threading.Event()
 
-    def end(number: int, frame: FrameType | None) -> None:
+    def on_sigterm(number: int, frame: FrameType | None) -> None:
         now = time.monotonic()
         if signal_times and now - signal_times[0] < SAME_SIGNAL:
             return
@@ -45,24 +46,24 @@ def interrupt_on_sigterm() -> Iterator[None]:
         on_interrupt = signal.getsignal(signal.SIGINT)
         (on_interrupt if callable(on_interrupt) else signal.default_int_handler)(number, frame)
 
-    def again() -> None:
+    def resend_interrupt() -> None:
         if ended.wait(RESEND_SECONDS):
             return
-        while _is_in(main_thread, dropped.__code__):  # it would be dropped there too
+        while _is_executing(main_thread, on_unraisable.__code__):  # the hook would drop the interrupt too
             time.sleep(RESEND_SECONDS)
         signal_times.clear()
         signal.pthread_kill(main_thread, signal.SIGTERM if handles_sigterm else signal.SIGINT)
 
-    def dropped(lost: sys.UnraisableHookArgs) -> None:
-        if lost.exc_type is not KeyboardInterrupt:
-            former_hook(lost)
+    def on_unraisable(unraisable: sys.UnraisableHookArgs) -> None:
+        if unraisable.exc_type is not KeyboardInterrupt:
+            former_hook(unraisable)
             return
-        stack.callback(start_thread("interrupt-again", again).join)
+        stack.callback(start_thread("interrupt-again", resend_interrupt).join)
         stack.callback(ended.set)
 
     if handles_sigterm:
-        signal.signal(signal.SIGTERM, end)
-    sys.unraisablehook = dropped
+        signal.signal(signal.SIGTERM, on_sigterm)
+    sys.unraisablehook = on_unraisable
     try:
         with ExitStack() as stack:
             yield
@@ -72,5 +73,5 @@ def interrupt_on_sigterm() -> Iterator[None]:
             signal.signal(signal.SIGTERM, signal.SIG_DFL)
 
 
-def _is_in(thread: int, code: CodeType) -> bool:
+def _is_executing(thread: int, code: CodeType) -> bool:
     return any(frame.f_code is code for frame, _ in traceback.walk_stack(sys._current_frames()[thread]))
