@@ -27,10 +27,10 @@ def summary(report: CanaryReport, stopped: Collection[str]) -> str:
     ]
     unseen = [node for node, seconds in report.stops.items() if seconds is None]
     changes = report.leader_changes
-    parts = [f"{report.acknowledged} writes acknowledged, {_lost(report)}"]
+    parts = [f"{report.acknowledged} writes acknowledged, {_describe_losses(report)}"]
     if report.stale:
         parts.append(f"{report.stale} STALE READS THAT MISSED AN ACKNOWLEDGED WRITE")
-    parts.append(f"longest gap {report.longest_gap:.2f} s, {_within(report)}")
+    parts.append(f"longest gap {report.longest_gap:.2f} s, {_describe_timeouts(report)}")
     parts.append(f"{changes or 'no'} leader change{'s' if changes > 1 else ''}")
     if stopped:
         parts.append(f"longest stop: {', '.join(stops)}" if stops else "no stop of a member seen")
@@ -46,11 +46,11 @@ def document(report: CanaryReport) -> dict[str, object]:
     return {"canary": {**asdict(report), **more}}
 
 
-def _lost(report: CanaryReport) -> str:
+def _describe_losses(report: CanaryReport) -> str:
     if report.lost is None:
         return f"not read back ({report.why})"
     return f"{report.lost} LOST" if report.lost else "none lost"
 
 
-def _within(report: CanaryReport) -> str:
+def _describe_timeouts(report: CanaryReport) -> str:
     return f"within {counted(report.timeouts, 'election timeout')} of {report.election_timeout:g} s"

@@ -13,7 +13,7 @@ _INTERNAL = ("ETCDCTL_REMOTE_", "etcdctl-remote.first-start")
 _DIGEST = "+Environment=ETCDCTL_REMOTE_DIGEST="
 _FOUNDING = ("initial-cluster", "initial-cluster-state", "initial-cluster-token")
 """etcd reads these only when it has no data."""
-SHOWN = 8
+MAX_SHOWN_CHANGES = 8
 MAX_VALUE_LENGTH = 60
 """Of a value with more characters than this, only the added and removed items are shown."""
 
@@ -30,25 +30,30 @@ def step_in_words(step: Step) -> Iterator[str]:
 
 
 def in_words(diff: str, loads: Sequence[str] = ()) -> Iterator[str]:
-    """Name each flag or option that changes in a file that exists, with both values."""
-    values: dict[str, dict[str, str]] = {}
-    existing = False
+    """Name each flag or option that changes in an existing file, with its old ("-") and its new ("+") value.
+
+    `loads` names what the restart of the member loads besides these settings.
+    """
+    sides_by_name: dict[str, dict[str, str]] = {}
+    file_exists = False
     restarts = False
     for line in diff.splitlines():
         if line.startswith("@@ "):
-            existing = not line.startswith("@@ -0,0 ")
-        restarts |= existing and line.startswith(_DIGEST)
+            file_exists = not line.startswith("@@ -0,0 ")
+        restarts |= file_exists and line.startswith(_DIGEST)
         setting = _SETTING.fullmatch(line)
-        if not (existing and setting) or any(word in line for word in _INTERNAL):
+        if not (file_exists and setting) or any(word in line for word in _INTERNAL):
             continue
         sign, name, value = setting.groups()
         if name not in _FOUNDING:
-            sides = values.setdefault(name, {})
+            sides = sides_by_name.setdefault(name, {})
             sides[sign] = " ".join(filter(None, (sides.get(sign), value))) or '""'
-    changes = [_change(name, sides) for name, sides in values.items() if sides.get("-") != sides.get("+")]
-    yield from changes[:SHOWN]
-    if len(changes) > SHOWN:
-        yield f"and {len(changes) - SHOWN} more; --diff shows all"
+    changes = [
+        _change(name, sides) for name, sides in sides_by_name.items() if sides.get("-") != sides.get("+")
+    ]
+    yield from changes[:MAX_SHOWN_CHANGES]
+    if len(changes) > MAX_SHOWN_CHANGES:
+        yield f"and {len(changes) - MAX_SHOWN_CHANGES} more; --diff shows all"
     if restarts and loads:
         yield f"the restart loads {' and '.join(loads)}"
     elif restarts and not changes:
@@ -62,8 +67,8 @@ def _change(name: str, sides: dict[str, str]) -> str:
         old = dict.fromkeys(re.split("[, ]", before))
         new = dict.fromkeys(re.split("[, ]", after))
         items = (
-            *(f"+{each}" for each in new if each and each not in old),
-            *(f"−{each}" for each in old if each and each not in new),
+            *(f"+{item}" for item in new if item and item not in old),
+            *(f"−{item}" for item in old if item and item not in new),
         )
         return f"{name}: {' '.join(items) or 'another order'}"
     return f"{name}: {before or 'not set'} → {after or 'not set'}"

@@ -27,10 +27,10 @@ from ..terminal.lines import fitted
 from ..terminal.output import Output
 from ..terminal.style import ansi
 
-FRAMES = 10
+FRAMES_PER_SECOND = 10
 """Redraws a second: smooth enough for a spinner, and about 1 % of a core."""
 
-BAR = 14
+BAR_WIDTH = 14
 """Cells of a transfer's bar: on 80 columns the step and the figures need the rest."""
 
 SHOW_TIME_AFTER_SECONDS = 2.0
@@ -51,7 +51,7 @@ class NodeProgress:
     took: float = 0.0
     done: int = 0
     total: int = 0
-    full: float = 0.0
+    transferred_at: float = 0.0
     """When the transfer finished; 0 before that, or if there is no transfer."""
     things: bool = False
     """Whether `done` and `total` count items instead of bytes."""
@@ -91,14 +91,14 @@ class Live:
             emoji=False,
             width=width,
         )
-        self._screen = self._blank()
+        self._screen = self._new_screen()
 
-    def _blank(self) -> Screen:
+    def _new_screen(self) -> Screen:
         """Create a new display. Restarting an old one would erase what was printed since it stopped."""
         return Screen(
             console=self._console,
             get_renderable=self.frame,
-            refresh_per_second=FRAMES,
+            refresh_per_second=FRAMES_PER_SECOND,
             redirect_stdout=False,
             redirect_stderr=False,
         )
@@ -109,35 +109,32 @@ class Live:
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
-        self.close(kept=kind is not None)
+        self.close(keep_on_screen=kind is not None)
 
-    def close(self, *, kept: bool = True) -> None:
-        """Stop drawing and give the cursor back; a second call does nothing.
-
-        `kept` leaves the last state on the screen.
-        """
+    def close(self, *, keep_on_screen: bool = True) -> None:
+        """Stop drawing and give the cursor back; a second call does nothing."""
         if not self._screen.is_started:
             return
-        if not kept:
+        if not keep_on_screen:
             self._finish_stage()
-        self._screen.transient = not kept
+        self._screen.transient = not keep_on_screen
         self._output.above = None
         self._output.leave = None
         self._screen.stop()
-        self._screen = self._blank()
+        self._screen = self._new_screen()
 
     def leave(self) -> None:
         """Give the terminal to a question; the next stage takes it again."""
         with self._lock:
             busy = any(node.state == "running" for node in self._nodes.values())
-        self.close(kept=busy)
+        self.close(keep_on_screen=busy)
 
     def __call__(self, event: Event) -> None:
         """Take note of an event; the next frame shows it."""
         if isinstance(event, StageStarted):
             self._finish_stage()
         with self._lock:
-            self._take(event)
+            self._record(event)
         if isinstance(event, StageStarted):
             self._open()
         if isinstance(event, Said):
@@ -146,10 +143,10 @@ class Live:
     def _open(self) -> None:
         """Start to draw; starting again does nothing."""
         self._screen.start()
-        self._output.above = self._above
+        self._output.above = self._print_above
         self._output.leave = self.leave
 
-    def _take(self, event: Event) -> None:
+    def _record(self, event: Event) -> None:
         now = self._monotonic()
         match event:
             case StageStarted():
@@ -166,7 +163,7 @@ class Live:
             case Transferred(host, done, total, things):
                 node = self._nodes.setdefault(host, NodeProgress(host, "running", began=now))
                 is_complete = 0 < total <= done
-                node.full = (node.full or now) if is_complete else 0.0
+                node.transferred_at = (node.transferred_at or now) if is_complete else 0.0
                 node.done = done
                 node.total = total
                 node.things = things
@@ -184,9 +181,9 @@ class Live:
             took = self._monotonic() - self._began
         if stage and nodes:
             line = f"{ansi('✓', 'green')} {_heading(stage)} ({' '.join(nodes)}, {seconds(took)})"
-            self._above(fitted(line, self._console.width))
+            self._print_above(fitted(line, self._console.width))
 
-    def _above(self, text: str) -> None:
+    def _print_above(self, text: str) -> None:
         self._console.print(Text.from_ansi(text), soft_wrap=True)
 
     def frame(self) -> RenderableType:
@@ -204,19 +201,19 @@ class Live:
             return Group(*parts)
 
     def _table(self, now: float) -> Table:
-        moving = any(_lasts(node, now) for node in self._nodes.values())
+        has_bars = any(_has_bar(node, now) for node in self._nodes.values())
         table = Table.grid(padding=(0, 1))
         # rich narrows only the columns that may wrap, so a long step never pushes out its host.
         table.add_column(width=1, no_wrap=True)
         table.add_column(no_wrap=True)
         table.add_column()
-        if moving:
-            table.add_column(width=BAR, no_wrap=True)
+        if has_bars:
+            table.add_column(width=BAR_WIDTH, no_wrap=True)
         table.add_column(no_wrap=True)
         for node in self._nodes.values():
             mark = self._spinner if node.state == "running" else Text(*_MARKS[node.state])
             step = Text(node.step, no_wrap=True, overflow="ellipsis")
-            bar = (_bar(node, now),) if moving else ()
+            bar = (_bar(node, now),) if has_bars else ()
             table.add_row(mark, Text(node.name, "cyan"), step, *bar, _figures(node, now))
         return table
 
@@ -226,30 +223,30 @@ def _heading(stage: StageStarted) -> str:
     return count + one_line(stage.title)
 
 
-def _lasts(node: NodeProgress, now: float) -> bool:
-    """Whether a step has a bar: it transfers something, or takes its time."""
+def _has_bar(node: NodeProgress, now: float) -> bool:
+    """Whether a running step transfers something, or has run long enough to show its time."""
     return node.state == "running" and (node.total > 0 or now - node.began >= SHOW_TIME_AFTER_SECONDS)
 
 
 def _bar(node: NodeProgress, now: float) -> RenderableType:
     """Draw a transfer's progress, or a pulsing bar if the progress is unknown."""
-    if not _lasts(node, now):
+    if not _has_bar(node, now):
         return ""
-    if node.full or not node.total:
-        return ProgressBar(pulse=True, animation_time=now, width=BAR)
-    return ProgressBar(total=node.total, completed=node.done, width=BAR)
+    if node.transferred_at or not node.total:
+        return ProgressBar(pulse=True, animation_time=now, width=BAR_WIDTH)
+    return ProgressBar(total=node.total, completed=node.done, width=BAR_WIDTH)
 
 
 def _figures(node: NodeProgress, now: float) -> Text:
     """Show a transfer's progress and speed, a running step's time so far, or a finished step's duration."""
     if node.state == "done":
         return Text(seconds(node.took), "dim")
-    if not _lasts(node, now):
+    if not _has_bar(node, now):
         return Text("")
     if node.things:
         return Text(f"{node.done} of {node.total}", "dim")
-    if node.full or not node.done:
-        prefix = f"{size(node.done)} transferred, working for " if node.full else "for "
-        return Text(f"{prefix}{seconds(now - (node.full or node.began))}", "dim")
+    if node.transferred_at or not node.done:
+        prefix = f"{size(node.done)} transferred, working for " if node.transferred_at else "for "
+        return Text(f"{prefix}{seconds(now - (node.transferred_at or node.began))}", "dim")
     whole = f" of {size(node.total)}" if node.total else ""
     return Text(f"{size(node.done)}{whole}, {size(node.speed(now))}/s", "dim")

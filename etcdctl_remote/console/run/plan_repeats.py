@@ -16,11 +16,11 @@ def repeats(stages: Sequence[Stage]) -> dict[int, int]:
     """Map the number of each repeating stage to the number of the first stage that reads the same."""
     hosts = sorted({host for stage in stages for host in stage.hosts}, key=len, reverse=True)
     varying = re.compile(rf"\b({'|'.join([*map(re.escape, hosts), _CERTIFICATE_SET])})\b")
-    first: dict[str, int] = {}
+    first_by_text: dict[str, int] = {}
     originals = {}
     for number, stage in enumerate(stages, 1):
         if len(stage.hosts) == 1:
-            originals[number] = first.setdefault(varying.sub("", "\n".join(_lines(stage))), number)
+            originals[number] = first_by_text.setdefault(varying.sub("", "\n".join(_lines(stage))), number)
     return {number: earlier for number, earlier in originals.items() if earlier != number}
 
 

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 from ...plan.permit import dangers, risks
-from ...plan.step import Detail, LossNote, PlainLines, Plan, Stage, as_shown
+from ...plan.step import Detail, LossNote, PlainLines, Plan, Stage, Step, as_shown
 from ...values.codes import code_of
 from ...values.quantities import counted
 from ..terminal.clean import clean, one_line
@@ -15,7 +15,7 @@ from ..terminal.style import Paint, plain
 from .diff_words import changed_lines, step_in_words
 from .plan_repeats import repeats
 
-SHORT = 12
+MAX_SHORT_DIFF_LINES = 12
 """The question shows a diff with up to this many changed lines. For a longer one it shows only the counts."""
 
 MAX_LISTED_LINES = 30
@@ -87,40 +87,43 @@ class PlanView:
     def _stage(self, stage: Stage, paint: Paint, width: int | None) -> Iterator[str]:
         """Render equal steps of several hosts as one line, in the order of their first mention.
 
-        Equal means the same title, and the same diff where the diff is shown, else the same
-        number of lines: files that differ only in the node's own address are one line then.
+        Steps are equal if their titles are, and also their diffs. Where a diff is not shown, only its number of
+        lines counts, so files that differ only in the node's own address share one line.
         """
         hosts: dict[tuple[str, str, str], list[str]] = {}
         for step in stage.steps:
-            size = counts(step.diff)
-            shown = step.diff if self.diffs or _worth_asking_about(step.diff) else ""
-            if isinstance(step.diff, PlainLines):
-                size = ""
-                shown = step.diff if self.diffs else _beginning(step.diff.splitlines())
-            elif width and not self.diffs:
-                shown = "\n".join(step_in_words(step))
-                size = "" if shown else size
-            hosts.setdefault((one_line(str(step)), size, clean(shown)), []).append(step.host)
-        names = {change: " ".join(dict.fromkeys(same)) for change, same in hosts.items()}
+            size, details = self._size_and_details(step, width)
+            hosts.setdefault((one_line(str(step)), size, clean(details)), []).append(step.host)
+        names = {change: " ".join(dict.fromkeys(same_hosts)) for change, same_hosts in hosts.items()}
         column = max(map(len, names.values()))
-        for (title, size, diff), where in names.items():
-            what = f"{title}  {paint(size, 'dim')}".rstrip()
+        for (title, size, diff), host_names in names.items():
+            description = f"{title}  {paint(size, 'dim')}".rstrip()
             if width and column > width // 3:  # long names get a line of their own
-                yield from wrapped(f"   {paint(where, 'cyan')}", width, 3)
-                yield from wrapped(f"     {what}", width, 5)
+                yield from wrapped(f"   {paint(host_names, 'cyan')}", width, 3)
+                yield from wrapped(f"     {description}", width, 5)
             else:
-                row = f"   {paint(where.ljust(column), 'cyan')}  {what}"
+                row = f"   {paint(host_names.ljust(column), 'cyan')}  {description}"
                 yield from wrapped(row, width, column + 5) if width else [row]
             yield from (f"       {paint(line, _STYLES.get(line[:1], 'dim'))}" for line in diff.splitlines())
 
+    def _size_and_details(self, step: Step, width: int | None) -> tuple[str, str]:
+        """Return the counts of changed lines that stand beside a step, and the text that stands below it."""
+        if isinstance(step.diff, PlainLines):
+            return "", step.diff if self.diffs else _beginning(step.diff.splitlines())
+        size = counts(step.diff)
+        if self.diffs:
+            return size, step.diff
+        if width:
+            words = "\n".join(step_in_words(step))
+            return ("", words) if words else (size, "")
+        return size, step.diff if _is_short_edit(step.diff) else ""
+
 
 def _beginning(lines: list[str]) -> str:
-    more = (
-        [f"and {len(lines) - MAX_LISTED_LINES} more; --diff shows all"]
-        if len(lines) > MAX_LISTED_LINES
-        else []
-    )
-    return "\n".join([*lines[:MAX_LISTED_LINES], *more])
+    shown = lines[:MAX_LISTED_LINES]
+    if len(lines) > MAX_LISTED_LINES:
+        shown.append(f"and {len(lines) - MAX_LISTED_LINES} more; --diff shows all")
+    return "\n".join(shown)
 
 
 def losses(plan: Plan) -> list[str]:
@@ -187,7 +190,10 @@ def counts(diff: str) -> str:
     return " ".join(f"{sign}{count}" for sign, count in (("+", added), ("−", removed)) if count)
 
 
-def _worth_asking_about(diff: str) -> bool:
-    """Whether the question shows it: a short change of a file that is there already."""
+def _is_short_edit(diff: str) -> bool:
+    """Whether a diff is a short change of an existing file. The question shows such diffs."""
     hunks = [line for line in diff.splitlines() if line.startswith("@@ ")]
-    return any(not hunk.startswith("@@ -0,0 ") for hunk in hunks) and len(changed_lines(diff)) <= SHORT
+    return (
+        any(not hunk.startswith("@@ -0,0 ") for hunk in hunks)
+        and len(changed_lines(diff)) <= MAX_SHORT_DIFF_LINES
+    )

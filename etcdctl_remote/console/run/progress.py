@@ -18,7 +18,7 @@ MIN_GAP = 1.0
 
 
 def progress(output: Output) -> AbstractContextManager[Listener]:
-    """Return the display for this output; it listens from `with` to its end."""
+    """Return the display for this output. Entering it with `with` gives the listener for events."""
     if not output.terminal:
         return nullcontext(Lines(output))
     from .live import Live
@@ -41,7 +41,7 @@ class Lines:
         self._lock = threading.Lock()
         self._reason = ""
         self._began = monotonic()
-        self._waited = float("-inf")
+        self._last_waiting_at = float("-inf")
 
     def __call__(self, event: Event) -> None:
         """Write the line of an event, if it has one."""
@@ -67,10 +67,11 @@ class Lines:
         """Whether the reason has changed, and the last "waiting" line is old enough."""
         with self._lock:
             now = self._monotonic()
-            if reason == self._reason or now - self._waited < max(MIN_GAP, (self._waited - self._began) / 10):
+            gap = max(MIN_GAP, (self._last_waiting_at - self._began) / 10)
+            if reason == self._reason or now - self._last_waiting_at < gap:
                 return False
             self._reason = reason
-            self._waited = now
+            self._last_waiting_at = now
             return True
 
     def _line(self, text: str) -> None:

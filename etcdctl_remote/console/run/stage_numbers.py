@@ -17,24 +17,24 @@ class StageNumbers:
 
     def __init__(self, listen: Listener) -> None:
         self._listen = listen
-        self._waiting: Counter[str] = Counter()
+        self._not_started: Counter[str] = Counter()
         self._total = 0
 
     def follow(self, plan: Plan) -> None:
         """Count by this plan from now on."""
-        self._waiting = Counter(_name(stage) for stage in plan.stages if stage.steps)
-        self._total = self._waiting.total()
+        self._not_started = Counter(_name(stage) for stage in plan.stages if stage.steps)
+        self._total = self._not_started.total()
 
     def __call__(self, event: Event) -> None:
         self._listen(self._numbered(event) if isinstance(event, StageStarted) else event)
 
     def _numbered(self, stage: StageStarted) -> StageStarted:
-        if not (stage.hosts and self._waiting[_name(stage)]):
+        if not (stage.hosts and self._not_started[_name(stage)]):
             return replace(stage, number=0, total=0)
-        self._waiting[_name(stage)] -= 1
-        return replace(stage, number=self._total - self._waiting.total(), total=self._total)
+        self._not_started[_name(stage)] -= 1
+        return replace(stage, number=self._total - self._not_started.total(), total=self._total)
 
 
 def _name(stage: Stage | StageStarted) -> str:
-    """Leave out the part's name, which only the whole plan may have: "etcd 3.6.18: Restart n1"."""
+    """Return a stage's title without the prefix that the whole plan may add, as in "etcd 3.6.18: Restart n1"."""
     return stage.title.rpartition(": ")[2]

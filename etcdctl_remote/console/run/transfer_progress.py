@@ -15,14 +15,18 @@ HERE = "laptop"
 
 
 @contextmanager
-def transfer_progress(output: Output, what: str, size: int = 0) -> Iterator[Callable[[int], None]]:
+def transfer_progress(output: Output, step: str, size: int = 0) -> Iterator[Callable[[int], None]]:
     """Yield a function to call with the size of each piece. Progress is shown only on a terminal."""
     if not output.terminal:
         yield lambda count: None
         return
     began = time.monotonic()
     with progress(output) as listen:
-        listen(StageStarted(0, 0, f"{what[0].upper()}{what[1:]}", (HERE,)))
-        listen(StepStarted(HERE, what))
-        yield adding_up(lambda done, total: listen(Transferred(HERE, done, total and max(total, done))), size)
-        listen(StepDone(HERE, what, time.monotonic() - began))
+        listen(StageStarted(0, 0, f"{step[0].upper()}{step[1:]}", (HERE,)))
+        listen(StepStarted(HERE, step))
+
+        def report(done: int, total: int) -> None:
+            listen(Transferred(HERE, done, max(total, done) if total else 0))
+
+        yield adding_up(report, size)
+        listen(StepDone(HERE, step, time.monotonic() - began))

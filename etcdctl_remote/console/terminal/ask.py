@@ -16,7 +16,7 @@ from .output import Output
 
 @dataclass(frozen=True)
 class TerminalAsker:
-    """The person: questions go to standard error, answers come from standard input."""
+    """Asks the operator: questions go to standard error, answers come from standard input."""
 
     output: Output
     stdin: TextIO = field(default_factory=lambda: sys.stdin)
@@ -38,7 +38,7 @@ class TerminalAsker:
         return False
 
     def typed(self, cluster: str, cost: str) -> bool:
-        """Ask for the cluster's name below a risky plan, which ends with the `cost`; --yes is never enough."""
+        """Ask for the cluster's name below a risky plan. Without a terminal, refuse and name the `cost`."""
         if not self.present:
             raise NoTerminal(
                 "this plan needs your confirmation, and there is no terminal; nothing was changed. "
@@ -63,9 +63,9 @@ class TerminalAsker:
 
     def _require_terminal(self, question: str, hint: str) -> None:
         if not self.present:
-            asked = one_line(question)
-            end = " Cannot" if asked.endswith("?") else ": cannot"
-            raise NoTerminal(f"{asked}{end} ask without a terminal", hint)
+            text = one_line(question)
+            cannot = " Cannot" if text.endswith("?") else ": cannot"
+            raise NoTerminal(f"{text}{cannot} ask without a terminal", hint)
         self._leave()
 
     def _leave(self) -> None:
@@ -79,9 +79,9 @@ class TerminalAsker:
         self.output.stderr.flush()
         try:
             line = self.stdin.readline()
-        except KeyboardInterrupt as pressed:
+        except KeyboardInterrupt as interrupt:
             self.output.stderr.write("\n")
-            raise LeftAtQuestion from pressed
+            raise LeftAtQuestion from interrupt
         if not line.endswith("\n"):
             self.output.stderr.write("\n")
         return line.strip()

@@ -19,7 +19,7 @@ _ESCAPES = re.compile(
 _CONTROLS = re.compile(
     "[\x00-\x08\x0b-\x1f\x7f-\x9f\u200e\u200f\u2028\u2029\u202a-\u202e\u2066-\u2069\ud800-\udfff]"
 )
-"""C0 but tab and newline, DEL, C1, line separators, and what turns the writing direction."""
+"""C0 controls except tab and newline, DEL, C1 controls, line separators, marks of writing direction, surrogates."""
 
 
 def clean(text: str) -> str:
@@ -29,9 +29,9 @@ def clean(text: str) -> str:
 
 def escaped(document: str) -> str:
     """Escape the control characters in a JSON document, so it is safe to show and its strings keep their values."""
-    return _CONTROLS.sub(lambda found: f"\\u{ord(found[0]):04x}", document)
+    return _CONTROLS.sub(lambda match: f"\\u{ord(match[0]):04x}", document)
 
 
 def one_line(text: str) -> str:
-    """Clean, and fold into a single line, without the logins in it."""
+    """Clean the text, fold it into a single line, and redact any login in it."""
     return redacted(" ".join(clean(text).split()))

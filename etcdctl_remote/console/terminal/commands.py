@@ -14,7 +14,7 @@ from typing import Any
 _GAP = r"(?:\s|\x1b\[[0-9;]*m)+"
 """Matches the gap between two words of a command that a table has wrapped and coloured."""
 _COMMAND = re.compile(rf"(?<![\w`])`(?P<task>[a-z][a-z.-]*)(?P<flags>{_GAP}-[^`]*)?`")
-"""Only flags follow a task. `etcdctl get` is etcd's own program."""
+"""Matches a task in backticks, alone or with flags. So it leaves out `etcdctl get`, which means etcd's own program."""
 _INVENTORY = re.compile(r"(?:\s|\dm)(?:-i|--inventory)\b")
 
 
@@ -40,5 +40,5 @@ class Commands:
         return self.completed(document) if isinstance(document, str) else document
 
     def _complete(self, command: re.Match[str]) -> str:
-        lacks = self.reads_inventory(command["task"]) and not _INVENTORY.search(command["flags"] or "")
-        return f"{command[0][:-1]}{self.flag}`" if lacks else command[0]
+        needs_flag = self.reads_inventory(command["task"]) and not _INVENTORY.search(command["flags"] or "")
+        return f"{command[0][:-1]}{self.flag}`" if needs_flag else command[0]

@@ -16,27 +16,27 @@ def visible(text: str) -> int:
 
 def clipped(line: str, width: int) -> str:
     """Cut off what does not fit, and keep the colours."""
-    kept = []
+    parts = []
     for part in _COLOUR.split(line):
         if _COLOUR.fullmatch(part):
-            kept.append(part)
+            parts.append(part)
         else:
-            kept.append(part[: max(0, width)])
+            parts.append(part[: max(0, width)])
             width -= len(part)
-    return "".join(kept)
+    return "".join(parts)
 
 
 def wrapped(line: str, width: int, indent: int) -> list[str]:
     """Break a line between its words. What follows the first part is indented."""
     body = line.lstrip(" ")
     lines = [line[: len(line) - len(body)]]
-    empty = True
+    is_first_word = True
     for word in _WORD.findall(body):
-        if not empty and visible(lines[-1]) + visible(word.rstrip()) > width:
+        if not is_first_word and visible(lines[-1]) + visible(word.rstrip()) > width:
             lines.append(" " * indent)
         lines[-1] = lines[-1] + word
-        empty = False
-    return [each.rstrip(" ") for each in lines]
+        is_first_word = False
+    return [part.rstrip(" ") for part in lines]
 
 
 def broken_path(path: str, width: int) -> list[str]:

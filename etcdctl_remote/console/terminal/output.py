@@ -45,7 +45,7 @@ class Output:
     leave: Callable[[], None] | None = None
     """Set while a live display owns the terminal: makes it release the terminal for a question."""
     documented: bool = False
-    """Whether the one document has been written."""
+    """Whether the run's JSON document has been written."""
     _lock: threading.RLock = field(default_factory=threading.RLock, repr=False)
 
     @property
@@ -80,30 +80,30 @@ class Output:
         """Write a warning."""
         self.note(f"warning: {line}", "yellow")
 
-    def show(self, what: str | Renderable) -> None:
+    def show(self, content: str | Renderable) -> None:
         """Render something as part of the result, without a document of its own."""
-        self._write(self._results, self._render(what, self._results))
+        self._write(self._results, self._render(content, self._results))
 
-    def inform(self, what: str | Renderable) -> None:
+    def inform(self, content: str | Renderable) -> None:
         """Render something for the person who watches: a plan before the question."""
-        self._write(self.stderr, self._render(what, self.stderr))
+        self._write(self.stderr, self._render(content, self.stderr))
 
-    def result(self, what: str | Renderable, document: object) -> None:
+    def result(self, content: str | Renderable, document: object) -> None:
         """Write the task's result: the text, or with JSON the document.
 
-        There is only ever one document: what comes after it is shown as text beside it.
+        A run writes only one document. A later result is shown as text on standard error.
         """
         if self.format == "text" or self.documented:
-            self.show(what)
+            self.show(content)
             return
         self.documented = True
         document = redacted_all(self.commands.completed_all(document))
         self._put(self.stdout, escaped(json.dumps(document, indent=2, ensure_ascii=False)))
 
-    def _render(self, what: str | Renderable, stream: TextIO) -> str:
-        if isinstance(what, str):
-            return clean(what)
-        return what.text(painter(stream, self.environ), columns(stream, self.environ))
+    def _render(self, content: str | Renderable, stream: TextIO) -> str:
+        if isinstance(content, str):
+            return clean(content)
+        return content.text(painter(stream, self.environ), columns(stream, self.environ))
 
     def _write(self, stream: TextIO, text: str) -> None:
         if text:

@@ -27,10 +27,10 @@ def abandon(stream: TextIO) -> None:
 def ensure_streams() -> None:
     """Replace a closed standard input, output or error (`>&-`) with /dev/null."""
     if sys.stdin is None:
-        sys.stdin = open(os.devnull, encoding="utf-8")  # noqa: SIM115, PTH123 (to the end)
+        sys.stdin = open(os.devnull, encoding="utf-8")  # noqa: SIM115, PTH123 (stays open)
     for name in ("stdout", "stderr"):
         if getattr(sys, name) is None:
-            setattr(sys, name, open(os.devnull, "w", encoding="utf-8"))  # noqa: SIM115, PTH123 (to the end)
+            setattr(sys, name, open(os.devnull, "w", encoding="utf-8"))  # noqa: SIM115, PTH123 (stays open)
 
 
 @contextmanager
@@ -46,7 +46,7 @@ def handle_write_errors() -> Iterator[None]:
     except OSError as error:
         if not _is_from_stream(error):
             raise
-        sys.exit(_end(error))
+        sys.exit(_give_up_stdout(error))
 
 
 def note(line: str) -> None:
@@ -68,13 +68,13 @@ def flush_at_exit() -> None:
     try:
         sys.stdout.flush()
     except OSError as error:
-        _end(error)
+        _give_up_stdout(error)
 
 
 def hook(kind: type[BaseException], error: BaseException, trace: TracebackType | None) -> None:
     """Report a write error in one line. This is the `sys.excepthook` where Invoke's own program runs the tasks."""
     if isinstance(error, OSError) and _is_from_stream(error):
-        _end(error)
+        _give_up_stdout(error)
     else:
         sys.__excepthook__(kind, error, trace)
 
@@ -84,7 +84,8 @@ def _is_from_stream(error: OSError) -> bool:
     return error.filename is None
 
 
-def _end(error: OSError) -> int:
+def _give_up_stdout(error: OSError) -> int:
+    """Report a write error unless the reader has gone, and return the exit code."""
     abandon(sys.stdout)
     if isinstance(error, BrokenPipeError):
         return READER_GONE

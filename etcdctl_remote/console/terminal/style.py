@@ -48,7 +48,7 @@ def painter(stream: TextIO, environ: Mapping[str, str]) -> Paint:
 
 
 def columns(stream: TextIO, environ: Mapping[str, str]) -> int | None:
-    """Return the terminal's width; None where lines may be as long as they are."""
+    """Return the terminal's width; None if the stream is no terminal or its width is unknown."""
     if not is_terminal(stream, environ):
         return None
     if environ.get("COLUMNS", "").isdigit():

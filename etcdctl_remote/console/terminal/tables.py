@@ -61,7 +61,7 @@ class Table:
     def _with_broken_paths(self, columns: list[_Column], width: int) -> list[_Column]:
         """Make room for the paths, and give further rows to each path that still does not fit."""
         for heading in self.optional:
-            if not _fit(columns, columns[-1].width, width):
+            if not _fits(columns, columns[-1].width, width):
                 columns = [column for column in columns if column.heading != heading]
         paths = next((column for column in columns if column.heading == self.paths), None)
         if paths is None:
@@ -79,10 +79,10 @@ class Table:
         """Return the columns that stand side by side, and those that go below each row."""
         for heading in self.optional:
             last = columns[-1]
-            if not _fit(columns, max(last.usual_width, min(last.width, NARROWEST)), width):
+            if not _fits(columns, max(last.usual_width, min(last.width, NARROWEST)), width):
                 columns = [column for column in columns if column.heading != heading]
         beside = list(columns)
-        while len(beside) > 1 and not _fit(beside, beside[-1].usual_width, width):
+        while len(beside) > 1 and not _fits(beside, beside[-1].usual_width, width):
             beside.remove(max(beside[1:], key=lambda column: column.width))
         return beside, [column for column in columns if column not in beside]
 
@@ -99,7 +99,7 @@ class _Column:
 
     @property
     def usual_width(self) -> int:
-        """Enough to wrap half of the cells: one long message should not move every "ok" below its row."""
+        """The width into which half of the cells can wrap: one long message should not move every "ok" below its row."""
         heading, *cells = (_narrowest(cell.text) for cell in self.cells)
         return self.width if self.heading.startswith(">") else max(heading, median_low(filter(None, cells)))
 
@@ -126,9 +126,9 @@ def _start_of_last(columns: list[_Column]) -> int:
     return sum(column.width + len(GAP) for column in columns[:-1])
 
 
-def _fit(columns: list[_Column], last: int, width: int | None) -> bool:
+def _fits(columns: list[_Column], last_width: int, width: int | None) -> bool:
     """Whether the columns fit if the last one gets `last` cells."""
-    return width is None or _start_of_last(columns) + last <= width
+    return width is None or _start_of_last(columns) + last_width <= width
 
 
 def _lines(beside: list[_Column], below: list[_Column], paint: Paint, width: int | None) -> Iterator[str]:
@@ -140,12 +140,12 @@ def _lines(beside: list[_Column], below: list[_Column], paint: Paint, width: int
 
 def _row(columns: list[_Column], row: int, paint: Paint, width: int | None) -> Iterator[str]:
     """Wrap the last cell within its column. If the column is too narrow for that, the cell goes below."""
-    *first, last = columns
+    *leading, last = columns
     cell = last.cells[row]
     indent = _start_of_last(columns)
-    start = "".join(column.padded(column.cells[row], paint) + GAP for column in first)
+    start = "".join(column.padded(column.cells[row], paint) + GAP for column in leading)
     parts = wrapped(cell.text, max(width - indent, NARROWEST), 0) if width else [cell.text]
-    if width and first and indent + max(map(len, parts)) > width:
+    if width and leading and indent + max(map(len, parts)) > width:
         yield from (start.rstrip(), _below(last, row, paint))
         return
     for part in parts:

@@ -24,11 +24,11 @@ def survey_table(survey: FoundCluster, *, written: bool) -> Table:
     )
     tls = " and ".join(
         port
-        for port, off in (("clients", cluster.tls.plain_clients), ("peers", cluster.tls.plain_peers))
-        if not off
+        for port, is_plain in (("clients", cluster.tls.plain_clients), ("peers", cluster.tls.plain_peers))
+        if not is_plain
     )
     head = f"{cluster.name}: etcd {cluster.version}, {len(rows)} healthy, {f'TLS for {tls}' if tls else 'no TLS'}"
-    last = (
+    closing = (
         f"{cluster.source} written. Review it. Next: `adopt`"
         if written
         else f"dry run: {cluster.source} would be\n{survey.text}"
@@ -37,7 +37,7 @@ def survey_table(survey: FoundCluster, *, written: bool) -> Table:
         ("MEMBER", "HOST", "UNIT", "USER", "PROGRAM", "SETTINGS", "DATA"),
         rows,
         before=(Cell(head, "bold"),),
-        after=(*(Cell(note, "yellow") for note in survey.notes), *map(Cell, last.splitlines())),
+        after=(*(Cell(note, "yellow") for note in survey.notes), *map(Cell, closing.splitlines())),
         optional=("PROGRAM", "HOST"),
     )
 

@@ -9,7 +9,7 @@ HEADINGS = ("NODE", "MEMBER ID", "ALARM", "WHAT TO DO")
 
 
 def alarms_table(alarms: Alarms) -> Table:
-    """Show one row an alarm."""
+    """Show one row for each alarm."""
     rows = tuple(
         (
             alarm.node or "-",

@@ -33,10 +33,10 @@ def document(cluster: ClusterSpec, issuance: Issuance) -> dict[str, object]:
 
 def issued(cluster: ClusterSpec, issuance: Issuance) -> str:
     """Say what was issued, where it is, and how it is used."""
-    return "\n\n".join([_made(issuance), *sections(cluster, issuance).values()])
+    return "\n\n".join([_describe_issued(issuance), *sections(cluster, issuance).values()])
 
 
-def _made(issuance: Issuance) -> str:
+def _describe_issued(issuance: Issuance) -> str:
     """Say what was issued, and where it is."""
     leaf = issuance.certificate.leaf
     usages = " and ".join(leaf.usages)
@@ -44,13 +44,15 @@ def _made(issuance: Issuance) -> str:
         f"{usages} certificate for {issuance.certificate.name}: {describe_subject(leaf.subject)}, "
         f"serial {leaf.serial}, valid until {leaf.not_after:%Y-%m-%d}, issued by {leaf.issuer}"
     ]
-    dialled = sorted(name for name in leaf.names if not name.startswith("urn:"))
-    lines += [f"names: {', '.join(dialled)}"] if dialled else []
-    lines += [str(path) for path in issuance.bundle.paths] if issuance.bundle else [_kept(issuance)]
+    host_names = sorted(name for name in leaf.names if not name.startswith("urn:"))
+    lines += [f"names: {', '.join(host_names)}"] if host_names else []
+    lines += (
+        [str(path) for path in issuance.bundle.paths] if issuance.bundle else [_describe_stored(issuance)]
+    )
     return "\n".join(lines)
 
 
-def _kept(issuance: Issuance) -> str:
+def _describe_stored(issuance: Issuance) -> str:
     """Say where the certificate is stored, and how the application gets it."""
     return (
         f"{issuance.kept}\n`certs.export --name {issuance.certificate.name} --out FOLDER` writes the files for the "
@@ -61,9 +63,9 @@ def _kept(issuance: Issuance) -> str:
 def exported(cluster: ClusterSpec, issuance: Issuance) -> tuple[str, dict[str, object]]:
     """Describe the export, with an etcdctl command and configuration for its kind; as text and as a document."""
     certificate = issuance.certificate
-    line = etcdctl(cluster, issuance)
+    command = etcdctl(cluster, issuance)
     snippets = sections(cluster, issuance)
     if certificate.name == OPERATOR:
         snippets = {**snippets, "kubeadm": kubeadm(cluster, certificate)}
-    text = "\n\n".join([_made(issuance), line, *snippets.values()])
-    return text, document(cluster, issuance) | {"etcdctl": line} | snippets
+    text = "\n\n".join([_describe_issued(issuance), command, *snippets.values()])
+    return text, document(cluster, issuance) | {"etcdctl": command} | snippets

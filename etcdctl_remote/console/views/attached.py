@@ -12,12 +12,12 @@ def table(attached: AttachResult) -> Table:
     """Show one row for each host, then what to know, then what to do."""
     cluster = attached.cluster
     rows = tuple(tuple(value or "-" for value in _facts(attached, node).values()) for node in cluster.nodes)
-    last = f"{cluster.source} written. No host was changed. Next: `status`, `backup`"
+    closing = f"{cluster.source} written. No host was changed. Next: `status`, `backup`"
     return Table(
         ("NODE", "HOST", "STATE", "RUN BY", "DATA"),
         rows,
         before=(Cell(f"{cluster.name}: etcd {cluster.version}, cluster {cluster.cluster_id:x}", "bold"),),
-        after=(*(Cell(note, "yellow") for note in attached.notes), Cell(last)),
+        after=(*(Cell(note, "yellow") for note in attached.notes), Cell(closing)),
         optional=("HOST",),
     )
 

@@ -74,7 +74,7 @@ def _run(run_entries: Sequence[Entry]) -> Run:
         at=run_entries[0].get("at") or "",
         who=start.get("who") or "",
         task=start.get("task") or "",
-        asked=_asked(start),
+        asked=_task_with_mode(start),
         outcome=_outcome(end),
         steps=sum(entry["event"] == "done" for entry in run_entries),
         message=(end or {}).get("message") or "",
@@ -83,9 +83,9 @@ def _run(run_entries: Sequence[Entry]) -> Run:
     )
 
 
-def _asked(start: Entry) -> str:
-    given = start.get("arguments") or {}
-    return " ".join([start.get("task") or "", *(f"--{flag}" for flag in _MODE_FLAGS if given.get(flag))])
+def _task_with_mode(start: Entry) -> str:
+    arguments = start.get("arguments") or {}
+    return " ".join([start.get("task") or "", *(f"--{flag}" for flag in _MODE_FLAGS if arguments.get(flag))])
 
 
 def _outcome(end: Entry | None) -> str:
@@ -108,14 +108,16 @@ def find_run(lines: Iterable[str], id: str) -> Run:
 
 
 def runs_table(runs: Iterable[Run], *, older: bool = False) -> Table:
-    """Show one row a run, the newest last; and say where there are older ones."""
+    """Show one row for each run, the newest last. With `older`, say that there are older runs."""
     rows = tuple(
         (run.id, _when(run.at), run.who, run.asked, _coloured(run.outcome), str(run.steps)) for run in runs
     )
     headings = ("RUN", "WHEN", "USER", "TASK", "OUTCOME", ">STEPS")
     after = () if rows else (Cell("no runs yet", "dim"),)
     optional = (">STEPS", "WHEN")  # a run's id begins with its time
-    return Table(headings, rows, after=(Cell(OLDER, "dim"),) if older else after, optional=optional)
+    if older:
+        after = (Cell(OLDER, "dim"),)
+    return Table(headings, rows, after=after, optional=optional)
 
 
 def runs_document(runs: Iterable[Run]) -> dict[str, object]:
@@ -199,10 +201,10 @@ def _canary(entry: Entry) -> str:
 
 
 def _arguments(entry: Entry) -> str:
-    given = entry.get("arguments")
-    if not isinstance(given, dict) or not given:
+    arguments = entry.get("arguments")
+    if not isinstance(arguments, dict) or not arguments:
         return ""
-    return f" ({', '.join(f'{name}={value}' for name, value in given.items())})"
+    return f" ({', '.join(f'{name}={value}' for name, value in arguments.items())})"
 
 
 def _when(at: str) -> str:

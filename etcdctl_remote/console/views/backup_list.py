@@ -15,7 +15,7 @@ from ...values.quantities import age, counted, size
 from ..terminal.style import Paint
 from ..terminal.tables import Cell, Table
 
-SHOWN = 3
+MAX_NAMED_DOUBTS = 3
 """How many backups of unverified origin are named."""
 HEADINGS = ("BACKUP", ">AGE", ">SIZE", ">REVISION", ">KEYS", "DRILLED", "KEPT FOR")
 VERSIONED = (
@@ -26,32 +26,35 @@ VERSIONED = (
 
 @dataclass(frozen=True)
 class BackupsView:
-    """One table for each backup location, with its verdict. With `going`, only what `backup.prune` deletes."""
+    """One table for each backup location, with its verdict. With `only_to_delete`, only what `backup.prune` deletes."""
 
     report: Listings
-    going: bool = False
+    only_to_delete: bool = False
 
     def text(self, paint: Paint, width: int | None = None) -> str:
-        places = [place for place in self.report.places if place.to_delete or not self.going]
+        places = [place for place in self.report.places if place.to_delete or not self.only_to_delete]
         return "\n\n".join(self._place(place).text(paint, width) for place in places)
 
     def _place(self, place: StoreListing) -> Table:
         listed_at = self.report.taken
-        shown = [decision for decision in place.verdicts if not (self.going and decision.why)]
-        rows = tuple(
-            (*_facts(decision, listed_at), "" if self.going else _kept(decision)) for decision in shown
-        )
-        versioned = (Cell(VERSIONED, "yellow"),) if place.versioned else ()
-        after = versioned if self.going else tuple(_remarks(self.report, place))
-        optional = () if self.going else (">SIZE", ">REVISION")
-        return Table(HEADINGS, rows, (Cell(place.url, "bold"),), after, optional)
+        rows: list[tuple[Cell | str, ...]]
+        after: tuple[Cell, ...]
+        optional: tuple[str, ...] = ()
+        if self.only_to_delete:
+            rows = [(*_facts(decision, listed_at), "") for decision in place.verdicts if not decision.why]
+            after = (Cell(VERSIONED, "yellow"),) if place.versioned else ()
+        else:
+            rows = [(*_facts(decision, listed_at), _kept_for(decision)) for decision in place.verdicts]
+            after = tuple(_remarks(self.report, place))
+            optional = (">SIZE", ">REVISION")
+        return Table(HEADINGS, tuple(rows), (Cell(place.url, "bold"),), after, optional)
 
 
-def _facts(verdict: Decision, now: datetime) -> tuple[Cell | str, ...]:
-    manifest = verdict.manifest
+def _facts(decision: Decision, now: datetime) -> tuple[Cell | str, ...]:
+    manifest = decision.manifest
     return (
         manifest.name,
-        Cell("?", "yellow") if verdict.ahead else age(now - manifest.taken_at),
+        Cell("?", "yellow") if decision.ahead else age(now - manifest.taken_at),
         size(manifest.stored_size),
         str(manifest.key_count.revision) if manifest.key_count else "-",
         str(manifest.key_count.keys) if manifest.key_count else "-",
@@ -59,12 +62,12 @@ def _facts(verdict: Decision, now: datetime) -> tuple[Cell | str, ...]:
     )
 
 
-def _kept(verdict: Decision) -> Cell:
+def _kept_for(decision: Decision) -> Cell:
     """Name the rules that keep a backup. The `ALWAYS` rules are named only if no other applies."""
-    policy = [rule for rule in verdict.why if rule not in ALWAYS]
-    if not verdict.why:
+    policy = [rule for rule in decision.why if rule not in ALWAYS]
+    if not decision.why:
         return Cell("nothing: `backup.prune` deletes it", "yellow")
-    return Cell(", ".join(policy or verdict.why))
+    return Cell(", ".join(policy or decision.why))
 
 
 def _drilled(manifest: Manifest) -> Cell:
@@ -90,7 +93,7 @@ def _remarks(report: Listings, place: StoreListing) -> Iterator[Cell]:
         yield Cell(f"not a backup: {name}: {why}", "yellow")
     yield from _hidden(place)
     if place.listing.doubts:
-        yield Cell(_doubted(place), "yellow")
+        yield Cell(_describe_doubts(place), "yellow")
     for decision in place.verdicts:
         if why := decision.ahead or decision.manifest.objection:
             yield Cell(f"does not count: {decision.manifest.name}: {why}", "yellow")
@@ -100,27 +103,27 @@ def _remarks(report: Listings, place: StoreListing) -> Iterator[Cell]:
 
 
 def _hidden(place: StoreListing) -> Iterator[Cell]:
-    """Count the deleted backups that are still stored. Pruning never deletes the newest, so that one is a warning."""
+    """Count the deleted backups that are still stored. Warn if the newest is among them: pruning never deletes it."""
     if not place.hidden:
         return
-    last = place.hidden[0]
+    newest = place.hidden[0]
     yield Cell(
-        f"deleted, but still stored behind delete markers: {_count([each.size for each in place.hidden])}, "
-        f'the newest is {last.name}; see {page("docs/backups.md")}, "Versioned buckets"'
+        f"deleted, but still stored behind delete markers: {_count_and_size([backup.size for backup in place.hidden])}, "
+        f'the newest is {newest.name}; see {page("docs/backups.md")}, "Versioned buckets"'
     )
-    if place.newest is None or last.name > place.newest.name:
-        yield Cell(f"the newest backup was deleted; {last.advice}", "yellow")
+    if place.newest is None or newest.name > place.newest.name:
+        yield Cell(f"the newest backup was deleted; {newest.advice}", "yellow")
 
 
-def _doubted(place: StoreListing) -> str:
+def _describe_doubts(place: StoreListing) -> str:
     """Name the newest backups of unverified origin."""
     names = sorted(place.listing.doubts, reverse=True)
-    more = f" and {len(names) - SHOWN} more" if len(names) > SHOWN else ""
-    text = f"cannot verify the origin of {', '.join(names[:SHOWN])}{more}"
+    more = f" and {len(names) - MAX_NAMED_DOUBTS} more" if len(names) > MAX_NAMED_DOUBTS else ""
+    text = f"cannot verify the origin of {', '.join(names[:MAX_NAMED_DOUBTS])}{more}"
     if not place.unproven:
         return text
-    newer = place.drilled and max(place.unproven) > place.drilled.name
-    refused = "; `latest` is refused while such a backup is the newest" if newer else ""
+    doubt_is_newest = place.drilled and max(place.unproven) > place.drilled.name
+    refused = "; `latest` is refused while such a backup is the newest" if doubt_is_newest else ""
     return f"does not count: {text}{refused}"
 
 
@@ -134,10 +137,10 @@ def verdict(report: Listings, place: StoreListing) -> str:
             "cannot restore it: run `backup`"
         )
     if place.drilled is None:
-        ours = " signed with this cluster's key" if place.unproven else ""
-        return f"there is no drilled backup{ours} (maximum age: {age(report.max_age)})"
-    old = age(report.taken - place.drilled.taken_at)
-    return f"newest drilled backup is {old} old (maximum age: {age(report.max_age)})"
+        signed = " signed with this cluster's key" if place.unproven else ""
+        return f"there is no drilled backup{signed} (maximum age: {age(report.max_age)})"
+    backup_age = age(report.taken - place.drilled.taken_at)
+    return f"newest drilled backup is {backup_age} old (maximum age: {age(report.max_age)})"
 
 
 def document(report: Listings) -> dict[str, object]:
@@ -147,27 +150,28 @@ def document(report: Listings) -> dict[str, object]:
         "at": report.taken.isoformat(),
         "max_age_seconds": int(report.max_age.total_seconds()),
         "well": report.ok,
-        "stores": [
-            {
-                "url": place.url,
-                "problem": place.problem.message if place.problem else None,
-                "problem_code": place.problem.code if place.problem else None,
-                "late": report.late(place),
-                "verdict": verdict(report, place),
-                "backups": [_document(each, place) for each in place.verdicts],
-                "fewer_keys": place.fewer_keys(report.taken),
-                "unknown": dict(place.listing.unknown),
-                "hidden": [
-                    {"name": each.name, "size": each.size, "undelete": each.command} for each in place.hidden
-                ],
-            }
-            for place in report.places
+        "stores": [_store_document(report, place) for place in report.places],
+    }
+
+
+def _store_document(report: Listings, place: StoreListing) -> dict[str, object]:
+    return {
+        "url": place.url,
+        "problem": place.problem.message if place.problem else None,
+        "problem_code": place.problem.code if place.problem else None,
+        "late": report.late(place),
+        "verdict": verdict(report, place),
+        "backups": [_backup_document(decision, place) for decision in place.verdicts],
+        "fewer_keys": place.fewer_keys(report.taken),
+        "unknown": dict(place.listing.unknown),
+        "hidden": [
+            {"name": backup.name, "size": backup.size, "undelete": backup.command} for backup in place.hidden
         ],
     }
 
 
-def _document(verdict: Decision, place: StoreListing) -> dict[str, object]:
-    manifest = verdict.manifest
+def _backup_document(decision: Decision, place: StoreListing) -> dict[str, object]:
+    manifest = decision.manifest
     return {
         "name": manifest.name,
         "taken_at": manifest.taken_at.isoformat(),
@@ -178,25 +182,29 @@ def _document(verdict: Decision, place: StoreListing) -> dict[str, object]:
         "drilled": manifest.drilled if manifest.drills else None,
         "agreement": manifest.agreement and manifest.agreement.document(),
         "fell_from": manifest.fell_from or None,
-        "kept_for": list(verdict.why),
-        "ahead": verdict.ahead or None,
+        "kept_for": list(decision.why),
+        "ahead": decision.ahead or None,
         "doubt": place.listing.doubts.get(manifest.name),
     }
 
 
 def question(report: Listings) -> str:
     """Ask before anything is deleted."""
-    return f"Delete {_many(_going(report))}?"
+    return f"Delete {_count_backups(_to_delete(report))}?"
 
 
-def pruned(report: Listings, done: PruneResult, *, dry_run: bool) -> tuple[str, dict[str, object]]:
+def pruned(report: Listings, result: PruneResult, *, dry_run: bool) -> tuple[str, dict[str, object]]:
     """Return what `backup.prune` says in the end, as text and as a document."""
-    gone = _going(report) if dry_run else list(done.deleted)
+    gone = _to_delete(report) if dry_run else list(result.deleted)
     versioned = {place.url for place in report.places if place.versioned}
     freed = [(url, manifest) for url, manifest in gone if url not in versioned]
     hidden = [(url, manifest) for url, manifest in gone if url in versioned]
-    ends = ((freed, "deleted"), (hidden, "hidden by delete markers, which frees no space"))
-    text = "; ".join(f"{_many(some)} {'would be ' if dry_run else ''}{end}" for some, end in ends if some)
+    groups = ((freed, "deleted"), (hidden, "hidden by delete markers, which frees no space"))
+    text = "; ".join(
+        f"{_count_backups(backups)} {'would be ' if dry_run else ''}{fate}"
+        for backups, fate in groups
+        if backups
+    )
     return f"prune backups of {report.cluster}: {text or 'nothing to delete'}", {
         "dry_run": dry_run,
         "deleted": [
@@ -208,19 +216,19 @@ def pruned(report: Listings, done: PruneResult, *, dry_run: bool) -> tuple[str, 
             }
             for url, manifest in gone
         ],
-        "problems": [problem.message for problem in done.problems],
-        "problem_codes": [problem.code for problem in done.problems],
+        "problems": [problem.message for problem in result.problems],
+        "problem_codes": [problem.code for problem in result.problems],
     }
 
 
-def _going(report: Listings) -> list[tuple[str, Manifest]]:
-    return [(place.url, each) for place in report.places for each in place.to_delete]
+def _to_delete(report: Listings) -> list[tuple[str, Manifest]]:
+    return [(place.url, manifest) for place in report.places for manifest in place.to_delete]
 
 
-def _many(backups: list[tuple[str, Manifest]]) -> str:
-    return _count([each.stored_size for _, each in backups])
+def _count_backups(backups: list[tuple[str, Manifest]]) -> str:
+    return _count_and_size([manifest.stored_size for _, manifest in backups])
 
 
-def _count(sizes: list[int]) -> str:
+def _count_and_size(sizes: list[int]) -> str:
     """Count backups, and say how large they are."""
     return f"{counted(len(sizes), 'backup')} ({size(sum(sizes))})"

@@ -29,7 +29,7 @@ def saved(backup: SavedBackup) -> str:
     if manifest.content:
         lines.append(describe(manifest.content))
     if manifest.agreement:
-        lines.append(_agreed(manifest.agreement))
+        lines.append(_describe_agreement(manifest.agreement))
     if manifest.fell_from:
         lines.append(f"{manifest.objection}, and does not count")
     if drill and drill.ok and drill.said:
@@ -37,14 +37,14 @@ def saved(backup: SavedBackup) -> str:
     if manifest.pki:
         lines.append(f"the certificate store is included, as {manifest.pki}")
     places = [f"stored in {place}" for place in backup.stored] or ["not stored: there is no new backup"]
-    new = [
+    new_folders = [
         f"created the folder {place}; if you expected a disk or share there, it is not mounted"
         for place in backup.made
     ]
-    return "\n".join([*lines, *places, *new])
+    return "\n".join([*lines, *places, *new_folders])
 
 
-def _agreed(agreement: Agreement) -> str:
+def _describe_agreement(agreement: Agreement) -> str:
     if agreement.verdict is Confirmation.CONFIRMED:
         return f"the data matches {', '.join(agreement.members)}"
     if agreement.objection:  # a warning has given the reason

@@ -24,7 +24,7 @@ from ...observed.certificates.report_model import (
 from ..terminal.style import Paint
 from ..terminal.tables import Cell, Table
 
-SHORT = 8
+FINGERPRINT_DIGITS = 8
 """Hex digits of a fingerprint in the table; the document has all of them."""
 _CA_ROLES = {
     CLIENT_CA: "client",
@@ -33,10 +33,10 @@ _CA_ROLES = {
     PEER_INTERMEDIATE: "peer intermediate",
 }
 """The roles as the table of CAs shows them."""
-_SHOWN = {Validity.OPEN_KEY: "exposed key"}
+_VERDICT_WORDS = {Validity.OPEN_KEY: "exposed key"}
 """Verdicts that the table words differently. JSON has the verdict itself."""
-_HEAD = ("NODE", "ROLE", "WHERE", "EXPIRES", ">DAYS", "SHA256", "VERDICT")
-_AUTHORITIES = ("CA", "FOR", "WHERE", "EXPIRES", ">DAYS", "SHA256", "VERDICT")
+_LEAF_HEADINGS = ("NODE", "ROLE", "WHERE", "EXPIRES", ">DAYS", "SHA256", "VERDICT")
+_AUTHORITY_HEADINGS = ("CA", "FOR", "WHERE", "EXPIRES", ">DAYS", "SHA256", "VERDICT")
 _OPTIONAL = ("SHA256", "EXPIRES")
 _LEGEND = "laptop: in your certs folder; disk: on the host; wire: served by etcd now"
 
@@ -60,13 +60,13 @@ class CertificatesView:
             return Table((), (), before=(line,)).text(paint, width)
         authorities = tuple(row for row in report.rows if row.authority)
         leaves = tuple(row for row in report.rows if not row.authority)
-        everywhere = frozenset(row.node for row in leaves if row.role != APPLICATION)
-        above = Table(
-            _AUTHORITIES, _authority_rows(authorities, everywhere), before=notes, optional=_OPTIONAL
+        all_nodes = frozenset(row.node for row in leaves if row.role != APPLICATION)
+        authority_table = Table(
+            _AUTHORITY_HEADINGS, _authority_rows(authorities, all_nodes), before=notes, optional=_OPTIONAL
         )
         after = (*([Cell(_LEGEND, "dim")] if width else []), *_fixes(report.rows), *self._closing())
-        below = Table(_HEAD, _leaf_rows(leaves), after=after, optional=_OPTIONAL)
-        return f"{above.text(paint, width)}\n\n{below.text(paint, width)}"
+        leaf_table = Table(_LEAF_HEADINGS, _leaf_rows(leaves), after=after, optional=_OPTIONAL)
+        return f"{authority_table.text(paint, width)}\n\n{leaf_table.text(paint, width)}"
 
     def _closing(self) -> Iterable[Cell]:
         if self.limit is not None:
@@ -75,19 +75,19 @@ class CertificatesView:
             yield Cell(_first_to_expire(first), _style(first.verdict))
 
 
-def _authority_rows(rows: tuple[Row, ...], everywhere: frozenset[str]) -> tuple[tuple[Cell | str, ...], ...]:
-    """Put what is the same at several places into one row."""
+def _authority_rows(rows: tuple[Row, ...], all_nodes: frozenset[str]) -> tuple[tuple[Cell | str, ...], ...]:
+    """Show one row for each CA that has the same verdict and faults at several places."""
     shown = []
-    for same in _grouped(rows, lambda row: (_digest(row), row.verdict, _describe_faults(row))):
-        first = same[0]
-        nodes = list(dict.fromkeys(row.node for row in same if row.place != LAPTOP))
-        where = [LAPTOP] if any(row.place == LAPTOP for row in same) else []
-        if len(nodes) > 1 and everywhere <= {*nodes}:
+    for group in _grouped(rows, _state_key):
+        first = group[0]
+        nodes = list(dict.fromkeys(row.node for row in group if row.place != LAPTOP))
+        where = [LAPTOP] if any(row.place == LAPTOP for row in group) else []
+        if len(nodes) > 1 and all_nodes <= {*nodes}:
             where.append("all nodes")
         elif nodes:
             where.append(" ".join(nodes))
-        signs = any(row.signs for row in same)
-        roles = dict.fromkeys(_CA_ROLES[row.role] for row in same)
+        signs = any(row.signs for row in group)
+        roles = dict.fromkeys(_CA_ROLES[row.role] for row in group)
         subject = first.leaf.subject if first.leaf else "-"
         shown.append(
             (subject, " ".join(roles), ", ".join(where), *_facts(first, "ok, active CA" if signs else "ok"))
@@ -97,12 +97,23 @@ def _authority_rows(rows: tuple[Row, ...], everywhere: frozenset[str]) -> tuple[
 
 def _leaf_rows(rows: tuple[Row, ...]) -> tuple[tuple[Cell | str, ...], ...]:
     shown: list[tuple[Cell | str, ...]] = []
-    for places in _grouped(rows, lambda row: (row.node, row.role, row.role == APPLICATION and _digest(row))):
-        groups = _grouped(places, lambda row: (_digest(row), row.verdict, _describe_faults(row)))
-        for same in groups:
-            where = [row.place if len(groups) > 1 else row.place.partition(":")[0] for row in same]
-            shown.append((same[0].node, same[0].role, " ".join(where), *_facts(same[0], _ok_text(same[0]))))
+    for places in _grouped(rows, _certificate_key):
+        groups = _grouped(places, _state_key)
+        for group in groups:
+            where = [row.place if len(groups) > 1 else row.place.partition(":")[0] for row in group]
+            first = group[0]
+            shown.append((first.node, first.role, " ".join(where), *_facts(first, _ok_text(first))))
     return tuple(shown)
+
+
+def _certificate_key(row: Row) -> tuple[str, str, str]:
+    """Tell certificates apart by node and role, and those of applications also by their fingerprint."""
+    return row.node, row.role, _digest(row) if row.role == APPLICATION else ""
+
+
+def _state_key(row: Row) -> tuple[str, Validity, str]:
+    """Return what places must have in common to share one row of a table."""
+    return _digest(row), row.verdict, _describe_faults(row)
 
 
 def _ok_text(row: Row) -> str:
@@ -117,15 +128,15 @@ def _grouped(rows: Iterable[Row], key: Callable[[Row], object]) -> list[list[Row
     return list(groups.values())
 
 
-def _facts(row: Row, fine: str) -> tuple[Cell | str, ...]:
+def _facts(row: Row, ok_text: str) -> tuple[Cell | str, ...]:
     style = _style(row.verdict)
-    verdict = _describe_faults(row) if row.faults else fine
+    verdict = _describe_faults(row) if row.faults else ok_text
     if row.leaf is None:
         return ("-", "-", "-", Cell(verdict, style))
     return (
         f"{row.leaf.not_after:%Y-%m-%d}",
         Cell(str(row.days), style),
-        _digest(row)[:SHORT],
+        _digest(row)[:FINGERPRINT_DIGITS],
         Cell(verdict, style),
     )
 
@@ -144,7 +155,7 @@ def _describe_faults(row: Row) -> str:
     """List all faults at one place. The most serious comes first, with its details."""
     if not row.faults:
         return ""
-    first, *others = (_SHOWN.get(fault.verdict, str(fault.verdict)) for fault in row.faults)
+    first, *others = (_VERDICT_WORDS.get(fault.verdict, str(fault.verdict)) for fault in row.faults)
     return "; ".join([f"{first}: {row.faults[0].seen}", *others])
 
 
@@ -164,22 +175,22 @@ def _names(rows: Iterable[Row]) -> str:
     roles: dict[str, dict[str, None]] = {}
     for row in rows:
         roles.setdefault(LAPTOP if row.node == "-" else row.node, {})[row.role] = None
-    return ", ".join(f"{node} ({', '.join(some)})" for node, some in roles.items())
+    return ", ".join(f"{node} ({', '.join(node_roles)})" for node, node_roles in roles.items())
 
 
 def _failing(report: CertReport, limit: timedelta) -> Iterable[Cell]:
     """List the certificates that fail with a fault, then those that only expire too soon, with the fix."""
-    bad: list[Row] = []
-    ending: dict[str, list[Row]] = {}
+    faulty: list[Row] = []
+    expiring_by_fix: dict[str, list[Row]] = {}
     for row in report.failing(limit):
         if row.verdict in MILD:
-            ending.setdefault(_renewal(report, row, limit), []).append(row)
+            expiring_by_fix.setdefault(_renewal(report, row, limit), []).append(row)
         else:
-            bad.append(row)
-    if bad:
-        yield Cell(f"fails: {_names(bad)}", "red")
-    for renew, some in ending.items():
-        yield Cell(f"fails: {_names(some)}: expires within {duration(limit)}: {renew}", "red")
+            faulty.append(row)
+    if faulty:
+        yield Cell(f"fails: {_names(faulty)}", "red")
+    for fix, rows in expiring_by_fix.items():
+        yield Cell(f"fails: {_names(rows)}: expires within {duration(limit)}: {fix}", "red")
 
 
 def _renewal(report: CertReport, row: Row, limit: timedelta) -> str:
@@ -202,10 +213,12 @@ def _first_to_expire(row: Row) -> str:
     if row.leaf is None or row.days is None:
         return ""
     whose = "" if row.node == "-" else f" of {row.node}"
-    what = f"the {row.role} {row.leaf.subject}" if row.authority else f"the {row.role} certificate{whose}"
+    certificate = (
+        f"the {row.role} {row.leaf.subject}" if row.authority else f"the {row.role} certificate{whose}"
+    )
     if row.days < 0:
-        return f"{what} expired on {row.leaf.not_after:%Y-%m-%d}"
-    return f"first to expire: {what}, on {row.leaf.not_after:%Y-%m-%d}, in {row.days} days"
+        return f"{certificate} expired on {row.leaf.not_after:%Y-%m-%d}"
+    return f"first to expire: {certificate}, on {row.leaf.not_after:%Y-%m-%d}, in {row.days} days"
 
 
 def document(report: CertReport, limit: timedelta | None = None) -> dict[str, object]:
@@ -232,7 +245,9 @@ def _record(row: Row, limit: timedelta | None) -> Mapping[str, object]:
         "role": row.role,
         "place": row.place,
         "verdict": str(row.verdict),
-        "faults": [{"verdict": str(f.verdict), "seen": f.seen, "do": f.do} for f in row.faults],
+        "faults": [
+            {"verdict": str(fault.verdict), "seen": fault.seen, "do": fault.do} for fault in row.faults
+        ],
         "failing": failing,
         "days_left": row.days,
         "signs": row.signs if row.authority else None,

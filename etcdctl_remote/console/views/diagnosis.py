@@ -13,13 +13,13 @@ from ..terminal.clean import one_line
 from ..terminal.style import Paint
 from ..terminal.tables import Cell, Table
 
-MOMENTS = 15
+MAX_SHOWN_EVENTS = 15
 """How many of the newest events the text shows."""
 
 
 @dataclass(frozen=True)
 class DiagnosisView:
-    """The causes stand last, where they cannot scroll away."""
+    """The findings as text. The causes stand last, where they cannot scroll away."""
 
     findings: Findings
 
@@ -27,13 +27,14 @@ class DiagnosisView:
         evidence = self.findings.evidence
         moments = self.findings.timeline
         span = evidence.now - evidence.since
-        form = "%H:%M:%S" if span < 86400 else "%m-%d %H:%M:%S"
+        time_format = "%H:%M:%S" if span < 86400 else "%m-%d %H:%M:%S"
         rows = tuple(
-            (f"{_time(moment.at):{form}}", moment.node, moment.what) for moment in moments[-MOMENTS:]
+            (f"{_time(moment.at):{time_format}}", moment.node, moment.what)
+            for moment in moments[-MAX_SHOWN_EVENTS:]
         )
         title = f"{evidence.cluster.name}, the last {_span(span)}"
-        if len(moments) > MOMENTS:
-            title += f" ({len(moments) - MOMENTS} earlier events are only in the JSON output)"
+        if len(moments) > MAX_SHOWN_EVENTS:
+            title += f" ({len(moments) - MAX_SHOWN_EVENTS} earlier events are only in the JSON output)"
         title += "" if moments else ": no election, restart or slow period was seen"
         table = Table(("UTC", "NODE", "EVENT"), rows, (Cell(title, "bold"),)).text(paint, width)
         gaps = "\n".join(paint(f"not seen: {one_line(gap)}", "dim") for gap in self.findings.gaps)

@@ -9,7 +9,7 @@ from ..terminal.tables import Cell, Table
 
 
 def health_table(health: HealthReport) -> Table:
-    """Show one line an endpoint, in the words of `etcdctl endpoint health`."""
+    """Show one line for each endpoint, in the words of `etcdctl endpoint health`."""
     return Table((), (), before=tuple(_health_line(endpoint) for endpoint in health.endpoints))
 
 
@@ -28,7 +28,8 @@ def health_document(health: HealthReport) -> dict[str, object]:
     """Return the JSON shape of `health`."""
     keys = ("node", "endpoint", "healthy", "took_ms")
     endpoints = [
-        {key: getattr(each, key) for key in keys} | error_fields(each.error) for each in health.endpoints
+        {key: getattr(endpoint, key) for key in keys} | error_fields(endpoint.error)
+        for endpoint in health.endpoints
     ]
     return {"cluster": health.cluster, "healthy": health.healthy, "endpoints": endpoints}
 

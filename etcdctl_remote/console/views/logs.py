@@ -22,15 +22,15 @@ WINDOW = 0.3
 """Seconds for which followed entries are collected before they are sorted; longer would feel like lag."""
 TICK = 16
 """Windows after which `--follow` writes the repeats that it has counted: about five seconds."""
-REMEMBERED = 100
-MINUTES = 10
+REPEAT_AFTER_MESSAGES = 100
+REPEAT_AFTER_MINUTES = 10
 """A message is shown in full again after so many other messages, or so many minutes."""
 _VARYING = re.compile(r"\b[0-9.]+(?=[µnm]?s\b)|(remote-addr=\S+:)\d+")
 """What may differ between repeats: durations, and the port that a client calls from."""
-FIELDS = 3
-LONG = 80
+MAX_INFO_FIELDS = 3
+MAX_FIELD_LENGTH = 80
 _ID = re.compile(r"\b[0-9a-f]{12,16}\b")
-_LEVELS = {"debug": "dim", "info": "", "warn": "yellow"}
+_LEVEL_STYLES = {"debug": "dim", "info": "", "warn": "yellow"}
 _NOISE = (
     "ts",
     "caller",
@@ -52,11 +52,11 @@ class LogLine:
     node: str
     message: str
 
-    def text(self, paint: Paint = plain, colour: str = "", wide: int = 0) -> str:
+    def text(self, paint: Paint = plain, colour: str = "", name_width: int = 0) -> str:
         """Render `2026-11-21T05:12:33.123456Z n1 | message`; more lines are indented below."""
         when = datetime.fromtimestamp(self.at / 1e6, UTC).isoformat(timespec="microseconds")
-        head = f"{when.removesuffix('+00:00')}Z {paint(self.node.ljust(wide), colour)} | "
-        below = " " * (len(when) - 5 + max(wide, len(self.node)) + 2) + "| "
+        head = f"{when.removesuffix('+00:00')}Z {paint(self.node.ljust(name_width), colour)} | "
+        below = " " * (len(when) - 5 + max(name_width, len(self.node)) + 2) + "| "
         return head + f"\n{below}".join(clean(self.message).splitlines())
 
 
@@ -65,7 +65,7 @@ _Item = LogLine | str
 
 
 def merge(streams: Iterable[Iterable[LogLine]]) -> Iterator[LogLine]:
-    """Merge journals that end, each in time order already, holding one entry of each."""
+    """Merge finite journals that are each in time order. Only one entry of each is held in memory."""
     return heapq.merge(*streams, key=lambda entry: entry.at)
 
 
@@ -111,10 +111,10 @@ def _read(node: str, stream: Iterable[LogLine], arrived: queue.Queue[_Item]) -> 
 def show(output: Output, entries: Iterable[LogLine], nodes: tuple[str, ...]) -> None:
     """Write entries as they come, each node in its colour."""
     colours = node_colours(nodes)
-    wide = max((len(node) for node in nodes), default=0)
+    name_width = max((len(node) for node in nodes), default=0)
     paint = output.paint
     for entry in entries:
-        output.emit(entry.text(paint, colours.get(entry.node, ""), wide))
+        output.emit(entry.text(paint, colours.get(entry.node, ""), name_width))
 
 
 @dataclass
@@ -135,7 +135,7 @@ class ReadableLog:
         self._output = output
         self._paint = output.paint
         self._colours = node_colours(nodes)
-        self._wide = max(map(len, nodes), default=0)
+        self._name_width = max(map(len, nodes), default=0)
         self._day = ""
         self._recent: dict[tuple[str, ...], _Message] = {}
         self._names: dict[str, str] = {}  # by member id, once a member has logged its own
@@ -164,17 +164,17 @@ class ReadableLog:
         when = datetime.fromtimestamp(line.at / 1e6, UTC)
         self._names.setdefault(str(entry.fields.get("local-member-id")), line.node)
         key = _identity(entry)
-        known = self._recent.get(key)
-        if known and when - known.shown < timedelta(minutes=MINUTES):
-            known.repeats.append(line.node)
-            known.last = when
+        earlier = self._recent.get(key)
+        if earlier and when - earlier.shown < timedelta(minutes=REPEAT_AFTER_MINUTES):
+            earlier.repeats.append(line.node)
+            earlier.last = when
             return
         self.write_counts()
         text = self._with_node_names(one_line(entry.text))
         fields = self._with_node_names(_fields(entry))
-        style = _LEVELS.get(entry.level, "red")
+        style = _LEVEL_STYLES.get(entry.level, "red")
         self._recent[key] = _Message(text, style, when, when)
-        if len(self._recent) > REMEMBERED:
+        if len(self._recent) > REPEAT_AFTER_MESSAGES:
             del self._recent[next(iter(self._recent))]
         headline = self._paint(f"{one_line(entry.level)[:5]:<5} {text}", style)
         self._write(when, line.node, f"{headline}  {self._paint(fields, 'dim')}".rstrip())
@@ -187,9 +187,9 @@ class ReadableLog:
         if self._day != (day := f"{when:%Y-%m-%d}, UTC"):
             self._day = day
             self._output.emit(self._paint(day, "bold"))
-        name = self._paint(node.ljust(self._wide), self._colours.get(node, ""))
+        name = self._paint(node.ljust(self._name_width), self._colours.get(node, ""))
         line = f"{self._paint(_time(when), 'dim')} {name} {rest}"
-        self._output.emit("\n".join(wrapped(line, self._output.width or 80, self._wide + 20)))
+        self._output.emit("\n".join(wrapped(line, self._output.width or 80, self._name_width + 20)))
 
 
 def _time(when: datetime) -> str:
@@ -199,20 +199,25 @@ def _time(when: datetime) -> str:
 def _identity(entry: LogEntry) -> tuple[str, ...]:
     """What repeats have in common. Fields count in full, although the screen shortens them."""
     fields = (f"{name}={value}" for name, value in entry.fields.items() if name not in _NOISE)
-    return entry.level, entry.text, *(_VARYING.sub(r"\1", each) for each in fields)
+    return entry.level, entry.text, *(_VARYING.sub(r"\1", text) for text in fields)
 
 
 def _fields(entry: LogEntry) -> str:
-    """Render the fields of an entry, an error first. A line that is only information gets no more than `FIELDS` others."""
-    kept = sorted((name for name in entry.fields if name not in _NOISE), key=lambda name: name != "error")
+    """Render the fields of an entry, an error first. Below the level `warn`, show at most `MAX_INFO_FIELDS`."""
+    names = sorted((name for name in entry.fields if name not in _NOISE), key=lambda name: name != "error")
     if not entry.reaches("warn"):
-        kept = kept[:FIELDS]
-    values = (one_line(f"{name}={entry.fields[name]}") for name in kept)
+        names = names[:MAX_INFO_FIELDS]
+    values = (one_line(f"{name}={entry.fields[name]}") for name in names)
     return " ".join(
-        text if len(text) <= LONG or text.startswith("error=") else f"{text[:LONG]}…" for text in values
+        text if len(text) <= MAX_FIELD_LENGTH or text.startswith("error=") else f"{text[:MAX_FIELD_LENGTH]}…"
+        for text in values
     )
 
 
 def document(entries: Iterable[LogLine]) -> dict[str, object]:
     """Return the JSON shape of `logs`; `at` is microseconds since 1970."""
-    return {"entries": [{"at": e.at, "node": e.node, "message": clean(e.message)} for e in entries]}
+    return {
+        "entries": [
+            {"at": entry.at, "node": entry.node, "message": clean(entry.message)} for entry in entries
+        ]
+    }

@@ -1,4 +1,4 @@
-"""What the gate said: its text and its document."""
+"""`may`: the answer of the quorum gate, as text and as a document."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from ..terminal.tables import Cell, Table
 HEADINGS = ("MEMBER", "KIND", "COUNTS FOR QUORUM", "WHY NOT")
 
 
-def verdict_table(asked: GateAnswer) -> Table:
+def verdict_table(gate: GateAnswer) -> Table:
     """Show which members count for the quorum, then the answer and its reasons."""
     rows = tuple(
         (
@@ -21,9 +21,9 @@ def verdict_table(asked: GateAnswer) -> Table:
             Cell("yes", "green") if member.counts_for_quorum else Cell("no", "yellow"),
             _why(member),
         )
-        for member in asked.members
+        for member in gate.members
     )
-    return Table(HEADINGS, rows, after=tuple(_answer(asked)))
+    return Table(HEADINGS, rows, after=tuple(_answer(gate)))
 
 
 def _kind(member: MemberView) -> str:
@@ -35,17 +35,17 @@ def _why(member: MemberView) -> str:
     return "; ".join(filter(None, (member.why, cut)))
 
 
-def _answer(asked: GateAnswer) -> list[Cell]:
-    what = f"{asked.act} {', '.join(asked.nodes)}"
-    if asked.verdict.refusals:
-        return [Cell(f"no: {what}", "red"), *(Cell(f"→ {line}", "red") for line in asked.verdict.refusals)]
-    risks = [Cell(f"→ {risk.value}", "yellow") for risk in asked.verdict.risks]
-    if asked.verdict.severe:
-        return [Cell(f"only with --confirm {asked.cluster}: {what}", "yellow"), *risks]
-    return [Cell(f"yes: {what}", "green"), *risks]
+def _answer(gate: GateAnswer) -> list[Cell]:
+    action = f"{gate.act} {', '.join(gate.nodes)}"
+    if gate.verdict.refusals:
+        return [Cell(f"no: {action}", "red"), *(Cell(f"→ {line}", "red") for line in gate.verdict.refusals)]
+    risks = [Cell(f"→ {risk.value}", "yellow") for risk in gate.verdict.risks]
+    if gate.verdict.severe:
+        return [Cell(f"only with --confirm {gate.cluster}: {action}", "yellow"), *risks]
+    return [Cell(f"yes: {action}", "green"), *risks]
 
 
-def verdict_document(asked: GateAnswer) -> dict[str, Any]:
+def verdict_document(gate: GateAnswer) -> dict[str, Any]:
     """Return the JSON shape of `may`."""
     members = [
         {
@@ -56,21 +56,21 @@ def verdict_document(asked: GateAnswer) -> dict[str, Any]:
             "why_code": code_of(member.why),
             "no_link_to": sorted(member.cut),
         }
-        for member in asked.members
+        for member in gate.members
     ]
-    if asked.verdict.refusals:
+    if gate.verdict.refusals:
         answer = "no"
-    elif asked.verdict.severe:
+    elif gate.verdict.severe:
         answer = "confirm"
     else:
         answer = "yes"
     return {
-        "act": str(asked.act),
-        "nodes": list(asked.nodes),
+        "act": str(gate.act),
+        "nodes": list(gate.nodes),
         "answer": answer,
-        "refusals": list(asked.verdict.refusals),
-        "refusal_codes": [line.code for line in asked.verdict.refusals],
-        "risks": [risk.value for risk in asked.verdict.risks],
-        "risk_codes": [risk.value.code for risk in asked.verdict.risks],
+        "refusals": list(gate.verdict.refusals),
+        "refusal_codes": [line.code for line in gate.verdict.refusals],
+        "risks": [risk.value for risk in gate.verdict.risks],
+        "risk_codes": [risk.value.code for risk in gate.verdict.risks],
         "members": members,
     }

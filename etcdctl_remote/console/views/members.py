@@ -14,7 +14,7 @@ _STYLES = {
     "ghost": "red",
     "not a member": "yellow",
 }
-_SHOWN = {"ghost": "not in inventory"}
+_ROLE_WORDS = {"ghost": "not in inventory"}
 """Roles that the table spells out. JSON has the role itself."""
 
 
@@ -22,14 +22,14 @@ def members_table(members: Members) -> Table:
     """Show one row for each member, and for each node that is not a member."""
     after = [Cell(f"{name} is unreachable", "yellow") for name in members.unreachable]
     if not members.known:
-        what = "this list may be out of date" if members.rows else "the member list is unknown"
-        after.append(Cell(f"{what}: no member responds to a linearizable read; see `status`", "red"))
+        caveat = "this list may be out of date" if members.rows else "the member list is unknown"
+        after.append(Cell(f"{caveat}: no member responds to a linearizable read; see `status`", "red"))
     repeated = ("NAME",) if all(row.name in ("", row.node) for row in members.rows) else ()
     return Table(HEADINGS, tuple(_row(row) for row in members.rows), after=tuple(after), optional=repeated)
 
 
 def _row(row: MemberRow) -> tuple[Cell | str, ...]:
-    role = _SHOWN.get(row.role, row.role)
+    role = _ROLE_WORDS.get(row.role, row.role)
     role += " (learner)" if row.learner and row.role != "learner" else ""
     return (
         row.node or "-",

@@ -1,4 +1,4 @@
-"""`overview`: one row for each cluster, printed as soon as that has answered."""
+"""`overview`: one row for each cluster, printed as soon as the cluster has answered."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from .reports import STATE_COLOURS, days_cell, quota_cell, status_document
 
 HEADINGS = ("INVENTORY", "STATE   ", "MEMBERS", "VERSION", "QUOTA", "CERT DAYS", "BACKUP")
 """Each heading sets the width of its column, because a row is printed before the later rows are known."""
-FIGURES = 56
+FIGURES_WIDTH = 56
 """Cells for all columns after the first, with the longest age of a backup."""
 
 
@@ -30,13 +30,13 @@ class OverviewRow:
 
     def text(self, paint: Paint, width: int | None = None) -> str:
         """Render. A long path goes above the row, and the advice below it, if there is no room beside it."""
-        name, *cells = _cells(self.summary) if self.summary else [Cell(each, "bold") for each in HEADINGS]
+        name, *cells = _cells(self.summary) if self.summary else [Cell(title, "bold") for title in HEADINGS]
         row = GAP.join(
             paint(one_line(cell.text).ljust(len(heading)), cell.style)
             for cell, heading in zip(cells, HEADINGS[1:], strict=True)
         )
-        longest = max(len(HEADINGS[0]), *(len(str(each)) for each in self.inventories))
-        if width and longest + len(GAP) + FIGURES > width:
+        longest = max(len(HEADINGS[0]), *(len(str(path)) for path in self.inventories))
+        if width and longest + len(GAP) + FIGURES_WIDTH > width:
             return f"{paint(one_line(name.text), name.style)}\n{self._with_advice(GAP + row, paint, width)}"
         return self._with_advice(
             paint(one_line(name.text).ljust(longest), name.style) + GAP + row, paint, width

@@ -32,12 +32,12 @@ HEADINGS = (
     "ERROR",
 )
 
-_ROLES = {"leader": "green", "unstarted": "yellow", "not a member": "yellow", "unknown": "yellow"}
+_ROLE_STYLES = {"leader": "green", "unstarted": "yellow", "not a member": "yellow", "unknown": "yellow"}
 STATE_COLOURS = {"healthy": "green", "degraded": "yellow", "down": "red", "unknown": "yellow"}
-HOST_HEADINGS = 60
+MAX_HOST_HEADINGS_WIDTH = 60
 """Cells that the grid of checks has for the names of hosts."""
 _MARKS = {Grade.PASS: "✓", Grade.WARN: "warn", Grade.FAIL: "FAIL"}
-_RESULTS = {Grade.PASS: "green", Grade.WARN: "yellow", Grade.FAIL: "red"}
+_GRADE_STYLES = {Grade.PASS: "green", Grade.WARN: "yellow", Grade.FAIL: "red"}
 
 
 def status_table(status: Status, *, terminal: bool = False) -> Table:
@@ -95,7 +95,10 @@ def _status_row(row: StatusRow) -> tuple[Cell | str, ...]:
     return (
         row.node or "-",
         _id(row.id) or "-",
-        Cell(row.role, "red" if row.unresponsive or row.role == "unreachable" else _ROLES.get(row.role, "")),
+        Cell(
+            row.role,
+            "red" if row.unresponsive or row.role == "unreachable" else _ROLE_STYLES.get(row.role, ""),
+        ),
         row.version or "-",
         "-" if row.db_size is None else size(row.db_size),
         "-" if row.db_in_use is None else size(row.db_in_use),
@@ -182,41 +185,46 @@ def _last_change(record: Record) -> dict[str, object]:
 def findings_table(findings: Iterable[Finding]) -> Table:
     """Show every check, the failures last, right above the summary."""
     by_grade = ordered(findings)
-    rows = tuple((f.node, f.check, Cell(str(f.result), _RESULTS[f.result]), f.message) for f in by_grade)
+    rows = tuple((f.node, f.check, Cell(str(f.result), _GRADE_STYLES[f.result]), f.message) for f in by_grade)
     lines = (Cell(line) for finding in by_grade for line in finding.lines)
     return Table(("NODE", "CHECK", "RESULT", "MESSAGE"), rows, after=(*lines, _summary(by_grade)))
 
 
 def findings_grid(findings: Iterable[Finding]) -> Table:
     """Show one row for each check and one column for each host, then each different finding once."""
-    given = tuple(findings)
-    by_grade = ordered(given)
-    nodes = list(dict.fromkeys(finding.node for finding in given))
-    worst = {
-        (finding.check, finding.node): Cell(_MARKS[finding.result], _RESULTS[finding.result])
+    as_checked = tuple(findings)
+    by_grade = ordered(as_checked)
+    nodes = list(dict.fromkeys(finding.node for finding in as_checked))
+    worst_marks = {
+        (finding.check, finding.node): Cell(_MARKS[finding.result], _GRADE_STYLES[finding.result])
         for finding in by_grade
     }
-    rows = tuple(
-        (check, *(worst.get((check, node), "") for node in nodes))
-        for check in dict.fromkeys(finding.check for finding in given)
-    )
-    where: dict[tuple[Grade, str, str, tuple[str, ...]], list[str]] = {}
+    rows = []
+    for check in dict.fromkeys(finding.check for finding in as_checked):
+        marks = [worst_marks.get((check, node), "") for node in nodes]
+        rows.append((check, *marks))
+    details = _details(by_grade)
+    headings, legend = _host_headings(nodes)
+    return Table(("CHECK", *headings), tuple(rows), legend, after=(Cell(""), *details, _summary(by_grade)))
+
+
+def _details(by_grade: Iterable[Finding]) -> list[Cell]:
+    """Show each different warning or failure once, with the hosts that have it."""
+    hosts_by_finding: dict[tuple[Grade, str, str, tuple[str, ...]], list[str]] = {}
     for finding in by_grade:
         if finding.result is not Grade.PASS:
-            where.setdefault((finding.result, finding.check, finding.message, finding.lines), []).append(
-                finding.node
-            )
+            key = (finding.result, finding.check, finding.message, finding.lines)
+            hosts_by_finding.setdefault(key, []).append(finding.node)
     details = []
-    for (result, check, message, lines), hosts in where.items():
-        details.append(Cell(f"{result}: {check} on {' '.join(hosts)}: {message}", _RESULTS[result]))
+    for (result, check, message, lines), hosts in hosts_by_finding.items():
+        details.append(Cell(f"{result}: {check} on {' '.join(hosts)}: {message}", _GRADE_STYLES[result]))
         details.extend(map(Cell, lines))
-    headings, legend = _host_headings(nodes)
-    return Table(("CHECK", *headings), rows, legend, after=(Cell(""), *details, _summary(by_grade)))
+    return details
 
 
 def _host_headings(nodes: list[str]) -> tuple[list[str], tuple[Cell, ...]]:
     """Return the hosts' names; or, if these are too long to stand side by side, numbers and their legend."""
-    if len(GAP.join(nodes)) <= HOST_HEADINGS:
+    if len(GAP.join(nodes)) <= MAX_HOST_HEADINGS_WIDTH:
         return nodes, ()
     numbered = {f"#{number}": node for number, node in enumerate(nodes, 1)}
     return list(numbered), tuple(Cell(f"{number} is {node}") for number, node in numbered.items())
@@ -228,4 +236,4 @@ def _summary(findings: tuple[Finding, ...]) -> Cell:
     where = f" on {' '.join(failing)}" if failing else ""
     text = f"{count[Grade.PASS]} passed, {count[Grade.WARN]} warned, {count[Grade.FAIL]} failed{where}"
     worst = next((grade for grade in (Grade.FAIL, Grade.WARN) if count[grade]), Grade.PASS)
-    return Cell(text, _RESULTS[worst])
+    return Cell(text, _GRADE_STYLES[worst])

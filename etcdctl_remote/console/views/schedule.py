@@ -10,7 +10,7 @@ from ...operations.backups.schedule import LATE_AFTER_INTERVALS, ScheduleReport,
 from ...values.quantities import age, size
 from ..terminal.tables import Cell, Table
 
-SHOWN = 3
+MAX_NAMED_MANIFESTS = 3
 """How many invalid manifests are named for each node. The folder's owner could put any number there."""
 
 
@@ -22,17 +22,19 @@ def schedule_table(report: ScheduleReport) -> Table:
         if report.schedule
         else None
     )
-    lost = tuple(Cell(f"could not check {name}: {why}", "yellow") for name, why in report.unreachable.items())
+    unchecked = tuple(
+        Cell(f"could not check {name}: {why}", "yellow") for name, why in report.unreachable.items()
+    )
     headings = ("NODE", ">BACKUPS", ">SIZE", "NEWEST", "NEXT", "LAST RUN")
-    after = (*lost, *_ignored_manifests(report), *_outdated_scripts(report), _verdict(report))
+    after = (*unchecked, *_ignored_manifests(report), *_outdated_scripts(report), _verdict(report))
     return Table(headings, rows, (before,) if before else (), after, optional=("NEWEST", ">SIZE"))
 
 
 def _ignored_manifests(report: ScheduleReport) -> Iterator[Cell]:
     """Name the newest ignored manifests on each node."""
     for node in report.kept.values():
-        for each in sorted(node.passed)[-SHOWN:]:
-            yield Cell(f"{node.node}: ignored: {each}", "yellow")
+        for manifest in sorted(node.passed)[-MAX_NAMED_MANIFESTS:]:
+            yield Cell(f"{node.node}: ignored: {manifest}", "yellow")
 
 
 def _outdated_scripts(report: ScheduleReport) -> Iterator[Cell]:
@@ -47,15 +49,15 @@ def _outdated_scripts(report: ScheduleReport) -> Iterator[Cell]:
 def _row(node: OnNode) -> tuple[Cell | str, ...]:
     if node.schedule is None:
         return node.node, "", "", "", Cell("none", "yellow"), "no schedule; run `backup.schedule`"
-    odd = f" and {node.invalid} with an invalid manifest" if node.invalid else ""
-    last = f"{_stamp(node.last_line_at)} {node.last_line}" if node.last_line else ""
+    invalid = f" and {node.invalid} with an invalid manifest" if node.invalid else ""
+    last_run = f"{_stamp(node.last_line_at)} {node.last_line}" if node.last_line else ""
     return (
         node.node,
-        f"{len(node.backups)}{odd}",
-        size(sum(each.size for each in node.backups)),
+        f"{len(node.backups)}{invalid}",
+        size(sum(backup.size for backup in node.backups)),
         _stamp(node.backups[-1].taken_at) if node.backups else "-",
         _stamp(node.next) if node.waits else Cell("its timer is off", "red"),
-        Cell(f"FAILED ({node.result}): {last}", "red") if node.failed else last,
+        Cell(f"FAILED ({node.result}): {last_run}", "red") if node.failed else last_run,
     )
 
 
@@ -64,13 +66,13 @@ def _verdict(report: ScheduleReport) -> Cell:
         return Cell("no node has a backup schedule; run `backup.schedule`", "red")
     if report.newest is None:
         return Cell("no reachable node has a backup", "red")
-    old = f"the newest backup is {age(report.at - report.newest)} old"
+    text = f"the newest backup is {age(report.at - report.newest)} old"
     if report.late:
         return Cell(
-            f"{old}, more than {LATE_AFTER_INTERVALS} intervals; to see why, run `journalctl -u etcd-backup` on the nodes",
+            f"{text}, more than {LATE_AFTER_INTERVALS} intervals; to see why, run `journalctl -u etcd-backup` on the nodes",
             "red",
         )
-    return Cell(old, "green")
+    return Cell(text, "green")
 
 
 def _stamp(at: datetime | None) -> str:

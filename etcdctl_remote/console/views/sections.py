@@ -15,7 +15,7 @@ from ...pki.clients.applications import stem
 from ...pki.clients.bundle import CA
 from ...pki.clients.issued import Issued
 
-OURS = "ETCDCTL_REMOTE_"
+OUR_VARIABLE_PREFIX = "ETCDCTL_REMOTE_"
 """The prefix of our own environment variables, such as the one for the inventory."""
 KUBERNETES = "/etc/kubernetes/pki"
 """Where kubeadm looks for certificates on a control plane."""
@@ -28,32 +28,32 @@ def sections(cluster: ClusterSpec, issuance: Issuance) -> dict[str, str]:
     certificate = issuance.certificate
     if "client" not in certificate.leaf.usages:
         return {}
-    places = _places(issuance)
+    files = _tls_files(issuance)
     by_kind = {
         "apiserver": {"kubeadm": kubeadm(cluster, certificate)},
-        "prometheus": {"prometheus": _prometheus(cluster, places)},
-        "patroni": {"patroni": _patroni(cluster, places, issuance.auth)},
+        "prometheus": {"prometheus": _prometheus(cluster, files)},
+        "patroni": {"patroni": _patroni(cluster, files, issuance.auth)},
     }
     return by_kind.get(certificate.kind, {})
 
 
 def etcdctl(cluster: ClusterSpec, issuance: Issuance) -> str:
-    """A line for a shell, which works wherever the files and the network are.
+    """Return an etcdctl command for any computer that has the files and reaches the members.
 
     etcdctl warns about every unknown `ETCDCTL_` variable, so the command unsets ours.
     """
     words = (
-        *_without(sorted(name for name in os.environ if name.startswith(OURS))),
+        *_unset_command(sorted(name for name in os.environ if name.startswith(OUR_VARIABLE_PREFIX))),
         "etcdctl",
         f"--endpoints={','.join(_client_urls(cluster))}",
-        *certificate_flags(*_places(issuance)),
+        *certificate_flags(*_tls_files(issuance)),
         "member",
         "list",
     )
     return shlex.join(words)
 
 
-def _without(variables: list[str]) -> list[str]:
+def _unset_command(variables: list[str]) -> list[str]:
     return ["env", *(word for name in variables for word in ("-u", name))] if variables else []
 
 
@@ -72,25 +72,25 @@ def kubeadm(cluster: ClusterSpec, certificate: Issued) -> str:
     base = f"{KUBERNETES}/apiserver-etcd-client"
     files = TlsFiles(f"{KUBERNETES}/etcd/ca.crt", f"{base}.crt", f"{base}.key")
     name = stem(certificate.name, certificate.kind)
-    places = (
+    comments = (
         f"# on each control plane: {CA} → {files.ca}",
         f"#   {name}.crt → {files.certificate}",
         f"#   {f'{name}.key' if certificate.key_pem else OWN_KEY} → {files.key}, 0600",
         f"# kube-apiserver reads {CA} only at start: when it changes, restart kube-apiserver, one control plane at a time",
     )
-    return "\n".join([*places, client_config.kubeadm(_client_urls(cluster), files)])
+    return "\n".join([*comments, client_config.kubeadm(_client_urls(cluster), files)])
 
 
-def _prometheus(cluster: ClusterSpec, places: TlsFiles) -> str:
+def _prometheus(cluster: ClusterSpec, files: TlsFiles) -> str:
     """Return a complete prometheus.yml with one job."""
     note = "# a complete prometheus.yml; if yours already has scrape_configs, add only the job to them"
-    better = (
+    alternative = (
         "# with the files of `monitoring --out DIR`, you do not need it: they have this job, and alert rules"
     )
-    return "\n".join([note, better, client_config.prometheus(cluster, _client_urls(cluster), places)])
+    return "\n".join([note, alternative, client_config.prometheus(cluster, _client_urls(cluster), files)])
 
 
-def _patroni(cluster: ClusterSpec, places: TlsFiles, auth: bool | None) -> str:
+def _patroni(cluster: ClusterSpec, files: TlsFiles, auth: bool | None) -> str:
     """Return Patroni's section. It has a user and password only if etcd's auth is known to be on."""
     user = "an etcd user that can read and write Patroni's keys (/service/)"
     login = {
@@ -103,10 +103,10 @@ def _patroni(cluster: ClusterSpec, places: TlsFiles, auth: bool | None) -> str:
             "# While it is off, Patroni may not start with them.",
         ],
     }
-    return "\n  ".join([client_config.patroni(_client_urls(cluster), places), *login[auth]])
+    return "\n  ".join([client_config.patroni(_client_urls(cluster), files), *login[auth]])
 
 
-def _places(issuance: Issuance) -> TlsFiles:
+def _tls_files(issuance: Issuance) -> TlsFiles:
     """Paths of CAs, certificate and key, as far as they are known here."""
     certificate = issuance.certificate
     name = stem(certificate.name, certificate.kind)

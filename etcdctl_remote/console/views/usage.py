@@ -14,16 +14,16 @@ from ...values.quantities import size
 from ..terminal.style import Paint
 from ..terminal.tables import Cell, Table
 
-BAR = 12
-SHARE = 0.25
+BAR_WIDTH = 12
+ADVICE_SHARE = 0.25
 """A part gets advice if it takes at least this share of the file."""
-NAME = 44
+MAX_NAME_BYTES = 44
 """Bytes of a name that a table shows."""
 
 
 @dataclass(frozen=True)
 class UsageView:
-    """`title` says whose database it is. Only that of a `live` cluster gets advice."""
+    """The usage of one database, which `title` names. Advice is shown only for a `live` cluster, not for a backup."""
 
     title: str
     usage: Usage
@@ -62,8 +62,8 @@ def _parts(usage: Usage) -> Iterator[tuple[Cell | str, ...]]:
 def _canary(usage: Usage) -> str:
     """Explain our own keys if a table shows them. They are most of a new database."""
     shown = (usage.tree, *usage.tree.below, *usage.largest, *usage.rewritten)
-    ours = PREFIX.removesuffix("canary/").encode()
-    if not any(share.size and share.name.startswith(ours) for share in shown):
+    our_prefix = PREFIX.removesuffix("canary/").encode()
+    if not any(share.size and share.name.startswith(our_prefix) for share in shown):
         return ""
     return (
         f"{PREFIX} holds the test keys that this program writes during a change, to measure what applications "
@@ -72,13 +72,13 @@ def _canary(usage: Usage) -> str:
 
 
 def _advice(usage: Usage, wording: Wording) -> Iterator[str]:
-    much = max(SHARE * usage.size, 1 << 20)
-    if usage.live >= much:
+    threshold = max(ADVICE_SHARE * usage.size, 1 << 20)
+    if usage.live >= threshold:
         yield "live keys: delete those that you do not need; they then count as history"
-    if usage.history >= much:
+    if usage.history >= threshold:
         yield f"history: `compact --revision {usage.revision}` turns it into free pages; deleted keys are then gone for good"
-    if usage.free >= much:
-        yield f"free pages: `defrag --size 1 --free {100 * SHARE:.0f}` returns them to the disk"
+    if usage.free >= threshold:
+        yield f"free pages: `defrag --size 1 --free {100 * ADVICE_SHARE:.0f}` returns them to the disk"
     if usage.wal and usage.wal.outgrows(usage.size):
         yield f"write-ahead log: {advise_shrinking(wording)}"
 
@@ -89,11 +89,11 @@ def _prefixes(tree: Share) -> Table:
 
 
 def _branch(share: Share, root: Share, level: int, above: bytes = b"") -> Iterator[tuple[Cell | str, ...]]:
-    """A prefix, those below it, and one row for what they leave."""
-    name = untrusted.key(share.name.removeprefix(above), NAME) or "all"
+    """Yield the row of a prefix, the rows of the prefixes below it, and one row for its remaining keys."""
+    name = untrusted.key(share.name.removeprefix(above), MAX_NAME_BYTES) or "all"
     yield _row("· " * level + name, share.keys, share.live, share.history, root)
-    for each in share.below:
-        yield from _branch(each, root, level + 1, share.name)
+    for child in share.below:
+        yield from _branch(child, root, level + 1, share.name)
     keys = share.keys - sum(child.keys for child in share.below)
     live = share.live - sum(child.live for child in share.below)
     history = share.history - sum(child.history for child in share.below)
@@ -106,8 +106,8 @@ def _row(name: str, keys: int, live: int, history: int, root: Share) -> tuple[Ce
 
 
 def _bar(live: int, history: int, whole: int) -> Cell:
-    full = round(BAR * live / max(whole, 1))
-    both = round(BAR * (live + history) / max(whole, 1))
+    full = round(BAR_WIDTH * live / max(whole, 1))
+    both = round(BAR_WIDTH * (live + history) / max(whole, 1))
     return Cell("█" * full + "░" * (both - full), "cyan")
 
 

@@ -15,29 +15,15 @@ def versions_table(report: Versions, site: PublishedPatches) -> Table:
     newest = ", ".join(map(str, report.newest))
     rows: list[tuple[Cell | str, ...]] = []
     for node in report.nodes:
-        same = node.runs == report.wanted
+        runs_wanted = node.runs == report.wanted
         rows.append(
             (
                 node.name,
-                Cell(str(node.runs or node.odd or "-"), "" if same else "yellow"),
+                Cell(str(node.runs or node.odd or "-"), "" if runs_wanted else "yellow"),
                 str(report.wanted),
                 Cell(node.error, "red"),
             )
         )
-    after = [
-        Cell(
-            f"{hit.advisory.name}: {hit.advisory.what} ({', '.join(hit.nodes)}; "
-            f"{f'fixed in {hit.fixed}' if hit.fixed else 'no fix'}; {hit.advisory.source})",
-            "red" if hit.advisory.security else "yellow",
-        )
-        for hit in report.hits
-    ]
-    after += [
-        Cell(f"etcd {version} is newer than the built-in list, so its problems are not known", "yellow")
-        for version in report.unlisted
-    ]
-    if not after and not any(node.odd for node in report.nodes):
-        after.append(Cell("no advisory in the built-in list affects this cluster", "green"))
     offers = [Cell(f"the distribution of {node.name} {node.offer}") for node in report.nodes if node.offer]
     return Table(
         ("NODE", "RUNNING", "INVENTORY", "ERROR"),
@@ -46,11 +32,30 @@ def versions_table(report: Versions, site: PublishedPatches) -> Table:
             Cell(f"{report.cluster}; newest patches in the built-in list of {report.date}: {newest}", "bold"),
         ),
         after=(
-            *after,
+            *_advisories(report),
             *(offers or _published(site)),
             *(Cell(f"→ {line}", "yellow") for line in report.advice),
         ),
     )
+
+
+def _advisories(report: Versions) -> list[Cell]:
+    """List the advisories that affect the cluster, and the versions that the built-in list does not cover."""
+    lines = [
+        Cell(
+            f"{hit.advisory.name}: {hit.advisory.what} ({', '.join(hit.nodes)}; "
+            f"{f'fixed in {hit.fixed}' if hit.fixed else 'no fix'}; {hit.advisory.source})",
+            "red" if hit.advisory.security else "yellow",
+        )
+        for hit in report.hits
+    ]
+    lines += [
+        Cell(f"etcd {version} is newer than the built-in list, so its problems are not known", "yellow")
+        for version in report.unlisted
+    ]
+    if not lines and not any(node.odd for node in report.nodes):
+        lines.append(Cell("no advisory in the built-in list affects this cluster", "green"))
+    return lines
 
 
 def _published(site: PublishedPatches) -> Iterator[Cell]:

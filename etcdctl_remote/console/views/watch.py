@@ -22,7 +22,7 @@ from ..terminal.style import Paint, plain
 from ..terminal.tables import Cell, Table
 from .reports import STATE_COLOURS, quota_cell
 
-FRAME = 0.5
+FRAME_SECONDS = 0.5
 """Seconds between two frames. A member that is silent for two seconds is then shown within three."""
 MIN_GRAPH_POINTS = 5
 """The fewest points that a graph has."""
@@ -31,7 +31,7 @@ SLOW_FSYNC = 0.01
 """Seconds from which an fsync is slower than etcd recommends."""
 _ENTER = "\x1b[?1049h\x1b[?25l"
 _LEAVE = "\x1b[0m\x1b[?25h\x1b[?1049l"
-"""The terminal's second screen, without a cursor."""
+"""The escape sequences that switch to the terminal's second screen and hide the cursor, and that undo both."""
 
 
 def show(out: Output, watch: Watch) -> None:
@@ -46,7 +46,7 @@ def show(out: Output, watch: Watch) -> None:
                 lines = [clipped(line, width - 1) for line in frame(watch, out.paint, width)[:height]]
                 out.stdout.write("\x1b[0m\x1b[H" + "\x1b[K\n".join(lines) + "\x1b[J")
                 out.stdout.flush()
-                if _key(FRAME) in (b"q", b"Q"):
+                if _wait_for_key(FRAME_SECONDS) in (b"q", b"Q"):
                     return
 
 
@@ -54,7 +54,7 @@ def _print_changes(out: Output, watch: Watch) -> None:
     while True:
         for change in watch.advance():
             out.show(f"{datetime.now(UTC):%Y-%m-%dT%H:%M:%SZ} {watch.cluster}: {one_line(change)}")
-        time.sleep(FRAME)
+        time.sleep(FRAME_SECONDS)
 
 
 def frame(watch: Watch, paint: Paint, width: int) -> list[str]:
@@ -63,11 +63,8 @@ def frame(watch: Watch, paint: Paint, width: int) -> list[str]:
     state = "cannot be checked" if current.state == "unknown" else f"is {current.state}"
     alarms = f": the alarm {' and '.join(current.alarms)} stops all writes" if current.alarms else ""
     advice = "" if current.state == "healthy" else "; `status` says what helps"
-    spare = (
-        width
-        - 1
-        - max(map(len, _table(current.members, MIN_GRAPH_POINTS).text(plain).splitlines()), default=0)
-    )
+    narrowest_table = _table(current.members, MIN_GRAPH_POINTS).text(plain)
+    spare = width - 1 - max(map(len, narrowest_table.splitlines()), default=0)
     points = min(STEPS, MIN_GRAPH_POINTS + max(0, spare // 2))
     table = _table(current.members, points).text(paint, width - 1)
     legend = f"TREND draws the column to its left over the last {points * STEP} s; a dot is no reading."
@@ -92,7 +89,7 @@ def frame(watch: Watch, paint: Paint, width: int) -> list[str]:
 
 
 def _facts(watch: Watch, paint: Paint) -> str:
-    versions = sorted({each.status.version for each in watch.timeline.view.members if each.status})
+    versions = sorted({member.status.version for member in watch.timeline.view.members if member.status})
     days = watch.certificate_days
     backups = watch.backups
     parts = [f"etcd {one_line(' and '.join(versions))}"] if versions else []
@@ -109,7 +106,7 @@ def _facts(watch: Watch, paint: Paint) -> str:
 
 def _table(members: Sequence[MemberNow], points: int) -> Table:
     headings = ("NODE", "ROLE", ">LAG", ">WRITES/S", "TREND", ">FSYNC", "TREND", ">RTT", ">DB SIZE", ">QUOTA")
-    return Table(headings, tuple(_row(each, points) for each in members), optional=("TREND",))
+    return Table(headings, tuple(_row(member, points) for member in members), optional=("TREND",))
 
 
 def _row(member: MemberNow, points: int) -> tuple[Cell | str, ...]:
@@ -150,7 +147,7 @@ def _milliseconds(seconds: float | None) -> str:
 
 @contextmanager
 def _whole_screen(out: Output) -> Iterator[None]:
-    """Take the screen and single keys, and give both back."""
+    """Use the terminal's second screen, and read keys without waiting for Enter. Restore the terminal afterwards."""
     settings = termios.tcgetattr(0) if os.isatty(0) else None
     try:
         if settings:
@@ -165,7 +162,7 @@ def _whole_screen(out: Output) -> Iterator[None]:
                 termios.tcsetattr(0, termios.TCSAFLUSH, settings)
 
 
-def _key(seconds: float) -> bytes:
+def _wait_for_key(seconds: float) -> bytes:
     """Wait for a key; empty if none is pressed."""
     ready, _, _ = select.select([0] if os.isatty(0) else [], [], [], seconds)
     return (os.read(0, 1) or b"q") if ready else b""
