@@ -28,10 +28,10 @@ class Layout:
     BACKUP_DROPIN = f"{UNITS}/etcd-backup.service.d/etcdctl-remote.conf"
     CLIENTS = "/etc/etcd-clients"
     BACKUPS = "/var/backups"
-    OWN = "/var/lib/etcdctl-remote"  # root's, for a task's files; every user can write to /var/tmp
+    OWN = "/var/lib/etcdctl-remote"  # for a task's files; unlike in /var/tmp, only root can write here
     PENDING_CHANGE = f"{OWN}/member-change"
     LAST_CHANGE = f"{OWN}/last-change"
-    # `config` after `adopt`: others may read the old installation's /etc/etcd.
+    # The value of `config` after `adopt`. Other programs may still read the old installation's /etc/etcd.
     ADOPTED_CONFIG = "/etc/etcdctl-remote"
     ADOPTION = f"{OWN}/adoption"  # what `adopt --undo` needs; `scripts/lib/adoption.sh` describes it
     STAGED_UNIT = f"{ADOPTION}/staged.service"
@@ -103,7 +103,8 @@ class Layout:
         """The directory with the files of the write-ahead log.
 
         Never `wal` itself, which may be a mount point: etcd creates the log as `wal.tmp` beside this directory, removes
-        this one and renames (server/storage/wal/wal.go, `Create`). After `adopt` it is a link to `wal`, the old `wal-dir`.
+        this directory, and renames `wal.tmp` to it (server/storage/wal/wal.go, `Create`). After `adopt` this directory is
+        a link to `wal`, the old `wal-dir`.
         """
         parent = self.wal or f"{self.data}/member"
         return f"{parent}/wal"
@@ -126,7 +127,7 @@ class Layout:
         return match[1] if match else ""
 
     def argv(self, endpoints: str, etcdctl: str = "") -> tuple[str, ...]:
-        """Return etcdctl, or another version's, with this host's certificates, up to the sub-command."""
+        """Return an etcdctl command with this host's certificates, up to the sub-command. `etcdctl` names another binary."""
         pki = self.certificates
         certificates = certificate_flags(f"{pki}/ca.crt", f"{pki}/etcdctl.crt", f"{pki}/etcdctl.key")
         return (etcdctl or self.etcdctl, f"--endpoints={endpoints}", *certificates)

@@ -60,7 +60,7 @@ class Hit:
 def affecting(running: Mapping[str, Version]) -> tuple[Hit, ...]:
     """List the advisories that affect the running versions, with their nodes, security first."""
     hits = []
-    for advisory in sorted(ADVISORIES, key=lambda each: not each.security):
+    for advisory in sorted(ADVISORIES, key=lambda advisory: not advisory.security):
         if nodes := tuple(name for name, version in sorted(running.items()) if advisory.hits(version)):
             oldest = min(running[name] for name in nodes)
             hits.append(Hit(advisory, nodes, advisory.nearest_fix(oldest)))

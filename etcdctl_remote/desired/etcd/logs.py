@@ -10,9 +10,9 @@ from ..host import service
 from ..inventory import words
 from .settings import Complaint
 
-ALONE = ("default", "systemd/journal")
+EXCLUSIVE_TARGETS = ("default", "systemd/journal")
 """Targets that etcd does not accept together with others (server/embed/config_logging.go)."""
-STREAMS = (*ALONE, "stderr", "stdout")
+STREAMS = (*EXCLUSIVE_TARGETS, "stderr", "stdout")
 """The targets that reach the unit's journal."""
 
 
@@ -41,7 +41,7 @@ def complaints(
     """
     key = _key(flags)
     targets = _targets(flags)
-    alone = next((target for target in targets if target in ALONE), None)
+    alone = next((target for target in targets if target in EXCLUSIVE_TARGETS), None)
     if alone and len(targets) > 1:
         yield Complaint(key, f"`{alone}` cannot be combined with other targets; use `stderr` instead")
     for path in files(flags):
@@ -54,13 +54,13 @@ def complaints(
 def _misplaced(path: str, used_paths: Mapping[str, str], options: Mapping[str, object]) -> str:
     """Say why etcd cannot, or must not, log to a file; empty if it can."""
     try:
-        place = posixpath.dirname(words.check_log_file(path))
+        directory = posixpath.dirname(words.check_log_file(path))
     except ValueError as error:
         return str(error)
     for name, other in used_paths.items():
-        if f"{place}/".startswith(f"{other}/") or f"{other}/".startswith(f"{place}/"):
-            return f"{place} and {other} (`paths.{name}`) overlap; expected a separate directory"
-    return service.hidden(place, options, writes=True)
+        if f"{directory}/".startswith(f"{other}/") or f"{other}/".startswith(f"{directory}/"):
+            return f"{directory} and {other} (`paths.{name}`) overlap; expected a separate directory"
+    return service.hidden(directory, options, writes=True)
 
 
 def _rotation(flags: Mapping[str, str]) -> Iterator[Complaint]:

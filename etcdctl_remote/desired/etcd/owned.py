@@ -4,9 +4,9 @@ from __future__ import annotations
 
 _PKI = "use `pki` instead: etcdctl-remote creates, installs and renews the certificates"
 _NODES = "list the members under `nodes` instead: they find each other from that list"
-_NEVER = "remove it"
-_PROXY = f"{_NEVER}: etcdctl-remote runs members, not proxies"
-_CRL = f"{_NEVER}: `certs.revoke` creates and installs the revocation list, and sets this flag"
+_REMOVE = "remove it"
+_PROXY = f"{_REMOVE}: etcdctl-remote runs members, not proxies"
+_CRL = f"{_REMOVE}: `certs.revoke` creates and installs the revocation list, and sets this flag"
 
 _DISCOVERY = (
     "discovery discovery-cacert discovery-cert discovery-dial-timeout discovery-endpoints "
@@ -31,14 +31,14 @@ OWNED: dict[str, str] = {
     "wal-dir": "use `paths.wal` instead",
     "listen-peer-urls": "use `nodes.<name>.address` and `ports.peer` instead, or `listen.peer`",
     "listen-client-urls": "use `nodes.<name>.address` and `ports.client` instead, or `listen.client`",
-    "listen-client-http-urls": f"{_NEVER}: gRPC and HTTP share `ports.client`",
+    "listen-client-http-urls": f"{_REMOVE}: gRPC and HTTP share `ports.client`",
     "listen-metrics-urls": "use `ports.metrics` instead, or `listen.metrics`",
     "initial-advertise-peer-urls": "use `nodes.<name>.advertise` instead",
     "advertise-client-urls": "use `nodes.<name>.advertise` instead",
     "client-crl-file": _CRL,
     "peer-crl-file": _CRL,
-    "config-file": f"{_NEVER} and put the file's settings under `settings`: with a config file etcd ignores all flags",
-    "force-new-cluster": f"{_NEVER}: it is only for disaster recovery, and must never be in a unit",
+    "config-file": f"{_REMOVE} and put the file's settings under `settings`: with a config file etcd ignores all flags",
+    "force-new-cluster": f"{_REMOVE}: it is only for disaster recovery, and must never be in a unit",
     "version": "use the top-level `version` instead",
     **dict.fromkeys(_DISCOVERY.split(), _NODES),
     **dict.fromkeys(_CERTIFICATES.split(), _PKI),

@@ -89,8 +89,9 @@ def defaults(version: Version) -> dict[str, str]:
         "log-outputs": "stderr",  # the journal gets it; journald itself would drop on pressure
         "pre-vote": "true",  # 3.4 defaults to false: a returning member would disturb the leader
         "auto-compaction-mode": "periodic",  # explicit, so that the next line means hours
-        "auto-compaction-retention": "1h",  # off by default: history would eventually fill the quota;
-        # Kubernetes compacts every 5 minutes by itself and loses nothing by this
+        # etcd does not compact by default, so history would eventually fill the quota.
+        # Kubernetes compacts every 5 minutes by itself, and loses nothing by this.
+        "auto-compaction-retention": "1h",
         "tls-min-version": "TLS1.2",  # etcd's default today, pinned in case that changes
         "experimental-initial-corrupt-check": "true",  # a diverged member refuses to start
         "experimental-compact-hash-check-enabled": "true",  # cheap: one hash a compaction
@@ -164,8 +165,8 @@ def translated(written: Mapping[str, Value], version: Version) -> dict[str, Valu
 
 def _renamed(flag: Flag, version: Version) -> str | None:
     """Name the newer or older flag that a version has instead, if it accepts the same values."""
-    others = [flags()[flag.becomes]] if flag.becomes else _former_flags(flag.name)
-    alike = (other for other in others if (other.kind, other.choices) == (flag.kind, flag.choices))
+    candidates = [flags()[flag.becomes]] if flag.becomes else _former_flags(flag.name)
+    alike = (other for other in candidates if (other.kind, other.choices) == (flag.kind, flag.choices))
     return next((other.name for other in alike if other.known_to(version)), None)
 
 
@@ -187,7 +188,7 @@ def check(settings: Mapping[str, Value], version: Version) -> list[Complaint]:
     for name, value in settings.items():
         complaints += _check(name, value, version)
     for name in settings:
-        for alias in _spellings(name, settings):
+        for alias in _duplicate_spellings(name, settings):
             text = f"`{name}` and `{alias}` are the same setting; expected only one of them"
             complaints.append(Complaint(name, text))
     return complaints
@@ -245,7 +246,7 @@ def _check(name: str, value: Value, version: Version) -> Iterator[Complaint]:
         )
         yield Complaint(name, f"unknown etcd setting `{name}`; {hint}")
     elif not _available(flag, version):
-        yield Complaint(name, _absent(flag, version))
+        yield Complaint(name, _why_absent(flag, version))
     elif value is not None:
         yield from _check_value(flag, value, version)
 
@@ -310,7 +311,7 @@ def _check_gates(value: Value, version: Version) -> Iterator[Complaint]:
             yield Complaint(GATES, f"feature gate `{gate}` is {state!r}; expected true or false")
 
 
-def _absent(flag: Flag, version: Version) -> str:
+def _why_absent(flag: Flag, version: Version) -> str:
     """Say why this version does not have the flag: it was removed earlier, or added later."""
     lines = [line for line in versions.lines() if line in flag.lines]
     if version.line in flag.lines:
@@ -332,8 +333,8 @@ def _aliases(name: str) -> list[str]:
     return newer_names + [other.name for other in _former_flags(name)]
 
 
-def _spellings(name: str, settings: Mapping[str, Value]) -> list[str]:
-    """Later spellings of `name` that the same layer sets as well."""
+def _duplicate_spellings(name: str, settings: Mapping[str, Value]) -> list[str]:
+    """List the newer spellings of `name` that the same layer also sets."""
     flag = flags().get(name)
     if flag is None or settings[name] is None:
         return []

@@ -19,7 +19,7 @@ FLOORS: dict[str, tuple[str, str]] = {
     "3.6": ("3.6.11", "etcd's upgrade guide for 3.7 requires it"),
 }
 """The patch that every member must run before an upgrade to the next minor version, and why."""
-BY_HAND = "https://etcd.io/docs/v3.5/downgrades/downgrade_3_5/"
+MANUAL_DOWNGRADE_GUIDE = "https://etcd.io/docs/v3.5/downgrades/downgrade_3_5/"
 """etcd's guide from 3.5 to 3.4."""
 
 
@@ -40,8 +40,8 @@ def parse_downgrade_target(text: str) -> Version:
     """Read `--to` of a downgrade, a minor version, and return its newest patch. UsageError on anything else."""
     line = text.removeprefix("v")
     if line not in versions.lines():
-        known = ", ".join(versions.lines())
-        raise UsageError(f"--to {text}: unknown minor version", f"expected one of {known}")
+        known_lines = ", ".join(versions.lines())
+        raise UsageError(f"--to {text}: unknown minor version", f"expected one of {known_lines}")
     return versions.newest(line)
 
 
@@ -53,28 +53,28 @@ def find_upgrade_path(
     `running` is by node. A half-done upgrade, with members on two versions, is continued. Refused if there
     is no path. `back` allows an older patch of the same minor version, and nothing newer.
     """
-    low = min(running.values())
-    high = max(running.values())
+    lowest = min(running.values())
+    highest = max(running.values())
     _refuse_unknown_lines(running)
-    if target < high and (target.line != high.line or not back):
+    if target < highest and (target.line != highest.line or not back):
         raise Refused(
-            f"{_members_on(running, high)}, and {target} is older; nothing was changed",
-            f"run `downgrade --to {target.line if target.line != high.line else target}`",
+            f"{_members_on(running, highest)}, and {target} is older; nothing was changed",
+            f"run `downgrade --to {target.line if target.line != highest.line else target}`",
         )
-    if back and target > high:
+    if back and target > highest:
         raise Refused(
-            f"{_members_on(running, high)}, so going to {target} is an upgrade",
+            f"{_members_on(running, highest)}, so going to {target} is an upgrade",
             f"run `upgrade --to {target}`",
         )
-    if low == high == target:
+    if lowest == highest == target:
         return ()
     lines = versions.lines()
-    between = lines[lines.index(low.line) + 1 : lines.index(target.line)]
-    _refuse_too_far_apart(running, low, high)
-    stops = [*_before_leaving(low, high, target)]
+    between = lines[lines.index(lowest.line) + 1 : lines.index(target.line)]
+    _refuse_too_far_apart(running, lowest, highest)
+    stops = [*_required_patch(lowest, highest, target)]
     for line in between:
         newest_patch = versions.newest(line)
-        stops.append(max(newest_patch, high) if line == high.line else newest_patch)
+        stops.append(max(newest_patch, highest) if line == highest.line else newest_patch)
     return (*stops, target)
 
 
@@ -91,11 +91,13 @@ def _why_needed(stop: Version, first_line: str) -> str:
     return f"every member must run {floor} or newer before the next minor version: {why}"
 
 
-def _before_leaving(low: Version, high: Version, target: Version) -> tuple[Version, ...]:
+def _required_patch(lowest: Version, highest: Version, target: Version) -> tuple[Version, ...]:
     """Return the patch to run first, if a member is too old to go to the next minor version."""
-    if low.line == target.line or not _is_below_floor(low):
+    if lowest.line == target.line or not _is_below_floor(lowest):
         return ()
-    return (max(versions.newest(low.line), high),) if high.line == low.line else ()
+    if highest.line != lowest.line:
+        return ()
+    return (max(versions.newest(lowest.line), highest),)
 
 
 def _is_below_floor(version: Version) -> bool:
@@ -113,28 +115,28 @@ def _refuse_unknown_lines(running: Mapping[str, Version]) -> None:
         if version.line not in versions.lines()
     }
     if unknown:
-        known = f"known minor versions: {', '.join(versions.lines())}"
-        raise Refused("not every member runs a known etcd version; nothing was changed", known, unknown)
+        hint = f"known minor versions: {', '.join(versions.lines())}"
+        raise Refused("not every member runs a known etcd version; nothing was changed", hint, unknown)
 
 
-def _refuse_too_far_apart(running: Mapping[str, Version], low: Version, high: Version) -> None:
+def _refuse_too_far_apart(running: Mapping[str, Version], lowest: Version, highest: Version) -> None:
     """Refuse a mix of versions from which no upgrade is safe."""
     lines = versions.lines()
-    apart = lines.index(high.line) - lines.index(low.line)
+    apart = lines.index(highest.line) - lines.index(lowest.line)
     by_node = {node: f"runs etcd {version}" for node, version in sorted(running.items())}
     if apart > 1:
         raise Refused(
             f"the members are {apart} minor versions apart, but etcd allows only one; nothing was changed",
-            f"undo the manual version change by hand, so that no member is newer than {lines[lines.index(low.line) + 1]}",
+            f"undo the manual version change by hand, so that no member is newer than {lines[lines.index(lowest.line) + 1]}",
             by_node,
         )
-    floor, why = FLOORS.get(low.line, ("0.0.0", ""))
-    if apart == 1 and low < Version.parse(floor):
+    floor, why = FLOORS.get(lowest.line, ("0.0.0", ""))
+    if apart == 1 and lowest < Version.parse(floor):
         raise Refused(
-            f"an upgrade to {high.line} was started too early: a member runs {low} and must run {floor} first; "
+            f"an upgrade to {highest.line} was started too early: a member runs {lowest} and must run {floor} first; "
             "nothing was changed",
-            f"{why}. While the cluster version is still {low.line}, roll the members on {high.line} back to "
-            f"{versions.newest(low.line)} by hand, then upgrade again",
+            f"{why}. While the cluster version is still {lowest.line}, roll the members on {highest.line} back to "
+            f"{versions.newest(lowest.line)} by hand, then upgrade again",
             by_node,
         )
 
@@ -143,24 +145,24 @@ def check_downgrade(running: Mapping[str, Version], target: Version) -> bool:
     """Whether a downgrade to a minor version has anything to do; Refused if it is not possible."""
     _refuse_unknown_lines(running)
     lines = versions.lines()
-    low = min(running.values())
-    high = max(running.values())
-    apart = lines.index(high.line) - lines.index(target.line)
-    if lines.index(low.line) < lines.index(target.line):
+    lowest = min(running.values())
+    highest = max(running.values())
+    apart = lines.index(highest.line) - lines.index(target.line)
+    if lines.index(lowest.line) < lines.index(target.line):
         raise Refused(
-            f"{_members_on(running, low)}, so going to {target.line} is an upgrade",
+            f"{_members_on(running, lowest)}, so going to {target.line} is an upgrade",
             f"run `upgrade --to {target}`",
         )
     if apart > 1:
         raise Refused(
-            f"{_members_on(running, high)}, and etcd downgrades one minor version at a time; nothing was changed",
-            f"run `downgrade --to {lines[lines.index(high.line) - 1]}` first",
+            f"{_members_on(running, highest)}, and etcd downgrades one minor version at a time; nothing was changed",
+            f"run `downgrade --to {lines[lines.index(highest.line) - 1]}` first",
         )
-    if apart == 1 and low.line != target.line:
+    if apart == 1 and lowest.line != target.line:
         _refuse_3_4(target)
     if apart == 1 and _is_below_floor(target) and target not in running.values():
         raise Refused(
-            f"{_members_on(running, high)}, and {target} is too old to run beside it; nothing was changed",
+            f"{_members_on(running, highest)}, and {target} is too old to run beside it; nothing was changed",
             f"run `downgrade --to {target.line}`, then `downgrade --to {target}`",
         )
     return apart == 1
@@ -178,7 +180,7 @@ def _refuse_3_4(target: Version) -> None:
             "a downgrade from 3.5 to 3.4 is not supported, because etcdctl cannot start one; nothing was changed",
             "stay on 3.5, or follow etcd's manual procedure, which needs 3.4.32 or newer with "
             "--next-cluster-version-compatible. Disable etcd's authentication before you do: 3.5 logs it in another "
-            f"format ({BY_HAND})",
+            f"format ({MANUAL_DOWNGRADE_GUIDE})",
         )
 
 

@@ -50,7 +50,7 @@ def listed(version: Version) -> bool:
 
 def parse_known(text: str) -> Version:
     """Read the inventory's `version`; ValueError says what is wrong and what was expected."""
-    known = ", ".join(str(newest(line)) for line in lines())
+    newest_patches = ", ".join(str(newest(line)) for line in lines())
     try:
         version = Version.parse(text)
     except ValueError:
@@ -59,9 +59,11 @@ def parse_known(text: str) -> Version:
             raise ValueError(
                 f'{text!r} has no patch number; expected a full version such as "{full}"'
             ) from None
-        raise ValueError(f"{text!r} is not a version number; expected X.Y.Z, for example {known}") from None
+        raise ValueError(
+            f"{text!r} is not a version number; expected X.Y.Z, for example {newest_patches}"
+        ) from None
     if version.line not in lines():
-        raise ValueError(f"etcd {version.line} is not known; expected one of {known}")
+        raise ValueError(f"etcd {version.line} is not known; expected one of {newest_patches}")
     return version
 
 

@@ -20,7 +20,7 @@ CONFIG_MODE = 0o750
 BOOTSTRAP_ONLY = frozenset({"initial-cluster", "initial-cluster-state", "initial-cluster-token"})
 """Flags that etcd reads only when it has no data. If they were in the digest, adding a node would restart all members."""
 LISTS = {"client-crl-file": "ca.crl", "peer-crl-file": "peer-ca.crl"}
-"""etcd's flag for a list of revoked certificates, and the file among the certificates."""
+"""etcd's flags for revocation lists, each with the name of its file in the directory of certificates."""
 
 _READ_AT_START = ("ca.crt", "peer-ca.crt", Layout.TOKEN_KEY)
 
@@ -51,18 +51,18 @@ def host_spec(cluster: ClusterSpec, node: NodeSpec, membership: Membership, plat
     unit = render.unit(cluster, all_flags, start_digest, platform)
     paths = cluster.paths
     group = cluster.user
-    current = generation(pki)
+    pki_generation = generation(pki)
     files = [
         FileSpec(Layout.UNIT, unit.encode()),
         FileSpec(paths.etcdctl_env, render.etcdctl_env(cluster, node).encode(), 0o640, group=group),
         FileSpec(
             f"{paths.etcdctl}.sh", render.etcdctl_sh(cluster, login=Layout.LOGIN in pki).encode(), 0o755
         ),
-        *_certificates(f"{paths.pki}/{current}", cluster, pki),
+        *_certificates(f"{paths.pki}/{pki_generation}", cluster, pki),
     ]
     if key := root_key(cluster, pki):
         files.append(FileSpec(Layout.BACKUP_DROPIN, render.backup_dropin(cluster, key).encode()))
-    links = _links(cluster, current)
+    links = _links(cluster, pki_generation)
     if membership.identity is not None:
         files.append(FileSpec(paths.identity, membership.identity))
         if membership.state == "existing":
@@ -70,7 +70,7 @@ def host_spec(cluster: ClusterSpec, node: NodeSpec, membership: Membership, plat
     lasting_flags = frozenset(
         f"--{name}={value}" for name, value in all_flags.items() if name not in BOOTSTRAP_ONLY
     )
-    dirs = (*_dirs(cluster, current), *log_dirs(cluster, all_flags))
+    dirs = (*_dirs(cluster, pki_generation), *log_dirs(cluster, all_flags))
     stock = not platform.dropins and not customised(cluster, node)
     return HostSpec(
         node.name,
@@ -171,7 +171,7 @@ def programs(version: Version) -> tuple[str, ...]:
 
 
 def root_key(cluster: ClusterSpec, pki: Pki) -> str:
-    """Name the file that gives the role root in etcd, and that only root may read; empty without our auth."""
+    """Name the file that gives the role root in etcd, and that only root may read; empty if we did not set up auth."""
     if Layout.LOGIN in pki:
         return Layout.LOGIN
     return "etcdctl.key" if Layout.TOKEN_KEY in pki and cluster.auth is not False else ""
@@ -189,7 +189,7 @@ def _certificates(directory: str, cluster: ClusterSpec, pki: Pki) -> Iterator[Fi
             yield FileSpec(f"{directory}/{name}", content, 0o644)
 
 
-def _dirs(cluster: ClusterSpec, current: str) -> tuple[DirSpec, ...]:
+def _dirs(cluster: ClusterSpec, pki_generation: str) -> tuple[DirSpec, ...]:
     """List the directories that we manage; some may be shared. `paths.bin` is only created if it is missing."""
     paths = cluster.paths
     user = cluster.user
@@ -197,7 +197,7 @@ def _dirs(cluster: ClusterSpec, current: str) -> tuple[DirSpec, ...]:
         DirSpec(Layout.RELEASES, 0o755, shared=True),
         DirSpec(paths.config, CONFIG_MODE, group=user, shared=True),
         DirSpec(paths.pki, CONFIG_MODE, group=user, shared=True),
-        DirSpec(f"{paths.pki}/{current}", CONFIG_MODE, group=user),
+        DirSpec(f"{paths.pki}/{pki_generation}", CONFIG_MODE, group=user),
         DirSpec(paths.data, 0o700, user, user),
     ]
     if paths.wal:
@@ -211,12 +211,12 @@ def log_dirs(cluster: ClusterSpec, flags: Mapping[str, str]) -> tuple[DirSpec, .
     return tuple(DirSpec(path, 0o750, user, user, kept=True) for path in logs.directories(flags))
 
 
-def _links(cluster: ClusterSpec, current: str) -> tuple[LinkSpec, ...]:
+def _links(cluster: ClusterSpec, pki_generation: str) -> tuple[LinkSpec, ...]:
     directory = Layout.release(cluster.version)
     binaries = [
         LinkSpec(f"{cluster.paths.bin}/{name}", f"{directory}/{name}") for name in programs(cluster.version)
     ]
-    return (LinkSpec(cluster.paths.certificates, current), *binaries)
+    return (LinkSpec(cluster.paths.certificates, pki_generation), *binaries)
 
 
 def _bytes(content: bytes | Secret) -> bytes:

@@ -48,7 +48,9 @@ def unit(cluster: ClusterSpec, flags: Mapping[str, str], digest: str, platform: 
         arguments["initial-cluster-state"] = FOUNDING
     skips_asserts = platform.systemd > ASSERTS
     guards = ("ExecStartPost", "ExecStartPre") if founding or skips_asserts else ("ExecStartPost",)
-    options = {key: _uncleared(lines) if key in guards else lines for key, lines in service_options.items()}
+    options = {
+        key: _after_last_reset(lines) if key in guards else lines for key, lines in service_options.items()
+    }
     return _render(
         "etcd.service.j2",
         name=flags["name"],
@@ -71,10 +73,10 @@ def unit(cluster: ClusterSpec, flags: Mapping[str, str], digest: str, platform: 
     )
 
 
-def _uncleared(lines: tuple[str, ...]) -> tuple[str, ...]:
+def _after_last_reset(lines: tuple[str, ...]) -> tuple[str, ...]:
     """Keep the lines after the last empty one, as systemd would. In the unit, an empty line would clear ours too."""
-    empty = [place for place, line in enumerate(lines, 1) if not line.strip()]
-    return lines[max(empty, default=0) :]
+    resets = [number for number, line in enumerate(lines, 1) if not line.strip()]
+    return lines[max(resets, default=0) :]
 
 
 def environment(version: Version, arch: str) -> tuple[str, ...]:
@@ -111,7 +113,7 @@ def etcdctl_sh(cluster: ClusterSpec, *, login: bool = False) -> str:
 
 
 def backup_dropin(cluster: ClusterSpec, key: str) -> str:
-    """Render the drop-in that lends the scheduled backup the key that only root can read."""
+    """Render the drop-in that gives the scheduled backup access to a key that only root can read."""
     return _render("etcd-backup.conf.j2", key=f"{cluster.paths.certificates}/{key}", user=cluster.user)
 
 
@@ -121,7 +123,7 @@ def backup(kind: str, **values: Hashable) -> str:
 
 
 _QUOTED = frozenset(" \t\"'\\;")
-"""What makes systemd see more than one argument, or none."""
+"""The characters for which an argument must be quoted, so that systemd reads it as one argument."""
 
 
 def systemd(argument: str) -> str:

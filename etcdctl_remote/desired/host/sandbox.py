@@ -57,7 +57,7 @@ def restriction(path: str, options: Mapping[str, Sequence[str]], *, writes: bool
     mounts = [rule for rule in enclosing if rule.kind in ("empty", "bound")]
     if mounts and mounts[-1].kind == "empty":
         return mounts[-1]
-    # Of two lines for the same path the stricter one counts, and ours is for this very path.
+    # Of two lines for the same path the stricter one counts, and our `ReadWritePaths` line is for exactly this path.
     return next((rule for rule in enclosing if writes and rule.path == path and rule.reads), None)
 
 

@@ -26,12 +26,12 @@ LOSS_DAYS = 30
 LOSS_FLOOR = 20
 """From this number of keys on, losing over half counts as a loss of data. With fewer, leases could explain it."""
 
-_RUNNING = (
+_PROCESS_OPTIONS = (
     "IOSchedulingClass IOSchedulingPriority LimitNOFILE Nice OOMScoreAdjust Restart RestartSec TimeoutStartSec "
     "TimeoutStopSec UMask"
 )
-RUNNING = frozenset(_RUNNING.split())
-"""The options of etcd's unit that say how a member runs; the others are its sandbox."""
+PROCESS_OPTIONS = frozenset(_PROCESS_OPTIONS.split())
+"""The options of etcd's unit that say how a member's process runs. The other defaults make up its sandbox."""
 
 _NODES = re.compile(r'^nodes="(.*)"$', re.M)
 _COUNT = "([1-9][0-9]{0,18})"
@@ -104,7 +104,7 @@ def files(cluster: ClusterSpec, schedule: Schedule, node: str) -> tuple[FileSpec
 
 def _sandbox(cluster: ClusterSpec) -> tuple[tuple[str, tuple[str, ...]], ...]:
     """Return etcd's sandbox options as the inventory sets them: some hosts do not support all defaults."""
-    options = service.DEFAULTS.keys() - RUNNING
+    options = service.DEFAULTS.keys() - PROCESS_OPTIONS
     return tuple(sorted((key, lines) for key, lines in cluster.service.items() if key in options))
 
 

@@ -2,8 +2,8 @@
 
 Every default can be replaced key by key (`service:` in the inventory); null removes one, a
 list repeats the key. `ReadWritePaths`, `UnsetEnvironment` and `Environment` are added to ours,
-never replaced: without ours etcd could not write, or would not start. So are `ExecStartPre` and
-`ExecStartPost`, which mark and guard a member.
+never replaced: without our values etcd could not write, or would not start. `ExecStartPre` and
+`ExecStartPost` are added too, because our own lines mark and guard a member.
 """
 
 from __future__ import annotations
@@ -54,7 +54,7 @@ LINES = tuple(f"{key}={line}" for key, lines in DEFAULTS.items() for line in lin
 """The defaults as lines of the unit. An old systemd may not know all of them."""
 
 PROXIES = ("HTTP_PROXY", "HTTPS_PROXY", "ALL_PROXY", "NO_PROXY")
-"""Peer traffic would honour them (Go's ProxyFromEnvironment)."""
+"""The unit unsets these variables, or peer traffic would go through a proxy (Go's ProxyFromEnvironment)."""
 UNSET = tuple(sorted(name for proxy in PROXIES for name in (proxy, proxy.lower())))
 
 OWNED: dict[str, str] = {
@@ -77,10 +77,10 @@ _UNIT = (
 UNIT = frozenset(_UNIT.split())
 
 
-def resolve(given: Mapping[str, Value]) -> dict[str, tuple[str, ...]]:
+def resolve(options: Mapping[str, Value]) -> dict[str, tuple[str, ...]]:
     """Merge the operator's options over the defaults; every value as lines of text."""
     merged: dict[str, tuple[str, ...]] = dict(DEFAULTS)
-    for key, value in given.items():
+    for key, value in options.items():
         merged.pop(key, None)
         if value is not None:
             merged[key] = tuple(_sized(key, line) for line in _lines(value))
@@ -93,21 +93,23 @@ def _sized(key: str, line: str) -> str:
     return str(read_size(line) or line) if has_long_unit else line
 
 
-def hidden(path: str, given: Mapping[str, object], *, writes: bool = False) -> str:
+def hidden(path: str, options: Mapping[str, object], *, writes: bool = False) -> str:
     """Say why etcd could not see a directory, or could not write to it; empty if it can."""
-    restriction = sandbox.restriction(path, resolve(given), writes=writes)
+    restriction = sandbox.restriction(path, resolve(options), writes=writes)
     if restriction is None:
         return ""
-    cleaned = ", because systemd-tmpfiles deletes unused files there"
+    tmp_reason = ", because systemd-tmpfiles deletes unused files there"
     fix = (
-        cleaned if restriction.option == "PrivateTmp" else f", or change {restriction.option} under `service`"
+        tmp_reason
+        if restriction.option == "PrivateTmp"
+        else f", or change {restriction.option} under `service`"
     )
     return f"{restriction}; choose another directory{fix}"
 
 
-def check(given: Mapping[str, Value]) -> list[Complaint]:
+def check(options: Mapping[str, Value]) -> list[Complaint]:
     """List everything wrong with the operator's options."""
-    return [complaint for key, value in given.items() for complaint in _check(key, value)]
+    return [complaint for key, value in options.items() for complaint in _check(key, value)]
 
 
 def _check(key: str, value: Value) -> Iterator[Complaint]:

@@ -168,17 +168,19 @@ def _advice(hosts: dict[str, Variables]) -> str:
         )
     except UsageError:
         flags = {"node": ["n1=10.0.0.11"]}
-    given = shlex.join(
+    arguments = shlex.join(
         word for flag, values in flags.items() for value in values for word in (f"--{flag}", value)
     )
-    command = f"`init --cluster {cluster} {given} --inventory {file}`"
+    command = f"`init --cluster {cluster} {arguments} --inventory {file}`"
     if len(flags) == 1:
         return f"write one with a --node for each etcd host, for example {command}"
-    jump = any(
+    has_jump_host = any(
         re.search("Proxy|-J", host_variables.get("ansible_common_args", ""))
         for host_variables in hosts.values()
     )
-    return f"write it with {command}" + ("; then set your jump host as `ssh.jump` in it" if jump else "")
+    return f"write it with {command}" + (
+        "; then set your jump host as `ssh.jump` in it" if has_jump_host else ""
+    )
 
 
 def _flags(hosts: dict[str, Variables]) -> dict[str, list[str]]:
@@ -189,13 +191,13 @@ def _flags(hosts: dict[str, Variables]) -> dict[str, list[str]]:
         flags[flag] = list(values - {""}) if len(values) == 1 else []
     for number, (host, host_variables) in enumerate(hosts.items(), 1):
         name = host_variables.get("etcd_member_name") or (host if words.is_host_name(host) else f"n{number}")
-        dialled = host_variables.get("ansible_host", host)
+        ssh_host = host_variables.get("ansible_host", host)
         port = host_variables.get("ansible_port", "22")
-        address = host_variables.get("ip", dialled)
+        address = host_variables.get("ip", ssh_host)
         user = "" if flags["user"] else host_variables.get("ansible_user", "")
         flags["node"].append(f"{name}={address}")
-        if user or port != "22" or dialled != address:
-            target = f"[{dialled}]" if ":" in dialled else dialled
+        if user or port != "22" or ssh_host != address:
+            target = f"[{ssh_host}]" if ":" in ssh_host else ssh_host
             if user:
                 target = f"{user}@{target}"
             if port != "22":

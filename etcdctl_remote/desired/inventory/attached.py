@@ -78,19 +78,19 @@ class Attach(Section):
 
 
 def errors(data: object) -> Iterator[InventoryFault]:
-    """Find keys that would have no effect, and keys that lack another."""
-    given = data if isinstance(data, Mapping) else {}
-    if given.get("managed") is not False:
-        for key in given.keys() & ONLY_ATTACHED:
+    """Find keys that would have no effect, and keys that need another key which is missing."""
+    top_level = data if isinstance(data, Mapping) else {}
+    if top_level.get("managed") is not False:
+        for key in top_level.keys() & ONLY_ATTACHED:
             yield InventoryFault(
                 (key,),
                 f"`{key}` needs `managed: false`; to take the cluster over, keep that and run `adopt`",
                 key=True,
             )
         return
-    for key in given.keys() & ONLY_MANAGED:
+    for key in top_level.keys() & ONLY_MANAGED:
         yield InventoryFault((key,), f"`{key}` has no effect with `managed: false`; remove it", key=True)
-    if given.get("cluster_id") is None:
+    if top_level.get("cluster_id") is None:
         yield InventoryFault(
             ("managed",), "`managed: false` needs `cluster_id`; see `help attached`", key=True
         )

@@ -71,8 +71,8 @@ def cluster_spec(model: schema.Inventory, path: Path, warnings: tuple[str, ...])
 
 
 def _listen(model: schema.Listen, port: schema.MetricsPort | None) -> ListenSpec:
-    plain = [f"http://{OWN_ADDRESS}:{port.port}"] if port and not port.tls else []
-    return ListenSpec(tuple(model.client), tuple(model.peer), tuple(model.metrics or plain))
+    http_listeners = [f"http://{OWN_ADDRESS}:{port.port}"] if port and not port.tls else []
+    return ListenSpec(tuple(model.client), tuple(model.peer), tuple(model.metrics or http_listeners))
 
 
 def _pki(model: schema.Pki, cluster: str, base_dir: Path, nodes: tuple[NodeSpec, ...]) -> PkiSpec:
@@ -109,7 +109,7 @@ def _external(model: schema.External, cluster: str, base_dir: Path) -> ExternalS
 
 def _backup(model: schema.Backup, base_dir: Path) -> BackupSpec:
     return BackupSpec(
-        to=tuple(_location(each, base_dir) for each in model.to),
+        to=tuple(_location(location, base_dir) for location in model.to),
         encrypt=tuple(model.encrypt),
         identity=_local(model.identity, base_dir),
         keep=KeepSpec(**model.keep.model_dump()),
@@ -157,19 +157,19 @@ def _client(model: schema.Inventory, name: str, base_dir: Path) -> ClientSpec:
     )
 
 
-def _client_host(model: schema.Inventory, name: str, given: schema.ClientHost, base_dir: Path) -> NodeSpec:
-    if name in model.nodes and not given.model_fields_set:
+def _client_host(model: schema.Inventory, name: str, host: schema.ClientHost, base_dir: Path) -> NodeSpec:
+    if name in model.nodes and not host.model_fields_set:
         return _node(model, name, base_dir)
     node = model.nodes.get(name)
     node_host = (node.host or node.address) if node else None
     return NodeSpec(
-        name, given.host or given.address or node_host or name, ssh=_ssh(model.ssh, given.ssh, base_dir)
+        name, host.host or host.address or node_host or name, ssh=_ssh(model.ssh, host.ssh, base_dir)
     )
 
 
-def _ssh(common: schema.Ssh, own: schema.Ssh, base_dir: Path) -> SshSpec:
+def _ssh(common: schema.Ssh, of_node: schema.Ssh, base_dir: Path) -> SshSpec:
     """Merge the node's keys over the cluster's. A key that the node sets wins, even if it is empty."""
-    merged = common.model_dump(exclude_unset=True) | own.model_dump(exclude_unset=True)
+    merged = common.model_dump(exclude_unset=True) | of_node.model_dump(exclude_unset=True)
     merged["jump"] = tuple(merged.get("jump") or ())
     for key in ("key", "known_hosts"):
         merged[key] = _local(merged.get(key), base_dir)

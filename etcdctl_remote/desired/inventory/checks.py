@@ -54,16 +54,20 @@ def _errors(data: object) -> Iterator[InventoryFault]:
     yield from _sandboxed(data, refused=True)
     yield from _release(data)
     pki = mapping(data, "pki")
+    yield from _lifetimes(pki)
+    yield from pki_checks.errors(pki)
+    yield from client_checks.errors(data)
+    yield from attached.errors(data)
+    yield from places.errors(mapping(data, "backup"))
+
+
+def _lifetimes(pki: Mapping[str, object]) -> Iterator[InventoryFault]:
     leaf_days = _whole_number(pki.get("leaf_days", 365), "days")
     ca_days = _whole_number(pki.get("ca_days", 3650), "days")
     if leaf_days > ca_days > 0:
         yield InventoryFault(
             ("pki", "leaf_days"), "certificates would expire after their CA; expected at most `ca_days`"
         )
-    yield from pki_checks.errors(pki)
-    yield from client_checks.errors(data)
-    yield from attached.errors(data)
-    yield from places.errors(mapping(data, "backup"))
 
 
 def _one_node(path: Path, node: object) -> Iterator[InventoryFault]:
@@ -91,13 +95,13 @@ def _duplicates(nodes: Mapping[str, object]) -> Iterator[InventoryFault]:
     """Find nodes that share a name, an advertised address or an SSH host."""
     first_users: dict[tuple[str, str], str] = {}
     for name, node in nodes.items():
-        for what, value, path in _identities(name, node):
-            first = first_users.setdefault((what, value.casefold()), name)
+        for kind, value, path in _identities(name, node):
+            first = first_users.setdefault((kind, value.casefold()), name)
             if first != name:
                 yield InventoryFault(
                     path,
-                    f"{what} {value} is already used by node `{first}`; it must be unique",
-                    key=what == "name",
+                    f"{kind} {value} is already used by node `{first}`; it must be unique",
+                    key=kind == "name",
                 )
 
 
@@ -105,10 +109,10 @@ def _identities(name: str, node: object) -> Iterator[tuple[str, str, Path]]:
     path: Path = ("nodes", name)
     yield "name", name, path
     parts = node if isinstance(node, Mapping) else {"address": node}
-    dialled = parts.get("advertise") or parts.get("address")
+    address = parts.get("advertise") or parts.get("address")
     key = "advertise" if parts.get("advertise") else "address"
-    if isinstance(dialled, str):
-        yield "address", _normalised_address(dialled), (*path, key)
+    if isinstance(address, str):
+        yield "address", _normalised_address(address), (*path, key)
     host = parts.get("host")
     if isinstance(host, str):
         port = _whole_number(mapping(parts, "ssh").get("port"))
@@ -125,10 +129,10 @@ def _loopback(nodes: Mapping[str, object]) -> Iterator[InventoryFault]:
 
 
 def _ports(ports: Mapping[str, object]) -> Iterator[InventoryFault]:
-    given = {key: _whole_number(mapping(ports, key).get("port", port)) for key, port in ports.items()}
-    taken = {"client": 2379, "peer": 2380} | {key: port for key, port in given.items() if port}
-    for key, port in taken.items():
-        other = next(other for other, same in taken.items() if same == port)
+    written = {key: _whole_number(mapping(ports, key).get("port", port)) for key, port in ports.items()}
+    in_use = {"client": 2379, "peer": 2380} | {key: port for key, port in written.items() if port}
+    for key, port in in_use.items():
+        other = next(other for other, other_port in in_use.items() if other_port == port)
         if other != key:
             path = ("ports", key if key in ports else other)
             yield InventoryFault(
@@ -138,13 +142,14 @@ def _ports(ports: Mapping[str, object]) -> Iterator[InventoryFault]:
 
 def _paths(data: object) -> Iterator[InventoryFault]:
     paths = mapping(data, "paths")
-    given = _directories(data)
-    for key, path in given.items():
-        for other, outer in given.items():
+    directories = _directories(data)
+    for key, path in directories.items():
+        for other, outer in directories.items():
             inside = path.startswith(outer + "/") and "bin" not in (key, other)
             if (key, other) == ("wal", "data"):  # the log may lie beside etcd's own files
                 inside = f"{path}/".startswith(f"{outer}/member/")
-            if key in paths and (inside or (key > other and path == outer)):
+            is_duplicate = path == outer and key > other  # report each pair only once
+            if key in paths and (inside or is_duplicate):
                 where = "the same as" if path == outer else "inside"
                 yield InventoryFault(
                     ("paths", key), f"{path} is {where} `{other}`; expected a separate directory"
@@ -238,7 +243,8 @@ def _sandboxed(data: object, *, refused: bool) -> Iterator[InventoryFault]:
     """
     for key, path in _directories(data).items():
         text = service.hidden(path, mapping(data, "service"), writes=key in ("data", "wal"))
-        if text and path.startswith(("/home/", "/root/", "/tmp/")) is refused:  # noqa: S108 (names, not used)
+        is_error = path.startswith(("/home/", "/root/", "/tmp/"))  # noqa: S108 (names, not used)
+        if text and is_error == refused:
             if key in mapping(data, "paths"):
                 yield InventoryFault(("paths", key), text)
             else:

@@ -59,14 +59,14 @@ def errors(data: object) -> Iterator[InventoryFault]:
 def warnings(data: object) -> Iterator[InventoryFault]:
     """Find prefixes that allow more than they seem to."""
     for path, client in _clients(data):
-        given = client.get("prefix")
-        if given and client.get("kind") == "apiserver":
+        written = client.get("prefix")
+        if written and client.get("kind") == "apiserver":
             yield InventoryFault(
                 (*path, "prefix"),
                 "an API server compacts, so it gets the role root: `prefix` has no effect",
                 key=True,
             )
-        prefixes = given if isinstance(given, list) else [given]
+        prefixes = written if isinstance(written, list) else [written]
         for prefix in prefixes:
             if isinstance(prefix, str) and prefix and not prefix.endswith("/"):
                 text = (
@@ -89,12 +89,12 @@ def _destination(path: Path, client: Mapping[str, object]) -> Iterator[Inventory
 
 
 def _duplicates(data: object) -> Iterator[InventoryFault]:
-    """Find a host that is described in two ways, and a directory of two clients."""
-    described: dict[str, object] = {}
-    used: dict[tuple[str, str], str | int] = {}
+    """Find a host that is described in two ways, and a directory that two clients share."""
+    first_descriptions: dict[str, object] = {}
+    directory_owners: dict[tuple[str, str], str | int] = {}
     for path, client in _clients(data):
         for name, host in mapping(client, "hosts").items():
-            if described.setdefault(name, host) != host:
+            if first_descriptions.setdefault(name, host) != host:
                 text = f"another client describes the host {name} differently; write the same for both"
                 yield InventoryFault((*path, "hosts", name), text, key=True)
         directory = client.get("to")
@@ -102,7 +102,7 @@ def _duplicates(data: object) -> Iterator[InventoryFault]:
             continue
         _, client_name = path
         for name in mapping(client, "hosts") or [""]:
-            first = used.setdefault((name, directory.rstrip("/")), client_name)
+            first = directory_owners.setdefault((name, directory.rstrip("/")), client_name)
             if first != client_name:
                 yield InventoryFault(
                     (*path, "to"), f"the client `{first}` has this directory too; expected one for each"

@@ -101,16 +101,16 @@ def set_version(path: Path, version: Version, *, without: str = "", trial: bool 
 
 def _also_without(document: Document, edit: Edit, setting: str) -> Edit:
     """Extend an edit so that it removes a setting, and also the key `settings` if no other setting is left."""
-    last = len(document.data["settings"]) == 1
+    is_only_setting = len(document.data["settings"]) == 1
 
     def change_data(data: Data) -> None:
         edit.change_data(data)
         del data["settings"][setting]
-        if last:
+        if is_only_setting:
             del data["settings"]
 
-    parent = document.root if last else _map_of(document.top("settings"))
-    entry = _find_entry(parent, "settings" if last else setting)
+    parent = document.root if is_only_setting else _map_of(document.top("settings"))
+    entry = _find_entry(parent, "settings" if is_only_setting else setting)
     text_edits = [yaml_edits.dropped(document.text, parent, entry)] if parent and entry else []
     return Edit(
         change_data,
@@ -223,7 +223,7 @@ def rewrite(path: Path, text: str, copy: Path) -> None:
     """Replace the whole inventory, and keep the old one as `copy`."""
     try:
         shutil.copy2(path, copy)
-        _replace(read_document(path), text)
+        _replace_file(read_document(path), text)
     except OSError as error:
         raise errors.Failed(
             f"{path} cannot be rewritten: {error.strerror}", "check its folder's rights and space"
@@ -283,7 +283,7 @@ def _write(document: Document, edit: Edit, *, trial: bool = False) -> bool:
     if trial:
         return True
     try:
-        _replace(document, text)
+        _replace_file(document, text)
     except OSError as error:
         raise _cannot_edit(document, edit, error.strerror or str(error)) from error
     return True
@@ -291,8 +291,8 @@ def _write(document: Document, edit: Edit, *, trial: bool = False) -> bool:
 
 def _edit_and_verify(document: Document, edit: Edit) -> str:
     """Return the edited text if it has exactly the intended change; nothing is written."""
-    wanted = copy.deepcopy(document.data)
-    edit.change_data(wanted)
+    expected_data = copy.deepcopy(document.data)
+    edit.change_data(expected_data)
     text = yaml_edits.applied(document.text, edit.text_edits)
     try:
         reader.parse(text, document.path)
@@ -300,7 +300,7 @@ def _edit_and_verify(document: Document, edit: Edit) -> str:
         raise _cannot_edit(
             document, edit, f"the result would not be a valid inventory: {error.message}"
         ) from error
-    if reader.read_tree(text).data != wanted:
+    if reader.read_tree(text).data != expected_data:
         raise _cannot_edit(
             document, edit, "with this YAML style, the edit would not make exactly the intended change"
         )
@@ -323,7 +323,7 @@ def _copy_owner(descriptor: int, before: os.stat_result) -> None:
             os.fchown(descriptor, owner, group)
 
 
-def _replace(document: Document, text: str) -> None:
+def _replace_file(document: Document, text: str) -> None:
     """Replace the file in one rename. If it is a symbolic link, replace its target."""
     target = document.path.resolve()
     before = target.stat()

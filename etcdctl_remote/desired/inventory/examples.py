@@ -13,5 +13,5 @@ RESERVED = re.compile(r"(?i)(?:.*\.)?example\.?")
 def example_host(cluster: ClusterSpec) -> str:
     """Return the first SSH host or jump host with a name reserved for examples; empty if there is none."""
     hops = (re.sub(r"^.*@|:\d+$", "", hop) for node in cluster.nodes for hop in node.ssh.jump)
-    dialled = (*hops, *(node.host for node in cluster.nodes))
-    return next((host for host in dialled if RESERVED.fullmatch(host)), "")
+    hosts = (*hops, *(node.host for node in cluster.nodes))
+    return next((host for host in hosts if RESERVED.fullmatch(host)), "")

@@ -70,17 +70,7 @@ def new_inventory(
     if login.user:
         _check_flag(words.check_login, login.user, "--user", mistakes)
     lines = _nodes(pairs, login.ssh, mistakes)
-    names = [name.casefold() for name, _ in pairs]
-    addresses = [address for _, address in pairs]
-    for what, values in (("name", names), ("address", addresses)):
-        mistakes += [f"--node: {what} {value} is given twice" for value in _repeated(values)]
-    if len(pairs) > 1:
-        # The reader refuses these too, but with a line number and with advice for a cluster that already runs.
-        mistakes += [
-            f"--node {name}={address}: {words.loopback_refused(address)}"
-            for name, address in pairs
-            if words.is_loopback(address)
-        ]
+    mistakes += _conflicts(pairs)
     if not nodes:
         mistakes.append("--node is missing; give --node NAME=ADDRESS once for each node")
     if mistakes:
@@ -98,18 +88,37 @@ def new_inventory(
     )
 
 
+def _conflicts(pairs: Sequence[tuple[str, str]]) -> list[str]:
+    """List repeated names and addresses, and loopback addresses in a cluster of several nodes."""
+    mistakes: list[str] = []
+    names = [name.casefold() for name, _ in pairs]
+    addresses = [address for _, address in pairs]
+    for kind, values in (("name", names), ("address", addresses)):
+        mistakes += [f"--node: {kind} {value} is given twice" for value in _repeated(values)]
+    if len(pairs) > 1:
+        # The reader refuses these too, but with a line number and with advice for a cluster that already runs.
+        mistakes += [
+            f"--node {name}={address}: {words.loopback_refused(address)}"
+            for name, address in pairs
+            if words.is_loopback(address)
+        ]
+    return mistakes
+
+
 def _nodes(pairs: Sequence[tuple[str, str]], ssh: Sequence[str], mistakes: list[str]) -> list[str]:
     """Write a line for each node: its address, or a map if --ssh names it."""
     values = {name: quoted(address) for name, address in pairs}
-    for given in ssh:
-        name, _, text = given.partition("=")
+    for flag_value in ssh:
+        name, _, text = flag_value.partition("=")
         if name not in values or not text:
-            mistakes.append(f"--ssh {given}: expected NAME=[USER@]HOST[:PORT], with the NAME of a --node")
+            mistakes.append(
+                f"--ssh {flag_value}: expected NAME=[USER@]HOST[:PORT], with the NAME of a --node"
+            )
             continue
         try:
             target = SshTarget.parse(text)
         except ValueError as error:
-            mistakes.append(f"--ssh {given}: {error}")
+            mistakes.append(f"--ssh {flag_value}: {error}")
             continue
         values[name] = _node_map(dict(pairs)[name], target)
     return [f"  {quoted(name)}: {value}" for name, value in values.items()]

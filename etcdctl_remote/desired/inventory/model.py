@@ -101,7 +101,7 @@ class NodeSpec:
 
 @dataclass(frozen=True)
 class ReleaseSpec:
-    """Where the etcd archive comes from; see `desired.release`."""
+    """Where the etcd archive comes from; see `desired.etcd.release`."""
 
     url: str = "https://github.com/etcd-io/etcd/releases/download"
     """Never contains a login, so that the URL can be shown. See `login`."""

@@ -98,12 +98,12 @@ def _check_server(text: str, address: StoreAddress) -> StoreAddress:
 
 
 def _refuse_other_options(kind: str, options: Mapping[str, str]) -> None:
-    known = OPTIONS if kind == "s3" else ()
-    if unknown := [name for name in options if name not in known]:
-        expected = f"only {' and '.join(known)}" if known else "no options"
-        secret = "; keys and tokens come from the environment" if "s3" in kind else ""
+    allowed = OPTIONS if kind == "s3" else ()
+    if unknown := [name for name in options if name not in allowed]:
+        expected = f"only {' and '.join(allowed)}" if allowed else "no options"
+        about_secrets = "; keys and tokens come from the environment" if "s3" in kind else ""
         raise ValueError(
-            f"unknown option `{unknown[0]}` after the `?` of {kind}://…; expected {expected}{secret}"
+            f"unknown option `{unknown[0]}` after the `?` of {kind}://…; expected {expected}{about_secrets}"
         )
     if "endpoint" in options and not _ENDPOINT.fullmatch(options["endpoint"]):
         raise ValueError(
@@ -141,8 +141,8 @@ def errors(backup: Mapping[str, object]) -> Iterator[InventoryFault]:
             key=True,
         )
     to = backup.get("to")
-    given = to if isinstance(to, list) else []
-    for number, location in enumerate(given):
-        earlier = [str(other).rstrip("/") for other in given[:number]]
+    locations = to if isinstance(to, list) else []
+    for number, location in enumerate(locations):
+        earlier = [str(other).rstrip("/") for other in locations[:number]]
         if isinstance(location, str) and location.rstrip("/") in earlier:
             yield InventoryFault(("backup", "to", number), f"{location} is given twice; remove one")

@@ -38,11 +38,11 @@ def load(path: Path) -> ClusterSpec:
 
 def refuse_unknown(nodes: Collection[str], cluster: ClusterSpec) -> None:
     """Refuse names of nodes that the inventory does not have."""
-    known = [node.name for node in cluster.nodes]
-    if unknown := sorted(set(nodes) - set(known)):
+    names = [node.name for node in cluster.nodes]
+    if unknown := sorted(set(nodes) - set(names)):
         raise errors.UsageError(
             f"--node {', '.join(unknown)}: no such node in the inventory",
-            f"choose from: {', '.join(known)}; repeat --node NAME for several nodes",
+            f"choose from: {', '.join(names)}; repeat --node NAME for several nodes",
         )
 
 
@@ -52,14 +52,14 @@ def mistakes_at(path: Path, releases: Iterable[Version], without: str = "") -> l
     parse(text, path)
     tree = read_tree(text)
     (tree.data.get("settings") or {}).pop(without, None)
-    first: dict[tuple[int, int], Mistake] = {}
+    first_by_place: dict[tuple[int, int], Mistake] = {}
     for version in releases:
         tree.data["version"] = str(version)
         mistakes, _ = checks.mistakes(tree)
         for mistake in mistakes:
             with_version = replace(mistake, text=f"etcd {version}: {mistake.text}")
-            first.setdefault((mistake.line, mistake.column), with_version)
-    return list(_lines(path, first.values()))
+            first_by_place.setdefault((mistake.line, mistake.column), with_version)
+    return list(_lines(path, first_by_place.values()))
 
 
 def _read_text(path: Path) -> str:
@@ -113,14 +113,15 @@ def read_tree(text: str) -> Tree:
 
 def _bad_inventory(path: Path, mistakes: list[Mistake]) -> errors.UsageError:
     error = errors.BadInventory("\n".join(_lines(path, mistakes)), HINT)
-    error.mistakes = tuple(_printable(redacted_quotes(each.text)) for each in mistakes)
+    error.mistakes = tuple(_printable(redacted_quotes(mistake.text)) for mistake in mistakes)
     return error
 
 
 def _lines(path: Path, mistakes: Iterable[Mistake]) -> Iterable[str]:
     ordered = sorted(mistakes, key=lambda mistake: (mistake.line, mistake.column))
     return dict.fromkeys(
-        f"{path}:{found.line}:{found.column}: {_printable(redacted_quotes(found.text))}" for found in ordered
+        f"{path}:{mistake.line}:{mistake.column}: {_printable(redacted_quotes(mistake.text))}"
+        for mistake in ordered
     )
 
 
@@ -142,9 +143,9 @@ def _mistake(tree: Tree, error: Any, model: type[schema.Inventory]) -> Mistake:
     kind = error["type"]
     key = str(loc[-1]) if loc else ""
     if kind == "extra_forbidden":
-        known = _keys(model, loc[:-1])
-        elsewhere = _advise_move(model, key, loc)
-        hint = elsewhere or did_you_mean(key, known, f"one of {', '.join(known)}")
+        valid_keys = _keys(model, loc[:-1])
+        move_advice = _advise_move(model, key, loc)
+        hint = move_advice or did_you_mean(key, valid_keys, f"one of {', '.join(valid_keys)}")
         return tree.mistake(loc, f"unknown key `{key}`; {hint}", key=True)
     if kind == "missing":
         return tree.mistake(loc[:-1], f"`{key}` is missing; expected {_key_description(model, loc)}")

@@ -11,13 +11,16 @@ from .model import PkiSpec
 def relations(settings: Mapping[str, str]) -> list[Complaint]:
     """List what etcd refuses at start because two settings do not fit each other."""
     complaints = []
-    beat = _number(settings.get("heartbeat-interval", ""), 100)
+    heartbeat = _number(settings.get("heartbeat-interval", ""), 100)
     election = _number(settings.get("election-timeout", ""), 1000)
-    if beat == 0:
+    if heartbeat == 0:
         complaints.append(Complaint("heartbeat-interval", "etcd does not accept 0; expected at least 1 (ms)"))
-    if election < 5 * beat:
+    if election < 5 * heartbeat:
         flag = "election-timeout" if "election-timeout" in settings else "heartbeat-interval"
-        text = f"`election-timeout` {election} is less than 5 heartbeats of {beat} ms; expected at least {5 * beat}"
+        text = (
+            f"`election-timeout` {election} is less than 5 heartbeats of {heartbeat} ms; "
+            f"expected at least {5 * heartbeat}"
+        )
         complaints.append(Complaint(flag, text))
     if election > 50_000:
         complaints.append(Complaint("election-timeout", f"{election} ms is too long; expected at most 50000"))

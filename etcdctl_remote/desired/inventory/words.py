@@ -69,10 +69,10 @@ def check_listener(text: str) -> str:
     return text
 
 
-def _require_match(pattern: re.Pattern[str], text: str, what: str) -> str:
-    """Return the text if all of it matches; else raise ValueError with `what` it should be."""
+def _require_match(pattern: re.Pattern[str], text: str, expected: str) -> str:
+    """Return the text if all of it matches; else raise ValueError that says what was `expected`."""
     if not pattern.fullmatch(text):
-        raise ValueError(f"{text!r} is not {what}")
+        raise ValueError(f"{text!r} is not {expected}")
     return text
 
 
@@ -92,7 +92,7 @@ def check_name(text: str) -> str:
 
 
 def check_client_name(text: str) -> str:
-    """Check the name of a client. It becomes an etcd user, so it must not be root's or one of ours."""
+    """Check the name of a client. It becomes an etcd user, so it must not be `root` or a name that this program uses."""
     if check_name(text).lower() in ("root", "ca") or text.startswith(
         ("etcdctl-", "etcd-server-", "etcd-peer-")
     ):
@@ -136,8 +136,8 @@ def check_ssh_host(text: str) -> str:
         return str(ipaddress.ip_address(text))
     if "@" in text:
         raise ValueError(f"{text!r} includes a user; write only the host, and put the user under `ssh.user`")
-    what = "a host; expected an address, a host name or an OpenSSH alias (a port goes under `ssh.port`)"
-    return _require_match(SSH_HOST, text, what)
+    expected = "a host; expected an address, a host name or an OpenSSH alias (a port goes under `ssh.port`)"
+    return _require_match(SSH_HOST, text, expected)
 
 
 def check_advertised(text: str) -> str:
@@ -206,13 +206,13 @@ def check_own_path(text: str) -> str:
 
 def check_log_file(text: str) -> str:
     """Check a file that etcd logs to. It must be in a directory that only etcd writes to."""
-    place, name = posixpath.split(text)
-    if not place or not name:
+    directory, name = posixpath.split(text)
+    if not directory or not name:
         raise ValueError(
             f"{text!r} is not a log stream or a file; expected a path such as /var/log/etcd/etcd.log"
         )
     path = check_remote_path(text)
-    check_own_path(place)
+    check_own_path(directory)
     return path
 
 

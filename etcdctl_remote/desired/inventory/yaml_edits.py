@@ -44,7 +44,7 @@ def applied(text: str, edits: Iterable[TextEdit]) -> str:
 
 
 def entries(node: MappingNode) -> list[MapEntry]:
-    """List what a map itself holds, without what it merges."""
+    """List the entries written in a map, without those that a merge key `<<` brings in."""
     return [
         MapEntry(key, value, key.start_mark.index, max(key.end_mark.index, _end(value)))
         for key, value in node.value
@@ -95,8 +95,8 @@ def inserted(text: str, node: MappingNode, behind: MapEntry, line: str) -> TextE
     newline = "\r\n" if "\r\n" in text else "\n"
     indent = " " * behind.key.start_mark.column
     end = _line_end(text, behind)
-    first = "" if text[:end].endswith("\n") else newline
-    return TextEdit(end, end, f"{first}{indent}{line}{newline}")
+    separator = "" if text[:end].endswith("\n") else newline
+    return TextEdit(end, end, f"{separator}{indent}{line}{newline}")
 
 
 def listed(words: Iterable[str]) -> str:

@@ -123,17 +123,17 @@ def _refuse_deep_nesting(events: Any) -> None:
 
 def _syntax(error: yaml.MarkedYAMLError, text: str) -> Mistake:
     # An unclosed quote is reported at the end of the file, but the mistake is where it starts.
-    quote = "quoted scalar" in (error.context or "")
-    mark = (error.context_mark if quote else error.problem_mark) or error.context_mark
+    is_open_quote = "quoted scalar" in (error.context or "")
+    mark = (error.context_mark if is_open_quote else error.problem_mark) or error.context_mark
     line = mark.line + 1 if mark else 1
     column = mark.column + 1 if mark else 1
-    what = ", ".join(part for part in (error.context, error.problem) if part)
+    problem = ", ".join(part for part in (error.context, error.problem) if part)
     line_text = "".join(text.splitlines()[line - 1 : line])
-    hint = next((f"; {fix}" for words, fix in _HINTS.items() if words in what), "")
+    hint = next((f"; {fix}" for words, fix in _HINTS.items() if words in problem), "")
     indentation = line_text.removesuffix(line_text.lstrip())
     if "\t" in indentation:
         hint = "; indent with spaces, not tabs"
-    return Mistake(line, column, f"invalid YAML: {what}{hint}", unread=True)
+    return Mistake(line, column, f"invalid YAML: {problem}{hint}", unread=True)
 
 
 _CHECK_INDENTATION = "check the indentation: all keys of a map must start in the same column"

@@ -3,8 +3,8 @@
 In an expression, `JOB` stands for the members' label and `CLUSTER` for that of our own textfiles (`certs --metrics`,
 `backup.list --metrics`). In a text, `NODE` stands for the member's name.
 
-No planned task may fire a rule. So a rule about a rate lasts longer than its window, and one about a restart lasts
-longer than Prometheus shows a single sample: a minute, by default.
+No planned task may fire a rule. So the `lasting` of a rule about a rate is longer than the rate's window. That of a
+rule about a restart is longer than the time for which Prometheus shows a single sample: a minute, by default.
 """
 
 from __future__ import annotations
