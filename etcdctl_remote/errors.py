@@ -46,7 +46,7 @@ class Problem(Exception):
         """What was seen on each host, also for an error about a single host."""
         if self.hosts:
             return self.hosts
-        return {self.host: bare(self.host, self)} if self.host else {}
+        return {self.host: message_without_host(self.host, self)} if self.host else {}
 
     @property
     def details(self) -> tuple[str, ...]:
@@ -276,7 +276,7 @@ def none_reached(problems: Mapping[str, Problem]) -> Unreachable:
     return Unreachable("all hosts are unreachable", _hints(problems), host_lines)
 
 
-def bare(host: str, problem: Problem) -> Coded:
+def message_without_host(host: str, problem: Problem) -> Coded:
     """Return the message without the host's name, for callers that show the name themselves."""
     return Coded(problem.code, problem.message.removeprefix(f"{host}: "))
 
@@ -284,7 +284,7 @@ def bare(host: str, problem: Problem) -> Coded:
 def in_full(host: str, error: BaseException) -> str:
     """Render any error with its details, but without the host's name."""
     if isinstance(error, Problem):
-        return "\n".join((bare(host, error), *error.details))
+        return "\n".join((message_without_host(host, error), *error.details))
     return describe_error(error)
 
 
@@ -352,5 +352,8 @@ def _as_problem(host: str, error: Exception, doing: str) -> Problem:
 
 def _host_line(host: str, problem: Problem) -> Coded:
     """Return one host's line: its message without its name, then the problem's own lines for hosts."""
-    lines = (bare(host, problem), *(f"{name}: {text}" for name, text in problem.hosts.items()))
+    lines = (
+        message_without_host(host, problem),
+        *(f"{name}: {text}" for name, text in problem.hosts.items()),
+    )
     return Coded(problem.code, "; ".join(lines))

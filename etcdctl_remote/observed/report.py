@@ -8,13 +8,13 @@ from typing import TYPE_CHECKING, Literal
 
 from ..desired.inventory.model import ClusterSpec
 from ..values.codes import Coded
-from .diagnosis.faults import Fault, diagnose, listed
+from .diagnosis.faults import Fault, diagnose, member_of_row
 from .diagnosis.first_identity import keeps_first_identity
 from .diagnosis.split import describe_split
 from .diagnosis.status_advice import advise, version_key
 from .health import StatusRow
 from .member.member_state import CORRUPT
-from .rows import raised, rows
+from .rows import alarms_by_member, rows
 from .state import ClusterState, quorum
 
 if TYPE_CHECKING:
@@ -89,7 +89,7 @@ def status(
         members=members,
         advice=advise(cluster, state, rows=members, served=served, pending=pending, explained=explained),
         unhealthy=_unhealthy(cluster, state, members),
-        alarms=tuple(sorted({kind for kinds in raised(state).values() for kind in kinds})),
+        alarms=tuple(sorted({kind for kinds in alarms_by_member(state).values() for kind in kinds})),
     )
 
 
@@ -107,13 +107,13 @@ def _unhealthy(cluster: ClusterSpec, state: ClusterState, members: Collection[St
         return row.node in faulty or row.id not in serving or expired
 
     return tuple(
-        row.name for row in members if _ejected(state, row) or (listed(state, row) and has_fault(row))
+        row.name for row in members if _ejected(state, row) or (member_of_row(state, row) and has_fault(row))
     )
 
 
 def _ejected(state: ClusterState, row: StatusRow) -> bool:
     """Whether the member list lacks a node that was a member: by its own marker, or by the units of the others."""
-    if not (row.node and state.members) or listed(state, row):
+    if not (row.node and state.members) or member_of_row(state, row):
         return False
     host = state.hosts.get(row.node)
     marked = host and host.marker and host.marker.name == row.node

@@ -20,7 +20,7 @@ def rows(
     cluster: ClusterSpec, state: ClusterState, cert_days: Mapping[str, int | None]
 ) -> tuple[StatusRow, ...]:
     """Compute the rows: the inventory's nodes in its order, then members that no node runs."""
-    alarms = raised(state)
+    alarms = alarms_by_member(state)
     node_rows = [_row(cluster, node, state, alarms, cert_days.get(node.name)) for node in cluster.nodes]
     shown = {row.id for row in node_rows}
     if not state.members:  # without a quorum, a node whose host tells no id is known by its address
@@ -35,7 +35,7 @@ def rows(
     )
 
 
-def raised(state: ClusterState) -> dict[int, tuple[str, ...]]:
+def alarms_by_member(state: ClusterState) -> dict[int, tuple[str, ...]]:
     """Return every alarm that any member reports, by the member that raised it."""
     by_member: dict[int, tuple[str, ...]] = {}
     for endpoint in state.endpoints.values():

@@ -20,7 +20,7 @@ from cryptography.hazmat.primitives.serialization import (
 )
 
 from ..errors import UsageError
-from .reading import refuse_open
+from .reading import refuse_accessible_key
 
 FILE = "backups.key"
 _PEM = re.compile(rb"-----BEGIN .+?-----END [^\n]+", re.S)
@@ -55,7 +55,7 @@ def read(root: Path) -> Signer:
     fix = "restore the file from a backup of the certificate store; if you remove it, the next backup creates a new key"
     try:
         content = path.read_bytes()
-        refuse_open(path, root)
+        refuse_accessible_key(path, root)
         keys = [load_pem_private_key(block, None) for block in _PEM.findall(content)]
     except FileNotFoundError:
         return Signer()

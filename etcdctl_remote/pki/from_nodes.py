@@ -37,7 +37,7 @@ NAMES = (
 """All files that are read from a node."""
 
 
-def generation_of(cluster: ClusterSpec, token: str, nodes: Mapping[str, Files]) -> Generation:
+def rebuild_generation(cluster: ClusterSpec, token: str, nodes: Mapping[str, Files]) -> Generation:
     """Build the first generation of an empty store from the nodes' files; Failed if they are inconsistent."""
     try:
         return _generation(cluster, token, nodes)

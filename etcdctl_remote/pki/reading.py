@@ -189,7 +189,7 @@ def _read_shared(root: Path, token: str) -> dict[str, Secret]:
     """Read the secrets for etcd's auth of the cluster with this token, by file name."""
     shared = {}
     for name in shared_secrets.TITLES:
-        if content := private_key(shared_at(root, token) / name, root):
+        if content := read_private_key(shared_at(root, token) / name, root):
             shared[name] = content
     return shared
 
@@ -198,7 +198,7 @@ def _read_former_shared(root: Path, token: str) -> Iterator[tuple[str, Secret]]:
     """Read the secrets for etcd's auth that were replaced, each with its file name."""
     for name in shared_secrets.TITLES:
         for path in sorted(shared_at(root, token).glob(f"former/[0-9]*/{name}")):
-            if content := private_key(path, root):
+            if content := read_private_key(path, root):
                 yield name, content
 
 
@@ -231,7 +231,7 @@ def former_logins(root: Path) -> list[Login]:
     """Return every login that tasks have ever used with this store. Restored data may need an earlier login."""
     logins = []
     for path in sorted(root.glob(f"shared/**/{Layout.LOGIN}")):
-        content = private_key(path, root)
+        content = read_private_key(path, root)
         if content and (login := shared_secrets.login_in({Layout.LOGIN: content})):
             logins.append(login)
     return logins
@@ -287,9 +287,9 @@ def _ca_key(path: Path, opener: Opener) -> tuple[Secret | Sealed | None, Path]:
     store = path.parents[2]
     plain = path.with_suffix(".key")
     sealed = path.with_suffix(f".{SEALED}")
-    if (key := private_key(plain, store)) is not None:
+    if (key := read_private_key(plain, store)) is not None:
         return key, plain
-    content = private_key(sealed, store)
+    content = read_private_key(sealed, store)
     if content is None:
         return None, plain
     return Sealed(content.reveal, str(sealed), opener), sealed
@@ -308,7 +308,7 @@ def _read_pair(path: Path) -> tuple[Credential, Leaf] | None:
     """Read a leaf and its key; None if both are missing, because then a new leaf can be issued."""
     key_file = path.with_suffix(".key")
     pem = _read(path)
-    key = private_key(key_file, store=path.parents[3])
+    key = read_private_key(key_file, store=path.parents[3])
     if pem is None and key is None:
         return None
     if pem is None or key is None:
@@ -343,16 +343,16 @@ def _read(path: Path) -> bytes | None:
         return None
 
 
-def private_key(path: Path, store: Path) -> Secret | None:
+def read_private_key(path: Path, store: Path) -> Secret | None:
     """Read a key; None if the file is missing. UsageError if other users have access to it."""
     content = _read(path)
     if content is None:
         return None
-    refuse_open(path, store)
+    refuse_accessible_key(path, store)
     return Secret(content)
 
 
-def refuse_open(path: Path, store: Path) -> None:
+def refuse_accessible_key(path: Path, store: Path) -> None:
     """Refuse a key that is accessible to anyone but its owner. The hint fixes the modes of the whole store."""
     mode = path.stat().st_mode & 0o777
     if mode & 0o077:

@@ -135,7 +135,7 @@ def expired(authorities: Authorities, now: datetime) -> frozenset[Which]:
     return frozenset(which for which, ca in authorities.by_port.items() if ca.not_after <= now)
 
 
-def under_way(generation: Generation) -> frozenset[Which]:
+def ports_being_replaced(generation: Generation) -> frozenset[Which]:
     """Name the CAs that are being replaced; nothing outside of a rotation."""
     signing = generation.authorities.by_port
     other = (generation.rotation.other if generation.rotation else generation.authorities).by_port
@@ -184,7 +184,7 @@ def _describe(ca: Authority) -> str:
     return f"CA {ca.common_name!r}, valid until {ca.not_after:%Y-%m-%d}"
 
 
-def refuse_shared(cluster: ClusterSpec, which: Collection[Which]) -> None:
+def refuse_ca_only_if_shared(cluster: ClusterSpec, which: Collection[Which]) -> None:
     """Refuse `--ca-only` if clients and peers share one CA."""
     if cluster.pki.peer_ca == "same" and set(which) != BOTH:
         raise UsageError("--ca-only: clients and peers share one CA (`pki.peer_ca: same`)", "leave it out")

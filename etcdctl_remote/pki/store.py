@@ -269,7 +269,7 @@ class Store:
         """Write the secrets for etcd's auth that have changed. A replaced secret is kept under `former/`."""
         place = reading.shared_at(self.root, generation.token)
         for name, content in generation.shared.items():
-            stored = reading.private_key(place / name, self.root)
+            stored = reading.read_private_key(place / name, self.root)
             if stored == content:
                 continue
             if stored:

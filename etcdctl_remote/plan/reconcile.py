@@ -11,7 +11,7 @@ from ..observed.data.location import directory, has_other_files
 from ..observed.host.file_state import PathState
 from ..observed.state import HostState
 from .step import Step
-from .steps.node import InstallUnit, LoadUnit, WriteFiles, titles
+from .steps.node import InstallUnit, LoadUnit, WriteFiles, summarize_paths
 from .steps.timer import InstallTimer
 
 
@@ -53,7 +53,7 @@ def writing(
         paths = [spec.path for group in (changed_files, links, dirs) for spec in group]
         diff = _diffs(changed_files, links, dirs, host)
         yield WriteFiles(
-            node, f"write {titles(paths)}", files=changed_files, dirs=dirs, links=links, diff=diff
+            node, f"write {summarize_paths(paths)}", files=changed_files, dirs=dirs, links=links, diff=diff
         )
 
 

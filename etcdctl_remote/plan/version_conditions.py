@@ -14,7 +14,7 @@ def agreed_on(line: str, nodes: Collection[str]) -> Gate:
     The leader sets it to the lowest minor version of all members, every four seconds, while all are reachable.
     """
 
-    return _all_on(agreed, "the cluster version", line, nodes)
+    return _all_on(reported_cluster_version, "the cluster version", line, nodes)
 
 
 def stored_as(line: str, nodes: Collection[str]) -> Gate:
@@ -55,7 +55,7 @@ def downgrade_target(state: ClusterState) -> str:
     return max((endpoint.downgrade for endpoint in state.endpoints.values()), default="")
 
 
-def agreed(state: ClusterState, node: str) -> str:
+def reported_cluster_version(state: ClusterState, node: str) -> str:
     """Return the cluster version that a node reported on its port; empty if it reported none."""
     host = state.hosts.get(node)
     return host.wire.cluster_version if host and host.wire else ""

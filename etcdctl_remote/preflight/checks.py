@@ -9,7 +9,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from ..desired.inventory.model import ClusterSpec
-from ..errors import CommandFailed, Problem, Refused, SudoFailed, bare
+from ..errors import CommandFailed, Problem, Refused, SudoFailed, message_without_host
 from ..observed.host.findings import Finding, Grade
 from ..pki.generation import Generation
 from ..remote.fleet import HOSTS, Fleet
@@ -242,4 +242,9 @@ def _failure(node: str, error: Exception) -> Finding:
         check = "sudo"
     else:
         check = "ssh"
-    return Finding(node, check, Grade.FAIL, bare(node, error) + (f" → {error.hint}" if error.hint else ""))
+    return Finding(
+        node,
+        check,
+        Grade.FAIL,
+        message_without_host(node, error) + (f" → {error.hint}" if error.hint else ""),
+    )

@@ -10,7 +10,7 @@ from ..desired.etcd.release import ARCHES
 from ..desired.inventory.model import ClusterSpec
 from ..desired.layout import Layout
 from ..observed.host.findings import Finding, Grade
-from ..observed.host.foreign import STAYS
+from ..observed.host.foreign import LEAVE_UNTOUCHED
 from ..pki.generation import Generation
 from ..pki.profiles import Kind
 from ..values.quantities import size
@@ -210,7 +210,7 @@ def service(host: CheckedHost) -> Iterator[Finding]:
     unit = host.facts.unit
     fragment = host.facts.unit.fragment
     if unit.running and not host.facts.runs_our_etcd and not host.deployed:
-        text = f"an etcd that etcdctl-remote did not install runs from {fragment}: {STAYS}"
+        text = f"an etcd that etcdctl-remote did not install runs from {fragment}: {LEAVE_UNTOUCHED}"
         yield host.finding("service", Grade.FAIL, text)
     elif Layout.UNIT in host.facts.foreign and not host.deployed:
         text = (

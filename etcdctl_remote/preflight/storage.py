@@ -8,11 +8,11 @@ from collections.abc import Iterator
 from ..desired.host import sandbox
 from ..desired.inventory.model import ClusterSpec
 from ..desired.layout import Layout
-from ..observed.diagnosis.data_loss import HOLDS, NOT_OURS, shared_with_others
+from ..observed.diagnosis.data_loss import FOREIGN_FILES_ADVICE, HOLDS, describe_shared_directory
 from ..observed.diagnosis.remedies import command_for_lost_member
 from ..observed.diagnosis.start_obstacles import chown_command
 from ..observed.host.findings import Finding, Grade
-from ..observed.host.foreign import STAYS
+from ..observed.host.foreign import LEAVE_UNTOUCHED
 from ..observed.state import Data
 from ..values.quantities import size
 from .checked_host import GIB, MIB, CheckedHost
@@ -40,16 +40,16 @@ def data(host: CheckedHost) -> Iterator[Finding]:
         if path is None:
             continue
         if content is Data.OTHER and (path in facts.misowned or not facts.user_exists):
-            yield host.finding("data", Grade.FAIL, shared_with_others(host.cluster, path))
+            yield host.finding("data", Grade.FAIL, describe_shared_directory(host.cluster, path))
         elif content is Data.NO_LOG and not host.deployed:
-            yield host.finding("data", Grade.FAIL, f"{path} {HOLDS[content]}, {NOT_OURS}")
+            yield host.finding("data", Grade.FAIL, f"{path} {HOLDS[content]}, {FOREIGN_FILES_ADVICE}")
         elif content == "member" and not (host.deployed or host.has_our_log):
             whose = (
                 f"of the cluster {facts.marker}"
                 if facts.marker
                 else "of an etcd that etcdctl-remote did not install"
             )
-            text = f"{path} holds the data {whose}: {STAYS}"
+            text = f"{path} holds the data {whose}: {LEAVE_UNTOUCHED}"
             if not facts.marker:
                 text += (
                     ". If the data is this cluster's and the host was reinstalled, `plan` shows what to do"

@@ -181,9 +181,9 @@ class FencedHost:
 def guard_error(host: str, about: str, code: int, stderr: str) -> Problem | None:
     """Say why a guard did not run its command; None if the exit code is the command's own."""
     if code == EXIT_LOCK_TAKEN:
-        return taken(host, stderr)
+        return lock_error(host, stderr)
     if code == BUSY:
-        return still_busy(host, stderr)
+        return busy_error(host, stderr)
     if code == EXIT_TOO_LATE:
         return Overdue(
             f"{host}: {about}: not run: its safety check had expired",
@@ -193,7 +193,7 @@ def guard_error(host: str, about: str, code: int, stderr: str) -> Problem | None
     return None
 
 
-def taken(host: str, text: str) -> Problem:
+def lock_error(host: str, text: str) -> Problem:
     """Build the error for a lock that this run does not hold. It names the holder, if the lock file records one."""
     if text.strip().endswith(LOST):
         return ConnectionLost(
@@ -218,7 +218,7 @@ def taken(host: str, text: str) -> Problem:
     return Locked(f"{host}: the cluster is locked: {activity}", hint)
 
 
-def still_busy(host: str, text: str) -> Problem:
+def busy_error(host: str, text: str) -> Problem:
     """Name the command that another run started and left running."""
     how_to_stop = f"stop it with `sudo kill PROCESS` on {host}"
     if not text.strip():

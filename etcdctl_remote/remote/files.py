@@ -18,7 +18,7 @@ from urllib.parse import quote
 
 from .. import scripts
 from ..desired.host.spec import DirSpec, FileSpec, LinkSpec
-from ..errors import CommandFailed, Refused, UsageError, bare
+from ..errors import CommandFailed, Refused, UsageError, message_without_host
 from ..values import untrusted
 from ..values.secret import Login
 from .host import Command, Host
@@ -207,7 +207,7 @@ def download(host: Host, url: str, login: Login | None, remote: str, sha256: str
         messages = [line for line in error.stderr.splitlines() if line.strip() and "://" not in line]
         return untrusted.line(messages[0]) if messages else "no message"
     except Refused as refusal:  # sudo would record the login; any other refusal also stops the upload
-        return bare(host.name, refusal)
+        return message_without_host(host.name, refusal)
     return ""
 
 

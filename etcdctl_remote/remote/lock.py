@@ -37,9 +37,9 @@ from .fence import (
     Fence,
     FencedHost,
     Terms,
+    busy_error,
     describe_commands,
-    still_busy,
-    taken,
+    lock_error,
 )
 from .fleet import Fleet
 from .host import Command, HeldCommand, Host
@@ -219,11 +219,11 @@ def _take(lock: Lock, tell: Callable[[str], None], host: Host) -> None:
                         f"{host.name}: this run has already locked this host: two nodes in the inventory are one host",
                         "give each node its own host: check `address` and `host`",
                     ) from error
-                raise taken(host.name, error.stderr) from error
+                raise lock_error(host.name, error.stderr) from error
             if error.exit_status != BUSY:
                 raise
             if time.monotonic() > deadline:
-                raise still_busy(host.name, error.stderr) from error
+                raise busy_error(host.name, error.stderr) from error
             if not announced:
                 tell(f"{host.name}: waiting for a command of another run: {describe_commands(error.stderr)}")
             announced = True

@@ -31,9 +31,9 @@ from .wire import (
     CountingSocket,
     Timeouts,
     Unanswered,
+    connection_error,
     dial,
     is_endless_greeting,
-    not_connected,
     stalled_error,
 )
 
@@ -154,7 +154,7 @@ def _connect_by_paramiko(login: KeyLogin, patience: Timeouts, via: Link | None) 
         if time.monotonic() > deadline or (server.proxy_command and attempt + 1 >= PROXY_RUNS):
             break
         pause(random.uniform(0.3, 1.0) * min(LONGEST_PAUSE, 0.25 * 2**attempt))  # noqa: S311 (jitter, no secret)
-    raise not_connected(last_error, server, host) from last_error
+    raise connection_error(last_error, server, host) from last_error
 
 
 def _open(login: KeyLogin, patience: Timeouts, via: Link | None) -> Link:

@@ -92,7 +92,7 @@ class Unit(Stoppable):
         return f"run `sudo systemctl stop {self.name.removesuffix('.service')}` on {node}"
 
     def stop_command(self, *, kill: bool = False) -> Command:
-        return units.end(self.name) if kill else units.stop(self.name)
+        return units.stop_or_kill(self.name) if kill else units.stop(self.name)
 
     def start_command(self) -> Command:
         return units.start(self.name)

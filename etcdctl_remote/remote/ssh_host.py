@@ -18,7 +18,7 @@ from .host import Command, HeldCommand, Listener, Result, Tunnel
 from .privilege import NO_MORE, NOT_ALLOWED, Mode, SudoPassword, line, piece, script, streaming, sudo_error
 from .resolver import Resolver
 from .running_command import RunningCommand
-from .sudo_log import LOOK, recording
+from .sudo_log import DETECT_RECORDING, recording
 from .tunnels import SshListener, SshTunnel
 
 GRACE = 3.0
@@ -134,7 +134,7 @@ class SshHost:
         """Refuse to send a secret through a sudo that records it; see `Host.refuse_recorded`."""
         if self._unrecorded or not self.sudo:
             return
-        recorded = recording(self.run(LOOK).text.splitlines())
+        recorded = recording(self.run(DETECT_RECORDING).text.splitlines())
         if recorded and recorded.records_input:
             raise Refused(f"{self.name}: {recorded}", recorded.fix)
         self._unrecorded = True

@@ -14,7 +14,7 @@ from .. import scripts
 from .host import Command
 from .privilege import SUDOERS, in_sudoers
 
-LOOK = Command(
+DETECT_RECORDING = Command(
     scripts.load("ssh/recorded"),
     about="check whether sudo records input and output",
     writes=False,

@@ -23,7 +23,7 @@ def start(unit: str = UNIT) -> Command:
     return Command(scripts.load("systemd/start"), (unit,), about=f"start {unit}")
 
 
-def ready() -> Command:
+def await_start() -> Command:
     """Wait up to three seconds for a start to finish. A gate checks whether it succeeded."""
     return Command(scripts.load("systemd/await_start"), (UNIT,), about=f"wait for {UNIT}")
 
@@ -38,7 +38,7 @@ def stop(unit: str = UNIT) -> Command:
     return Command(scripts.load("systemd/stop"), (unit,), about=f"systemctl stop {unit}", timeout=180.0)
 
 
-def end(unit: str = UNIT) -> Command:
+def stop_or_kill(unit: str = UNIT) -> Command:
     """Stop, and kill what has not ended within a second."""
     return Command(scripts.load("systemd/kill"), (unit,), about=f"stop {unit}", timeout=180.0)
 

@@ -136,7 +136,7 @@ def stalled_error(server: Server, host: str, patience: Timeouts, *, greeted: boo
     )
 
 
-def not_connected(error: Exception, server: Server, host: str) -> Unreachable:
+def connection_error(error: Exception, server: Server, host: str) -> Unreachable:
     """Say what was tried and seen, and what usually helps."""
     hints = {
         ConnectionRefusedError: "nothing listens on that port: check that sshd is running, and check `ssh.port`",

@@ -159,23 +159,23 @@ def adopt(
 
 def _look(flags: ChangeFlags, request: LookRequest) -> None:
     from ..console.views.adoption import survey_document, survey_table
-    from ..operations.adoption.write_inventory import look
+    from ..operations.adoption.write_inventory import write_from_hosts
 
     path = Path(flags.inventory or DEFAULT).expanduser()
     written = not flags.dry_run
     with naming(str(path)):  # no variable chooses the file to write
         out = screen(flags.output)
-    survey = look(path, request, user_interface(out), dry_run=flags.dry_run)
+    survey = write_from_hosts(path, request, user_interface(out), dry_run=flags.dry_run)
     out.result(survey_table(survey, written=written), survey_document(survey, written=written))
 
 
 def _look_attached(flags: ChangeFlags, cluster: ClusterSpec, password: Passphrase) -> None:
     from ..console.views.adoption import survey_document, survey_table
-    from ..operations.adoption.write_inventory import look_attached
+    from ..operations.adoption.write_inventory import rewrite_attached
 
     out = screen(flags.output)
     written = not flags.dry_run
-    survey = look_attached(cluster, password, user_interface(out), dry_run=flags.dry_run)
+    survey = rewrite_attached(cluster, password, user_interface(out), dry_run=flags.dry_run)
     out.result(survey_table(survey, written=written), survey_document(survey, written=written))
 
 

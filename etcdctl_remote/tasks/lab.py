@@ -37,7 +37,7 @@ def lab_up(
 
     Example: `etcdctl-remote lab.up --name demo`
     """
-    lab = _lab_nodes()
+    lab = _import_lab()
 
     out = screen(output)
     existing = lab.find(name)
@@ -59,7 +59,7 @@ def lab_list(context: Context, output: str = "text") -> None:
 
     Example: `etcdctl-remote lab.list`
     """
-    nodes = _lab_nodes()
+    nodes = _import_lab()
 
     out = screen(output)
     labs, others = _by_folder(nodes)
@@ -79,7 +79,7 @@ def lab_down(context: Context, name: str = "lab", output: str = "text") -> None:
 
     Example: `etcdctl-remote lab.down --name demo`
     """
-    lab = _lab_nodes()
+    lab = _import_lab()
 
     out = screen(output)
     was_removed = lab.down(name, say=out.note)
@@ -94,7 +94,7 @@ def lab_down(context: Context, name: str = "lab", output: str = "text") -> None:
     )
 
 
-def _lab_nodes() -> ModuleType:
+def _import_lab() -> ModuleType:
     """Import the lab, which is an extra: an operator of real hosts does not need it."""
     if find_spec("docker") is None:
         from ..local.extras import extra_install_command

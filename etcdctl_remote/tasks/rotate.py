@@ -88,10 +88,10 @@ def rotate_certs(
         mistakes.append(UsageError("--fresh needs --ca", "add --ca"))
     refuse_mistakes([*mistakes, *_unknown_values(flags.inventory, node, ca_only)])
     if passwords:
-        from ..operations.clients.with_clients import new_passwords
+        from ..operations.clients.with_clients import change_passwords
 
         duties = replace(RENEWAL, unshared=unshared, clients=Job(sets_auth=True, new_passwords=True))
-        change(duties, new_passwords, flags, "done", journal_flags={"passwords": True})
+        change(duties, change_passwords, flags, "done", journal_flags={"passwords": True})
         return
     if replaces_ca:
         from ..operations.certificates.replace_ca import replace_ca
@@ -184,9 +184,9 @@ def _unknown_values(inventory: str, nodes: list[str], ca_only: str) -> list[Usag
         with collecting(mistakes):
             refuse_unknown(nodes, cluster)
         if ca_only in CA_NAMES:
-            from ..pki.rotation import BOTH, refuse_shared
+            from ..pki.rotation import BOTH, refuse_ca_only_if_shared
 
-            refuse_shared(cluster, [which for which in BOTH if ca_only == which])
+            refuse_ca_only_if_shared(cluster, [which for which in BOTH if ca_only == which])
     return mistakes
 
 

@@ -93,7 +93,9 @@ class SimulatedSession(Session):
         now = self.world.observe(paths or {}, dials)
         hosts = {name: host for name, host in now.hosts.items() if name not in self.unreachable}
         return replace(
-            now, hosts=hosts, unreachable={name: errors.bare(name, e) for name, e in self.unreachable.items()}
+            now,
+            hosts=hosts,
+            unreachable={name: errors.message_without_host(name, e) for name, e in self.unreachable.items()},
         )
 
     @property

@@ -18,7 +18,7 @@ from invoke.exceptions import Exit
 from etcdctl_remote.operations.session.user_interface import UserInterface
 from etcdctl_remote.tasks.runner.flags import report_problems
 from etcdctl_remote.tasks.runner.open_session import open_journal
-from etcdctl_remote.tasks.runner.signals import RESEND_SECONDS, SAME_SIGNAL, interrupt_on_sigterm
+from etcdctl_remote.tasks.runner.signals import RESEND_SECONDS, SAME_SIGNAL_SECONDS, interrupt_on_sigterm
 from tests.unit.program import PROGRAM, finish, start
 from tests.waiting import PATIENCE
 
@@ -92,7 +92,7 @@ def test_repeated_sigterm_counts_only_after_a_pause(monkeypatch: pytest.MonkeyPa
     before = signal.signal(signal.SIGINT, lambda *_: seen.append("pressed"))
     try:
         with interrupt_on_sigterm():
-            for at in (100.0, 100.0 + SAME_SIGNAL / 2, 100.0 + 2 * SAME_SIGNAL):
+            for at in (100.0, 100.0 + SAME_SIGNAL_SECONDS / 2, 100.0 + 2 * SAME_SIGNAL_SECONDS):
                 now[0] = at
                 signal.raise_signal(signal.SIGTERM)
         assert seen == ["pressed", "pressed"]

@@ -34,7 +34,7 @@ def diverges_when_killed(version: Version) -> bool:
     return has(KILLED, version)
 
 
-def known(version: Version) -> tuple[str, ...]:
+def known_issues(version: Version) -> tuple[str, ...]:
     """List a version's problems that are no reason to avoid it, each with its fix, security first."""
     hits = [advisory for advisory in ADVISORIES if advisory.hits(version) and not advisory.avoid]
     return tuple(

@@ -60,7 +60,7 @@ def _misplaced(path: str, used_paths: Mapping[str, str], options: Mapping[str, o
     for name, other in used_paths.items():
         if f"{directory}/".startswith(f"{other}/") or f"{other}/".startswith(f"{directory}/"):
             return f"{directory} and {other} (`paths.{name}`) overlap; expected a separate directory"
-    return service.hidden(directory, options, writes=True)
+    return service.why_hidden(directory, options, writes=True)
 
 
 def _rotation(flags: Mapping[str, str]) -> Iterator[Complaint]:

@@ -77,7 +77,7 @@ def gates(version: Version) -> tuple[str, ...]:
     return tuple(versions.table()["gates"].get(version.line, ()))
 
 
-def known(version: Version) -> tuple[str, ...]:
+def flag_names(version: Version) -> tuple[str, ...]:
     """List the flags of this release, sorted."""
     return tuple(sorted(name for name, flag in flags().items() if flag.known_to(version)))
 
@@ -132,7 +132,7 @@ def resolve(version: Version, *layers: Mapping[str, Value]) -> dict[str, str]:
 
 def at_release(cluster: ClusterSpec, version: Version) -> ClusterSpec:
     """Return the cluster as it would be with another release, without settings that this release lacks."""
-    known_flags = known(version)
+    known_flags = flag_names(version)
     nodes = []
     for node in cluster.nodes:
         merged = resolve(version, *node.written_settings)
@@ -242,7 +242,7 @@ def _check(name: str, value: Value, version: Version) -> Iterator[Complaint]:
         yield Complaint(name, f"`{name}` is managed by etcdctl-remote; {OWNED[name]}")
     elif flag is None:
         hint = did_you_mean(
-            name, (other for other in known(version) if other not in OWNED), "a flag from etcd --help"
+            name, (other for other in flag_names(version) if other not in OWNED), "a flag from etcd --help"
         )
         yield Complaint(name, f"unknown etcd setting `{name}`; {hint}")
     elif not _available(flag, version):

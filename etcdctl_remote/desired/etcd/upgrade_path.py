@@ -168,7 +168,7 @@ def check_downgrade(running: Mapping[str, Version], target: Version) -> bool:
     return apart == 1
 
 
-def back_to(running: Mapping[str, Version], newest: Version) -> Version:
+def downgrade_patch(running: Mapping[str, Version], newest: Version) -> Version:
     """Return the patch to downgrade to: the one that members still run, or else the newest known."""
     return max((version for version in running.values() if version.line == newest.line), default=newest)
 

@@ -19,7 +19,7 @@ CONFIG_MODE = 0o750
 """The mode of `paths.config` and all directories in it: keys are read by etcd's group only."""
 BOOTSTRAP_ONLY = frozenset({"initial-cluster", "initial-cluster-state", "initial-cluster-token"})
 """Flags that etcd reads only when it has no data. If they were in the digest, adding a node would restart all members."""
-LISTS = {"client-crl-file": "ca.crl", "peer-crl-file": "peer-ca.crl"}
+REVOCATION_LISTS = {"client-crl-file": "ca.crl", "peer-crl-file": "peer-ca.crl"}
 """etcd's flags for revocation lists, each with the name of its file in the directory of certificates."""
 
 _READ_AT_START = ("ca.crt", "peer-ca.crt", Layout.TOKEN_KEY)
@@ -117,7 +117,7 @@ def flags(cluster: ClusterSpec, node: NodeSpec, membership: Membership) -> dict[
         owned["listen-metrics-urls"] = ",".join(metrics)
     # etcd refuses all connections while a configured revocation list is missing. Only the flags are in
     # the digest, because etcd reads the list itself at each connection.
-    owned |= {flag: f"{pki}/{name}" for flag, name in LISTS.items() if name in membership.pki}
+    owned |= {flag: f"{pki}/{name}" for flag, name in REVOCATION_LISTS.items() if name in membership.pki}
     if Layout.TOKEN_KEY in membership.pki and "auth-token" not in node.settings:
         owned["auth-token"] = f"jwt,priv-key={pki}/{Layout.TOKEN_KEY},sign-method=ES256"
         if seconds := node.settings.get("auth-token-ttl"):  # etcd applies that flag to simple tokens only

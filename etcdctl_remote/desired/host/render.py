@@ -21,7 +21,7 @@ from .spec import Platform
 if TYPE_CHECKING:
     import jinja2
 
-ASSERTS = 252
+LAST_SYSTEMD_WITH_ASSERTS = 252
 """The last systemd version seen to check `Assert…` when it restarts a service automatically; 257 does not."""
 FOUNDING = "--initial-cluster-state=existing $ETCDCTL_REMOTE_FIRST_START"
 """A founding member's arguments. Until the host has its marker, the variable repeats the flag with `new`, which wins.
@@ -46,7 +46,7 @@ def unit(cluster: ClusterSpec, flags: Mapping[str, str], digest: str, platform: 
     founding = flags["initial-cluster-state"] == "new"
     if founding:
         arguments["initial-cluster-state"] = FOUNDING
-    skips_asserts = platform.systemd > ASSERTS
+    skips_asserts = platform.systemd > LAST_SYSTEMD_WITH_ASSERTS
     guards = ("ExecStartPost", "ExecStartPre") if founding or skips_asserts else ("ExecStartPost",)
     options = {
         key: _after_last_reset(lines) if key in guards else lines for key, lines in service_options.items()

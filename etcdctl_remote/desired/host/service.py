@@ -93,7 +93,7 @@ def _sized(key: str, line: str) -> str:
     return str(read_size(line) or line) if has_long_unit else line
 
 
-def hidden(path: str, options: Mapping[str, object], *, writes: bool = False) -> str:
+def why_hidden(path: str, options: Mapping[str, object], *, writes: bool = False) -> str:
     """Say why etcd could not see a directory, or could not write to it; empty if it can."""
     restriction = sandbox.restriction(path, resolve(options), writes=writes)
     if restriction is None:

@@ -124,7 +124,9 @@ def _loopback(nodes: Mapping[str, object]) -> Iterator[InventoryFault]:
         parts = node if isinstance(node, Mapping) else {"address": node}
         address = parts.get("address")
         if len(nodes) > 1 and isinstance(address, str) and words.is_loopback(address):
-            text = f"{words.loopback_refused(address)}. To move a member that is already running, use `readdress`"
+            text = (
+                f"{words.why_no_loopback(address)}. To move a member that is already running, use `readdress`"
+            )
             yield InventoryFault(("nodes", name, "address"), text)
 
 
@@ -242,7 +244,7 @@ def _sandboxed(data: object, *, refused: bool) -> Iterator[InventoryFault]:
     still be backed up. `check` and `deploy` look at the drop-ins.
     """
     for key, path in _directories(data).items():
-        text = service.hidden(path, mapping(data, "service"), writes=key in ("data", "wal"))
+        text = service.why_hidden(path, mapping(data, "service"), writes=key in ("data", "wal"))
         is_error = path.startswith(("/home/", "/root/", "/tmp/"))  # noqa: S108 (names, not used)
         if text and is_error == refused:
             if key in mapping(data, "paths"):
@@ -281,5 +283,5 @@ def _normalised_address(address: str) -> str:
 
 
 def _whole_number(value: object, unit: str = "") -> int:
-    value = words.check_number(value, unit)
+    value = words.parse_number(value, unit)
     return value if isinstance(value, int) and not isinstance(value, bool) else 0

@@ -98,7 +98,7 @@ def _conflicts(pairs: Sequence[tuple[str, str]]) -> list[str]:
     if len(pairs) > 1:
         # The reader refuses these too, but with a line number and with advice for a cluster that already runs.
         mistakes += [
-            f"--node {name}={address}: {words.loopback_refused(address)}"
+            f"--node {name}={address}: {words.why_no_loopback(address)}"
             for name, address in pairs
             if words.is_loopback(address)
         ]

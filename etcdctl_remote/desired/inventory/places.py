@@ -133,7 +133,7 @@ def errors(backup: Mapping[str, object]) -> Iterator[InventoryFault]:
     keep = backup.get("keep")
     defaults = asdict(KeepSpec())
     if isinstance(keep, Mapping) and not any(
-        words.check_number(keep.get(period, default)) for period, default in defaults.items()
+        words.parse_number(keep.get(period, default)) for period, default in defaults.items()
     ):
         yield InventoryFault(
             ("backup", "keep"),

@@ -40,7 +40,7 @@ def port_as_map(value: object) -> object:
 
 def _number(unit: str = "") -> BeforeValidator:
     """Accept a number in quotes too, and a duration if the number counts a `unit`."""
-    return BeforeValidator(partial(words.check_number, unit=unit), json_schema_input_type=float | str)
+    return BeforeValidator(partial(words.parse_number, unit=unit), json_schema_input_type=float | str)
 
 
 def section(value: object) -> object:

@@ -76,7 +76,7 @@ def _require_match(pattern: re.Pattern[str], text: str, expected: str) -> str:
     return text
 
 
-def check_number(value: object, unit: str = "") -> object:
+def parse_number(value: object, unit: str = "") -> object:
     """Convert a number in quotes, or a duration if the number counts a `unit`. Leave other values as they are."""
     if not isinstance(value, str):
         return value
@@ -125,7 +125,7 @@ def check_address(text: str) -> str:
     return str(ip)
 
 
-def loopback_refused(text: str) -> str:
+def why_no_loopback(text: str) -> str:
     """Say why a cluster of several members cannot use a loopback address."""
     return f"{text} is a loopback address, so other members cannot connect to it; expected a routable address"
 

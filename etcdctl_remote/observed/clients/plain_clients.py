@@ -16,11 +16,11 @@ from .connections import own_ends, read_connections, read_sockets
 
 SECONDS = 11
 """How long packets are watched. Patroni talks to etcd every ten seconds."""
-Seen = set[tuple[str, str]]
+ObservedClients = set[tuple[str, str]]
 """Addresses, each with what one of its connections showed: tls, plain or silent."""
 
 
-def watch(host: Host, port: int, pid: int, kept: Collection[str]) -> Seen:
+def watch(host: Host, port: int, pid: int, kept: Collection[str]) -> ObservedClients:
     """Watch one member's clients. `pid` is etcd's; `kept` are its addresses on which http stays."""
     about = "watch for connections without TLS"
     words = (str(port), str(SECONDS))
@@ -28,7 +28,7 @@ def watch(host: Host, port: int, pid: int, kept: Collection[str]) -> Seen:
     return read(host.run(command).text, port, pid, kept)
 
 
-def read(output: str, port: int, pid: int, kept: Collection[str] = ()) -> Seen:
+def read(output: str, port: int, pid: int, kept: Collection[str] = ()) -> ObservedClients:
     """Read the script's output. Connections of etcd to itself, and ours through sshd, do not count."""
     answer = sections(output)
     before = read_connections(answer.get("before", []))
@@ -52,11 +52,11 @@ def read(output: str, port: int, pid: int, kept: Collection[str] = ()) -> Seen:
     }
 
 
-def plain_clients(by_node: Mapping[str, Seen]) -> dict[str, list[str]]:
+def plain_clients(by_node: Mapping[str, ObservedClients]) -> dict[str, list[str]]:
     """Describe, for each node that has some, the addresses that use http or may do so."""
     with_tls = {address for observed in by_node.values() for address, kind in observed if kind == "tls"}
 
-    def described(connections: Seen) -> list[str]:
+    def described(connections: ObservedClients) -> list[str]:
         plain = {address for address, kind in connections if kind == "plain"}
         silent = {address for address, _ in connections} - plain - with_tls
         return sorted((*plain, *(f"{address} (silent, so perhaps TLS)" for address in silent)))

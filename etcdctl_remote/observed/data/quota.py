@@ -37,7 +37,7 @@ def running_quota(node: NodeSpec, host: HostState) -> int | None:
     return parse_quota(flags.get(FLAG, "0") if flags else node.settings.get(FLAG, "0"))
 
 
-def with_reported(host: HostState, page: str) -> HostState:
+def with_reported_quota(host: HostState, page: str) -> HostState:
     """Replace the quota in a member's flags by the one that its metrics report."""
     in_force = int(metrics.total(page, "etcd_server_quota_backend_bytes"))
     if not in_force:

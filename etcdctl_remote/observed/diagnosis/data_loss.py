@@ -34,14 +34,14 @@ HOLDS = {
 }
 """How to describe a directory that holds no member."""
 
-NOT_OURS = (
+FOREIGN_FILES_ADVICE = (
     "and no etcd installed by etcdctl-remote wrote these files. If their log is on another disk, mount it. Otherwise "
     "move them away or choose another `paths.data`"
 )
 """What to add about etcd's files without a log, on a host that this cluster was not deployed to."""
 
 
-def shared_with_others(cluster: ClusterSpec, path: str) -> str:
+def describe_shared_directory(cluster: ClusterSpec, path: str) -> str:
     """Say why a directory that also has other files cannot become etcd's, unless etcd's user owns it already."""
     key = "paths.data" if path == cluster.paths.data else "paths.wal"
     return (
@@ -127,7 +127,7 @@ def _without_unit_or_marker(state: ClusterState) -> dict[str, HostState]:
     return {name: host for name, host in state.hosts.items() if not (host.installed or host.marker)}
 
 
-def unasked(cluster: ClusterSpec, state: ClusterState) -> bool:
+def quorum_may_be_unasked(cluster: ClusterSpec, state: ClusterState) -> bool:
     """Whether a quorum may exist among members that run, but lack the files with which we would ask them."""
     if not has_store(cluster):  # etcd may reject the certificates that we borrow on its host
         return any(name not in state.endpoints for name in state.uncertain)
@@ -219,7 +219,7 @@ def peer_of(host: HostState) -> str:
     return listed.get(name, "")
 
 
-def moved(cluster: ClusterSpec, state: ClusterState) -> tuple[str, ...]:
+def readdressed_nodes(cluster: ClusterSpec, state: ClusterState) -> tuple[str, ...]:
     """Name the members whose units have another address than the inventory."""
     names = []
     for node in cluster.nodes:
@@ -235,7 +235,7 @@ def moved(cluster: ClusterSpec, state: ClusterState) -> tuple[str, ...]:
 
 def majority_readdressed(cluster: ClusterSpec, state: ClusterState) -> bool:
     """Whether the quorum is lost and too few members with data are at their inventory address to form one."""
-    readdressed = moved(cluster, state)
+    readdressed = readdressed_nodes(cluster, state)
     size = state.size(len(cluster.nodes))
     having_data = [name for name, host in state.hosts.items() if host.data is Data.MEMBER]
     return not state.has_quorum and len(having_data) - len(readdressed) < quorum(size) <= len(having_data)
@@ -270,7 +270,7 @@ def advise_start(cluster: ClusterSpec, state: ClusterState, node: str = "") -> s
 def _advise_readdress(cluster: ClusterSpec, state: ClusterState) -> str:
     """Advise how to move the members if too few of them are at their addresses in the inventory."""
     readdress = f"`readdress --confirm {cluster.name}`"
-    if all(state.hosts[name].unit.active == "inactive" for name in moved(cluster, state)):
+    if all(state.hosts[name].unit.active == "inactive" for name in readdressed_nodes(cluster, state)):
         return (
             "run `start`, then `readdress` to move the stopped members one by one. If their old addresses no "
             f"longer exist, run {readdress} instead"

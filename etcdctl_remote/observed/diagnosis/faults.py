@@ -83,7 +83,7 @@ def has_data_only(host: HostState) -> bool:
     return host.marker is not None and host.data is Data.MEMBER and not (host.installed or host.unit.running)
 
 
-def listed(state: ClusterState, row: StatusRow) -> Member | None:
+def member_of_row(state: ClusterState, row: StatusRow) -> Member | None:
     """Return a row's entry in the member list, if it has one."""
     return next(
         (member for member in state.members if member.id == row.id and row.role != "not a member"), None
@@ -170,7 +170,7 @@ def _advise_first_start(cluster: ClusterSpec, state: ClusterState, row: StatusRo
 
 def _identity(cluster: ClusterSpec, state: ClusterState, all_rows: Sequence[StatusRow]) -> _AdviceByRow:
     for row in all_rows:
-        if row.node and allows(cluster, "readdress") and (member := listed(state, row)):
+        if row.node and allows(cluster, "readdress") and (member := member_of_row(state, row)):
             node = cluster.node(row.node)
             host = state.hosts.get(row.node)
             name = host.marker.name if host and host.marker else member.name
@@ -190,7 +190,12 @@ def _down(cluster: ClusterSpec, state: ClusterState, all_rows: Sequence[StatusRo
             parts = [f"the state of {row.node} is unknown: {row.error}", hint]
             # In a cluster that we manage, only a host that answers has a hint.
             host_answers = hint and allows(cluster, "deploy")
-            if not host_answers and state.has_quorum and row.node not in replaceable and listed(state, row):
+            if (
+                not host_answers
+                and state.has_quorum
+                and row.node not in replaceable
+                and member_of_row(state, row)
+            ):
                 fix = wording_of(cluster).say(Remedy.GIVE_UP_MEMBER, row.name)
                 parts.append(f"if it never comes back, {fix}")
             yield row, Coded("unreachable", "; ".join(filter(None, parts)))
@@ -251,7 +256,7 @@ def _risks(cluster: ClusterSpec, state: ClusterState, all_rows: Sequence[StatusR
                 message = f"{host.node} would not start after a reboot, because {runner_on(host)} is disabled"
                 fix = wording_of(cluster, state).say(Remedy.ENABLE, host.node)
                 yield row, Coded("unit-disabled", f"{message}: {fix}")
-            member = listed(state, row)
+            member = member_of_row(state, row)
             if member and member.listed_as and len(state.serving) == len(state.voters):
                 message = (
                     f"{host.node} is listed with the name and client URL of its copy on {member.listed_as}"

@@ -40,7 +40,7 @@ def find_cause(cluster: ClusterSpec, state: ClusterState, name: str) -> Obstacle
         return cause
     bound_address = rebinding(cluster, state).get(name)
     outdated = bound_address not in (None, "127.0.0.1", "::1") and allows(cluster, "readdress")
-    if outdated and name not in data_loss.moved(cluster, state):
+    if outdated and name not in data_loss.readdressed_nodes(cluster, state):
         return Obstacle(
             f"it still binds {bound_address}, not its new address {cluster.node(name).bind}",
             "run `readdress`",

@@ -57,7 +57,7 @@ def advise(
         rows if has_store(cluster) else ()
     )  # for an attached cluster, the caller advises on certificates
     overdue = [row for row in renewable if row in expired and row.node not in explained]
-    skip_quorum = members_answer or (explained and cut_off) or data_loss.unasked(cluster, state)
+    skip_quorum = members_answer or (explained and cut_off) or data_loss.quorum_may_be_unasked(cluster, state)
     advice = list(coded("certificate-expired", _certificates(overdue)))
     advice += _advice_for(faults, Fault.COPY)
     advice += _advice_for(faults, Fault.DATA_GONE)
@@ -86,7 +86,7 @@ def _upkeep(
 ) -> Iterator[Coded]:
     """Yield the advice that needs a quorum to be followed."""
     yield from coded("alarm", map(str, active_alarms(state, rows)))
-    if moved := data_loss.moved(cluster, state):
+    if moved := data_loss.readdressed_nodes(cluster, state):
         message = f"the inventory has new addresses for {', '.join(moved)}"
         yield Coded("new-address", f"{message}: run `readdress` to move the members there")
     elif allows(cluster, "readdress"):

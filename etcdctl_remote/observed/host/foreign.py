@@ -19,7 +19,7 @@ from ...values.quantities import size
 PORTS = frozenset({2379, 2380})
 """etcd's default ports, assumed for an etcd that could be started and whose ports are unknown."""
 UNIT = "etcd.service"
-STAYS = "leave it untouched and remove the node from the inventory"
+LEAVE_UNTOUCHED = "leave it untouched and remove the node from the inventory"
 """The advice for another installation's etcd or data. Anything else might destroy it."""
 
 

@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
 from ..health import StatusRow
-from ..rows import raised
+from ..rows import alarms_by_member
 from ..state import ClusterState
 from .member_state import CORRUPT, NO_ID
 
@@ -46,7 +46,7 @@ def active_alarms(state: ClusterState, rows: Sequence[StatusRow]) -> Iterator[Al
         for kind in row.alarms:
             fix = _FIX.get(kind, _UNKNOWN)
             yield Alarm(kind, row.id or 0, row.node, row.name, fix)
-    by_member = raised(state)
+    by_member = alarms_by_member(state)
     for kind in by_member.pop(NO_ID, ()):
         fix = (
             "the members hold different data, and etcd does not report which one is wrong. Run `alarms.resolve` to "

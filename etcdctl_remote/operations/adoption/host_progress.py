@@ -33,7 +33,7 @@ RECORD = (
 
 def observe_adoption(session: Session, desired: DesiredState | None = None) -> ClusterState:
     """Observe the hosts with their records and links, once their state is stable; with `desired`, its paths too."""
-    desired_paths = verify.paths(desired) if desired else {}
+    desired_paths = verify.paths_to_observe(desired) if desired else {}
     paths = {
         name: (*RECORD, session.cluster.paths.log, *desired_paths.get(name, ()))
         for name in session.fleet.hosts

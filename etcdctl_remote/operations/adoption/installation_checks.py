@@ -13,7 +13,7 @@ from ...desired.inventory import reader
 from ...desired.inventory.init import SshFlags
 from ...desired.inventory.model import ClusterSpec
 from ...desired.layout import Layout
-from ...errors import BadInventory, Refused, bare
+from ...errors import BadInventory, Refused, message_without_host
 from ...observed.observe import Question, observe
 from ...observed.state import ClusterState, HostState
 from ...pki.from_nodes import authority_of
@@ -63,7 +63,7 @@ def refuse(
 
     def on_host(host: Host) -> list[str]:
         etcd = surveyed.running[host.name]
-        lines = list(of_member(cluster, _with_member_list(etcd, surveyed.running)))
+        lines = list(member_obstacles(cluster, _with_member_list(etcd, surveyed.running)))
         if host.name not in begun:
             lines += _host_obstacles(cluster, host, etcd)
         return lines
@@ -73,7 +73,7 @@ def refuse(
         **surveyed.unfit,
         **{name: "\n    ".join(lines) for name, lines in lines_by_host.items() if lines},
     }
-    common = [*other_obstacles, *between_members(surveyed.running)]
+    common = [*other_obstacles, *obstacles_between_members(surveyed.running)]
     if common or hosts:
         message = "\n  ".join((f"{cluster.name} cannot be adopted as it is; nothing was changed", *common))
         hint = "fix that, on one member at a time, then run the task again"
@@ -117,7 +117,7 @@ def unhealthy(state: ClusterState) -> Iterator[str]:
         yield f"the alarm {' and '.join(sorted(alarms))} is active. {repair}"
 
 
-def between_members(running: RunningMembers) -> Iterator[str]:
+def obstacles_between_members(running: RunningMembers) -> Iterator[str]:
     """Find differences that one inventory cannot hold. Pure."""
     described = {}
     for name, etcd in running.items():
@@ -128,7 +128,7 @@ def between_members(running: RunningMembers) -> Iterator[str]:
         yield f"the members trust different CAs: {REISSUE}"
 
 
-def of_member(cluster: ClusterSpec, etcd: RunningEtcd) -> Iterator[str]:
+def member_obstacles(cluster: ClusterSpec, etcd: RunningEtcd) -> Iterator[str]:
     """Find the obstacles in one member: whatever our unit or an inventory could not keep. Pure."""
     yield from etcd.unasked
     for name, remedy in UNSUPPORTED.items():
@@ -218,7 +218,7 @@ def _host_obstacles(cluster: ClusterSpec, host: Host, etcd: RunningEtcd) -> Iter
         if etcd.certificates.leaves:
             refuse_logged_output(host)
     except Refused as refusal:
-        yield f"{bare(host.name, refusal)}: {refusal.hint}"
+        yield f"{message_without_host(host.name, refusal)}: {refusal.hint}"
 
 
 def _release_obstacles(etcd: RunningEtcd, host_state: HostState) -> Iterator[str]:

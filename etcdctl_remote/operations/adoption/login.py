@@ -20,7 +20,7 @@ from ..session.session import Session
 
 def create(session: Session, state: ClusterState, our_login: Login, root: Login) -> None:
     """Create our user in etcd, before any host gets its password."""
-    access = admin.find(session, state, [our_login], root)
+    access = admin.find_root_access(session, state, [our_login], root)
     if access is None:
         raise Failed(
             f"the etcd user {our_login.user} was not created, because no member serves", "run the task again"
@@ -35,7 +35,7 @@ def deletion(session: Session, state: ClusterState) -> tuple[Stage, ...]:
     """Plan to delete our user in etcd. The role that marks the user goes first, because our access ends with the user."""
     our_login = session.certs.login()
     try:
-        access = admin.find(session, state) if our_login and not state.denied else None
+        access = admin.find_root_access(session, state) if our_login and not state.denied else None
     except admin.NoRootAccess:
         return ()
     if our_login is None or access is None or access.accounts.ours != [our_login.user]:

@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass
 
-from ...errors import Refused, UsageError, bare, gather, unchanged
+from ...errors import Refused, UsageError, gather, message_without_host, unchanged
 from ...pki.keyring import Passphrase
 from ...remote.fleet import Fleet
 from ...remote.host import Host
@@ -49,7 +49,11 @@ def _survey(fleet: Fleet, names: Collection[str], root: Login | None) -> HostSur
 
     answers = fleet.spread({name: fleet.hosts[name] for name in names}, ask)
     failures = {name: answer for name, answer in answers.items() if isinstance(answer, Exception)}
-    unfit = {name: bare(name, error) for name, error in failures.items() if isinstance(error, Refused)}
+    unfit = {
+        name: message_without_host(name, error)
+        for name, error in failures.items()
+        if isinstance(error, Refused)
+    }
     if failures.keys() - unfit.keys():
         raise unchanged(gather(failures, "adopt"))
     running = {name: answer for name in names if isinstance(answer := answers[name], RunningEtcd)}

@@ -55,7 +55,7 @@ class LookRequest:
         return {target.endpoint: target for target in map(SshTarget.parse, self.hosts)}
 
 
-def look(path: Path, request: LookRequest, ui: UserInterface, *, dry_run: bool) -> FoundCluster:
+def write_from_hosts(path: Path, request: LookRequest, ui: UserInterface, *, dry_run: bool) -> FoundCluster:
     """Write the inventory of the cluster on these hosts. An existing file is never overwritten."""
     named = parse_named_hosts("adopt", path, request)
     refuse_existing(path)
@@ -65,7 +65,7 @@ def look(path: Path, request: LookRequest, ui: UserInterface, *, dry_run: bool) 
     return discovered
 
 
-def look_attached(
+def rewrite_attached(
     attached: ClusterSpec, root: Passphrase, ui: UserInterface, *, dry_run: bool
 ) -> FoundCluster:
     """Turn an inventory with `managed: false` into that of an adoption. A copy of the old file stays beside it."""

@@ -109,7 +109,7 @@ def answering(state: ClusterState) -> list[str]:
     return list(dict.fromkeys((*state.serving, *state.denied)))
 
 
-def find(
+def find_root_access(
     session: Session, state: ClusterState, logins: Collection[Login] = (), root: Login | None = None
 ) -> Admin | None:
     """Read the accounts as the first caller that has the role root, and test `logins`. None if no member serves.

@@ -41,10 +41,10 @@ def plan_missing(
 ) -> Plan:
     """Plan to create the users that these nodes lack, if auth is on. NoRootAccess if nothing here may do that."""
     title = f"give etcdctl-remote access to {session.cluster.name}"
-    if not (state.denied or tokens.seen_on(session)):
+    if not (state.denied or tokens.auth_seen_enabled(session)):
         return Plan(title)
     logins = [generation.login] if generation.login else []
-    root_access = admin.find(session, state, logins)
+    root_access = admin.find_root_access(session, state, logins)
     if root_access is None or not root_access.accounts.enabled:
         return Plan(title)
     changes = plan_grants(accounts(generation, nodes), root_access.accounts)

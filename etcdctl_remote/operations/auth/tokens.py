@@ -20,7 +20,7 @@ AT_REBUILD = LossNote(
 )
 
 
-def simple(session: Session) -> bool:
+def uses_simple_tokens(session: Session) -> bool:
     """Whether members give simple tokens while auth is on, by the certificate store and the inventory."""
     generation = session.certs.readable()
     default = "jwt" if generation and Layout.TOKEN_KEY in generation.shared else "simple"
@@ -29,20 +29,20 @@ def simple(session: Session) -> bool:
     )
 
 
-def seen_on(session: Session) -> bool:
+def auth_seen_enabled(session: Session) -> bool:
     """Whether the members have shown in this run that auth is on."""
     return session.contact.connections is not None and session.contact.connections.auth_seen
 
 
 def restart_notes(session: Session) -> Iterator[str]:
     """Warn before members restart."""
-    if seen_on(session) and simple(session):
+    if auth_seen_enabled(session) and uses_simple_tokens(session):
         yield AT_RESTART
 
 
 def rebuild_notes(session: Session, *, in_backup: bool | None = None) -> Iterator[str]:
     """Warn before a restore, a recovery or an undo. `in_backup` says whether the backup has auth on, if known."""
-    on_now = seen_on(session)
+    on_now = auth_seen_enabled(session)
     desired_auth = session.cluster.auth
     if desired_auth is not None:
         users = "The inventory's clients keep today's passwords. Users that you made by hand come from the restored data"
@@ -55,5 +55,5 @@ def rebuild_notes(session: Session, *, in_backup: bool | None = None) -> Iterato
             "on, set `auth: true` in the inventory first"
         )
     on_in_new_data = on_now if in_backup is None else in_backup
-    if desired_auth is not False and on_in_new_data and simple(session):
+    if desired_auth is not False and on_in_new_data and uses_simple_tokens(session):
         yield AT_REBUILD

@@ -21,7 +21,7 @@ from ...backups.provenance import Provenance
 from ...backups.store import BackupStore
 from ...backups.versioned_buckets import hidden_backup, hidden_backups
 from ...desired.inventory.places import copy_command, is_address
-from ...errors import Failed, Problem, Refused, UsageError, bare, unchanged
+from ...errors import Failed, Problem, Refused, UsageError, message_without_host, unchanged
 from ...local.installed import page
 
 NOTHING_WAS_CHANGED = "nothing was changed"
@@ -257,7 +257,7 @@ def _none_drilled(catalog: Catalog, cluster: str, stores: Sequence[BackupStore])
     hint = "; ".join(fixes)
     if not (untried or catalog.silent):
         hint += _deleted_backups_hint(stores)
-    store_errors = {url: bare(url, problem) for url, problem in catalog.silent.items()}
+    store_errors = {url: message_without_host(url, problem) for url, problem in catalog.silent.items()}
     return Refused(
         f"found no {kind} of {cluster} that has passed a test restore; {NOTHING_WAS_CHANGED}",
         hint,

@@ -25,7 +25,7 @@ from ...backups.spool import refuse_full
 from ...backups.store import BackupStore, Check, Sent, at_most
 from ...desired.inventory.model import ClusterSpec
 from ...desired.inventory.places import is_address
-from ...errors import Damaged, Problem, Refused, UsageError, bare, unchanged
+from ...errors import Damaged, Problem, Refused, UsageError, message_without_host, unchanged
 from ...etcd_files.stored_cluster import stored_cluster
 from ...pki.archive import MAX_BYTES
 from ...pki.keyring import decrypt
@@ -266,7 +266,7 @@ def _none_sound(name: str, failures: Mapping[str, Problem]) -> Problem:
 
 def _reason_without_store(url: str, problem: Problem) -> str:
     """Say what is wrong with a copy, without its store's name. The restore may continue with another copy."""
-    return bare(url, Problem(problem.what))
+    return message_without_host(url, Problem(problem.what))
 
 
 def _refuse_changed(name: str, sha256: str, stored_sha256: str) -> None:

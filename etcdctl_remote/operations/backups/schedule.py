@@ -19,7 +19,7 @@ from ...desired.host import schedule
 from ...desired.host.schedule import Schedule
 from ...desired.inventory.durations import duration, parse_duration
 from ...desired.inventory.model import ClusterSpec
-from ...errors import Failed, Refused, UsageError, bare, split_answers
+from ...errors import Failed, Refused, UsageError, message_without_host, split_answers
 from ...observed.state import ClusterState, HostState
 from ...pki.store import Store
 from ...plan.reconcile import differing, timer_step, writing
@@ -296,7 +296,10 @@ def show(session: Session, program: Path) -> ScheduleReport:
     cluster = session.cluster
     answers = session.fleet.spread(session.fleet.hosts, lambda host: read_node_schedule(cluster, host))
     reports, failed = split_answers(answers, "list backups")
-    unreachable = {name: bare(name, problem) for name, problem in {**session.unreachable, **failed}.items()}
+    unreachable = {
+        name: message_without_host(name, problem)
+        for name, problem in {**session.unreachable, **failed}.items()
+    }
     return ScheduleReport(cluster.name, reports, unreachable, datetime.now(UTC), cron(cluster, program))
 
 

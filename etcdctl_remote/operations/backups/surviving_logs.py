@@ -123,7 +123,7 @@ def version_on(cluster: ClusterSpec, host: HostState) -> Version:
     return installed or cluster.version
 
 
-def snapshot_step(cluster: ClusterSpec, state: ClusterState, best: Survivor, into: Path) -> SnapshotFromData:
+def plan_snapshot(cluster: ClusterSpec, state: ClusterState, best: Survivor, into: Path) -> SnapshotFromData:
     """Return the step that copies all data of a member into a file on this computer."""
     host = state.hosts[best.node]
     if host.installed is None:

@@ -14,7 +14,7 @@ from pathlib import Path
 
 from ...backups.agreement import Agreement, Confirmation
 from ...backups.differences import History
-from ...errors import Failed, Problem, Refused, Unreachable, bare
+from ...errors import Failed, Problem, Refused, Unreachable, message_without_host
 from ...etcd_files.bbolt import Malformed
 from ...observed.diagnosis.data_loss import needs_salvage, with_remains
 from ...observed.state import ClusterState
@@ -29,7 +29,7 @@ from ..session.cache import work_folder
 from ..session.session import Session
 from .damaged_members import SalvageRequest, salvage_best_member
 from .source import DownloadedSnapshot, agreement
-from .surviving_logs import Survivor, read_logs, snapshot_step
+from .surviving_logs import Survivor, plan_snapshot, read_logs
 
 
 class AllDamaged(Refused):
@@ -98,7 +98,7 @@ def save_from_best_member(
                 session, state, name, log=logs.get(name), path=path, comparison=comparison, with_log=with_log
             )
         except (Failed, Unreachable) as problem:
-            failures[name] = bare(name, problem)
+            failures[name] = message_without_host(name, problem)
             if isinstance(problem, Unreadable):
                 damaged.add(name)
         except Malformed as error:
@@ -149,7 +149,7 @@ def _save(
 def _try_save_with_log(session: Session, state: ClusterState, log: Survivor, path: Path) -> bool:
     """Save a member's data with its log applied. False if that fails for another reason than damaged data."""
     # `backup` takes no lock, so its copy must not be in the directory that a restore uses.
-    step = replace(snapshot_step(session.cluster, state, log, path), copy="member/backup.new")
+    step = replace(plan_snapshot(session.cluster, state, log, path), copy="member/backup.new")
     try:
         step.run(session.fleet.hosts[log.node], ignore_progress)
     except Unreadable:

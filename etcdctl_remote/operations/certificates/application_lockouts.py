@@ -93,7 +93,7 @@ class Applications:
     def cutoff(self, current: Generation) -> Lockout | None:
         """Say what the state after `current` would cut off; None if nothing. A peer CA concerns no application."""
         state = rotation.require_rotation(current).state
-        if "client" not in rotation.under_way(current) or state is State.TRUST_NEW:
+        if "client" not in rotation.ports_being_replaced(current) or state is State.TRUST_NEW:
             return None
         old, new = _old_and_new_client_ca(current)
         registered = [entry.leaf for entry in read_register(self.store) if not entry.carried_over]
@@ -123,7 +123,7 @@ class Applications:
 
     def _notes(self, first: Generation) -> Iterator[str]:
         """Say what clients need, and by when: the register may not know all of them."""
-        if "client" not in rotation.under_way(first):
+        if "client" not in rotation.ports_being_replaced(first):
             return
         old, _ = _old_and_new_client_ca(first)
         state = rotation.require_rotation(first).state

@@ -20,7 +20,7 @@ from datetime import datetime
 from ... import scripts
 from ...desired.inventory.model import ClusterSpec
 from ...desired.layout import Layout
-from ...errors import Failed, Problem, Refused, bare, gather
+from ...errors import Failed, Problem, Refused, gather, message_without_host
 from ...observed.state import ClusterState, HostState
 from ...pki import from_nodes, history, shared_secrets
 from ...pki.archive import StoreArchive, tree, write
@@ -29,7 +29,7 @@ from ...pki.from_nodes import NAMES, Files
 from ...pki.generation import Generation
 from ...pki.store import Store
 from ...remote.host import Command, Host
-from ...remote.sudo_log import LOOK, recording
+from ...remote.sudo_log import DETECT_RECORDING, recording
 from ..rollout import lost_certificates
 from ..rollout.switch_certificates import other_secrets
 from ..session.ownership import has_our_name
@@ -69,7 +69,7 @@ def restore_from_hosts(session: Session, now: datetime) -> RecoveredStore:
     if stored and not session.access.behind:
         return _restore_shared_secrets(session, replace(state, hosts=hosts))
     files, unread = _read(session, hosts)
-    generation = from_nodes.generation_of(cluster, token, files)
+    generation = from_nodes.rebuild_generation(cluster, token, files)
     with staged(store) as restored:
         if stored and (with_ca_keys := from_nodes.with_keys_of(stored, generation)):
             generation = with_ca_keys
@@ -134,12 +134,12 @@ def read_generation(session: Session, hosts: Mapping[str, HostState]) -> Generat
         raise Failed(
             "the certificates cannot be read from every host", "fix that, then run the task again", unread
         )
-    return from_nodes.generation_of(session.cluster, token, files)
+    return from_nodes.rebuild_generation(session.cluster, token, files)
 
 
 def refuse_logged_output(host: Host) -> None:
     """Refuse to read private keys on a host where sudo logs what commands print."""
-    sudo_log = recording(host.run(LOOK).text.splitlines())
+    sudo_log = recording(host.run(DETECT_RECORDING).text.splitlines())
     if sudo_log and sudo_log.printed:
         problem = "sudo logs the output of commands on this host, so the private keys would end up in its log"
         raise Refused(f"{host.name}: {problem}", sudo_log.fix)
@@ -197,7 +197,7 @@ def _read(session: Session, hosts: Mapping[str, HostState]) -> tuple[Mapping[str
 
 
 def _with_hint(name: str, problem: Problem) -> str:
-    return bare(name, problem) + (f" ({problem.hint})" if problem.hint else "")
+    return message_without_host(name, problem) + (f" ({problem.hint})" if problem.hint else "")
 
 
 def _parse_files(node: str, text: str) -> Files:

@@ -131,7 +131,7 @@ def _notes(app: Application, entry: Issued, generation: Generation, now: datetim
     if (
         generation.rotation
         and generation.rotation.state is State.TRUST_BOTH
-        and "client" in rotation.under_way(generation)
+        and "client" in rotation.ports_being_replaced(generation)
     ):
         notes.append(
             f"this certificate is from the CA {signer.common_name!r}, which is being replaced. "

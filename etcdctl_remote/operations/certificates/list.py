@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping
 from datetime import UTC, datetime, timedelta
 
 from ...desired.inventory.abilities import has_store
-from ...errors import Problem, bare, split_answers
+from ...errors import Problem, message_without_host, split_answers
 from ...observed.certificates import attached
 from ...observed.certificates.on_node import NodeCertificates, look
 from ...observed.certificates.report_model import CertReport, Survey
@@ -34,7 +34,7 @@ def certs(session: Session, within: timedelta | None = None) -> CertReport:
     answers = session.fleet.spread(session.fleet.hosts, lambda host: look(cluster, generation, host))
     nodes, failed = split_answers(answers, "read certificates")
     problems = {**session.unreachable, **failed}
-    unreachable = {name: bare(name, problem) for name, problem in problems.items()}
+    unreachable = {name: message_without_host(name, problem) for name, problem in problems.items()}
     hints = {name: problem.hint for name, problem in problems.items() if problem.hint}
     survey = Survey(
         cluster,
@@ -63,7 +63,10 @@ def _report_attached(session: Session, within: timedelta | None) -> CertReport:
     nodes, failed = split_answers(
         session.fleet.spread(session.fleet.hosts, session.observer.certificates_of), "read certificates"
     )
-    unreachable = {name: bare(name, problem) for name, problem in {**session.unreachable, **failed}.items()}
+    unreachable = {
+        name: message_without_host(name, problem)
+        for name, problem in {**session.unreachable, **failed}.items()
+    }
     survey = Survey(
         session.cluster, held=None, nodes=nodes, unreachable=unreachable, now=datetime.now(UTC), within=within
     )

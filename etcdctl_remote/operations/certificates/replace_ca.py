@@ -134,14 +134,14 @@ def _enter_state(session: Session, generation: Generation) -> Generation:
     apply.execute(session, desired, state, plan)
     _verify(session, desired)
     reached = require_certificates(session)
-    ca_replacement.follow(session, reached)
+    ca_replacement.deliver_for_ca_state(session, reached)
     return reached
 
 
 def _refuse_bad_ca_only(cluster: ClusterSpec, generation: Generation, which: Collection[Which]) -> None:
     """Refuse `--ca-only` if there is only one CA, or if a replacement of other CAs is unfinished."""
-    rotation.refuse_shared(cluster, which)
-    begun = rotation.under_way(generation)
+    rotation.refuse_ca_only_if_shared(cluster, which)
+    begun = rotation.ports_being_replaced(generation)
     if begun and set(which) not in (rotation.BOTH, begun):
         raise Refused(
             f"--ca-only {' '.join(sorted(which))}: "

@@ -20,7 +20,7 @@ PROTOCOLS: Mapping[Port, tuple[Protocol, ...]] = {"client": ("h2", "http/1.1"), 
 _PROTOCOL_NAMES: Mapping[Protocol, str] = {"h2": "gRPC", "http/1.1": "HTTP"}
 
 
-def prove(session: Session, generation: Generation, targets: Sequence[ToRevoke]) -> None:
+def verify_revocation(session: Session, generation: Generation, targets: Sequence[ToRevoke]) -> None:
     """Connect to every member with each revoked certificate, then with a valid one; Failed names wrong results."""
     credentials = {
         target.revoked.serial: _choose_credentials(session, generation, target) for target in targets

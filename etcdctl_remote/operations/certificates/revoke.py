@@ -32,7 +32,7 @@ from ..rollout.desired_state import DesiredState
 from ..rollout.plan_notes import SEALED, with_unsigned
 from ..session.consent import Consent
 from ..session.session import Session, require_addresses
-from .revocation_check import prove
+from .revocation_check import verify_revocation
 from .revocation_targets import RevokeOptions, build_revocations, find_targets, with_listed_ports
 
 OPEN = (
@@ -96,7 +96,7 @@ def revoke(session: Session, consent: Consent, wanted: RevokeOptions) -> Plan:
         carry_out(session, consent, planned, state, run)
     elif wanted.crl:
         session.certs.save(after)
-    prove(session, session.certs.held() or after, targets)
+    verify_revocation(session, session.certs.held() or after, targets)
     if planned and coverage:  # the notes of an empty plan are shown with its result
         session.ui.warn(coverage[0])
     return planned.with_notes(coverage)

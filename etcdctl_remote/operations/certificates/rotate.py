@@ -39,7 +39,7 @@ from ..rollout.plan_notes import with_unsigned
 from ..rollout.restart_member import RESTART_DEADLINE, start_steps
 from ..rollout.stability import look_again, observe_stable
 from ..rollout.trials.new_certificates import refuse_rejected_leaves
-from ..rollout.verify import paths
+from ..rollout.verify import paths_to_observe
 from ..session.consent import Consent
 from ..session.laptop_clock import refuse_wrong_clock
 from ..session.session import Session, require_addresses
@@ -262,7 +262,9 @@ def verify(session: Session, desired: DesiredState, now: datetime) -> None:
         running = (name for name, host in state.hosts.items() if host.unit.running)
         return {name: why for name in running if (why := switch_certificates.not_shown(desired, state, name))}
 
-    state = look_again(lambda: observe_stable(session, paths(desired), tuple(session.fleet.hosts)), not_shown)
+    state = look_again(
+        lambda: observe_stable(session, paths_to_observe(desired), tuple(session.fleet.hosts)), not_shown
+    )
     remaining = plan(replace(desired, generation=session.certs.prepare()), state, now)
     wrong = not_shown(state)
     if remaining or wrong:

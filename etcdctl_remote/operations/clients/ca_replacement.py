@@ -16,7 +16,7 @@ from .deliver import STEPS, deliver
 
 def notes(cluster: ClusterSpec, first: Generation) -> Plan:
     """Say what the clients get, and warn of each API server without `reload`, which would be locked out."""
-    if not cluster.clients or "client" not in rotation.under_way(first):
+    if not cluster.clients or "client" not in rotation.ports_being_replaced(first):
         return Plan("")
     names = ", ".join(client.name for client in cluster.clients)
     without_reload = [client for client in cluster.clients if not client.reload]
@@ -40,12 +40,12 @@ def notes(cluster: ClusterSpec, first: Generation) -> Plan:
     )
 
 
-def follow(session: Session, reached: Generation) -> None:
+def deliver_for_ca_state(session: Session, reached: Generation) -> None:
     """Give the clients the files of the state that was reached, unless it is the last one.
 
     Failed if a client does not have them afterwards, because the next state would lock it out.
     """
-    if not session.cluster.clients or "client" not in rotation.under_way(reached):
+    if not session.cluster.clients or "client" not in rotation.ports_being_replaced(reached):
         return
     session = allow_announced(session, *STEPS)
     if rotation.require_rotation(reached).state is State.TRUST_NEW:

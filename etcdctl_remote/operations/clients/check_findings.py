@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ...errors import Problem, bare
+from ...errors import Problem, message_without_host
 from ...observed.host.findings import Finding, Grade
 from ...preflight.host_checks import RECORDED
 from ..patroni import patroni
@@ -34,7 +34,9 @@ def _recorded_keys(session: Session) -> Iterator[Finding]:
     hosts = {name: host for name, host in fleet.hosts.items() if name not in session.fleet.hosts}
     for name, problem in fleet.spread(hosts, lambda host: host.refuse_recorded()).items():
         if isinstance(problem, Problem):
-            yield Finding(name, RECORDED, Grade.FAIL, f"{bare(name, problem)} → {problem.hint}")
+            yield Finding(
+                name, RECORDED, Grade.FAIL, f"{message_without_host(name, problem)} → {problem.hint}"
+            )
 
 
 def _old_patroni(session: Session) -> Iterator[Finding]:

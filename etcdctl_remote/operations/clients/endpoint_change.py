@@ -228,7 +228,7 @@ def _refresh_seconds(session: Session) -> int:
     return max((10 * scope.seconds("ttl") + 2 * scope.seconds("loop_wait") for scope in running), default=0)
 
 
-def unknown_for(age: float, other_ages: Collection[float], refresh: int) -> float:
+def seconds_until_others_known(age: float, other_ages: Collection[float], refresh: int) -> float:
     """Return the seconds for which a Patroni that uses one member may still know no other member.
 
     `age` and `other_ages` are the seconds for which that member and the others have run. Patroni has read the member
@@ -242,7 +242,9 @@ def _await_patroni(session: Session, state: ClusterState, name: str) -> None:
     unit = state.hosts[name].unit
     port = session.observer.running(name).ports.client
     other_ages = [state.hosts[other].unit.age or 0 for other in state.serving if other != name]
-    if not (seconds := unknown_for(unit.age or float("inf"), other_ages, _refresh_seconds(session))):
+    if not (
+        seconds := seconds_until_others_known(unit.age or float("inf"), other_ages, _refresh_seconds(session))
+    ):
         return
     last_used = time.monotonic()
     end = last_used + seconds

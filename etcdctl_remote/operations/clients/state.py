@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from ...desired.client_files import SOURCE, source
 from ...desired.inventory.model import ClientSpec, ClusterSpec
-from ...errors import Problem, Refused, bare, split_answers
+from ...errors import Problem, Refused, message_without_host, split_answers
 from ...observed.clients import delivered
 from ...observed.clients.accounts import Accounts
 from ...observed.clients.delivered import Delivered
@@ -58,10 +58,12 @@ def places_of(client: ClientSpec) -> list[Place]:
 def observe(session: Session, logins: Collection[Login]) -> ClientState:
     """Observe the cluster, the clients' directories and etcd's accounts, and try these logins."""
     state = observe_stable(session)
-    uses_auth = session.cluster.auth is not None or state.denied or tokens.seen_on(session)
+    uses_auth = session.cluster.auth is not None or state.denied or tokens.auth_seen_enabled(session)
     try:
         return ClientState(
-            state, *observe_directories(session), admin.find(session, state, logins) if uses_auth else None
+            state,
+            *observe_directories(session),
+            admin.find_root_access(session, state, logins) if uses_auth else None,
         )
     except NoRootAccess as problem:
         return ClientState(state, *observe_directories(session), denied=problem)
@@ -94,7 +96,7 @@ def observe_directories(session: Session) -> tuple[dict[Place, Delivered], dict[
 
 def describe_problem(place: Place, problem: Problem) -> str:
     """Put a problem and its hint into one line."""
-    return "; ".join(filter(None, (bare(place.host, problem), problem.hint)))
+    return "; ".join(filter(None, (message_without_host(place.host, problem), problem.hint)))
 
 
 def _refuse_others_files(cluster: ClusterSpec, client: ClientSpec, directory: Delivered) -> None:

@@ -45,7 +45,7 @@ def with_clients(operation: Operation, job: Job) -> Operation:
     return run
 
 
-def new_passwords(session: Session, consent: Consent) -> Plan:
+def change_passwords(session: Session, consent: Consent) -> Plan:
     """The operation of `rotate-certs --passwords`: all its work is the clients' part."""
     desired, observed = survey(session, Job(sets_auth=True))
     if not (desired.auth and observed.accounts.enabled):
@@ -61,7 +61,9 @@ def new_passwords(session: Session, consent: Consent) -> Plan:
 
 
 def _has_clients_or_auth(session: Session) -> bool:
-    return bool(session.cluster.clients) or session.cluster.auth is not None or tokens.seen_on(session)
+    return (
+        bool(session.cluster.clients) or session.cluster.auth is not None or tokens.auth_seen_enabled(session)
+    )
 
 
 def _forecast(session: Session, job: Job, task_plan: Plan) -> Plan:
@@ -74,8 +76,8 @@ def _forecast(session: Session, job: Job, task_plan: Plan) -> Plan:
         if _has_clients_or_auth(session):
             plan = forecast(session, *survey(session, job, ahead=bool(task_plan)))
         changes_users = any(isinstance(step, ChangeAuth) for step in (*task_plan.steps, *plan.steps))
-        if changes_users and tokens.seen_on(session) and not tokens.simple(session):
-            plan = plan.then(patroni.stale_tokens(session))
+        if changes_users and tokens.auth_seen_enabled(session) and not tokens.uses_simple_tokens(session):
+            plan = plan.then(patroni.stale_token_warnings(session))
     except Problem as problem:
         if job.sets_auth and not job.rebuilds:
             raise

@@ -13,7 +13,7 @@ from pathlib import Path
 
 from ...backups.differences import Difference, History, differences
 from ...backups.spool import refuse_full
-from ...errors import Failed, Unreachable, bare
+from ...errors import Failed, Unreachable, message_without_host
 from ...etcd_files.bbolt import Malformed
 from ...observed.state import ClusterState, quorum
 from ...plan.steps import snapshot
@@ -79,7 +79,7 @@ class Databases:
             except Malformed as error:
                 self._damaged[name] = f"its database is damaged: {error}"
             except (Failed, Unreachable) as problem:
-                self._skipped[name] = bare(name, problem)
+                self._skipped[name] = message_without_host(name, problem)
                 self.session.ui.tell(f"the database of {name} could not be read: {self._skipped[name]}")
             else:
                 yield self._histories[name]

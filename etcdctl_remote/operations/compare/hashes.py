@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, replace
 
-from ...errors import Failed, Unreachable, bare
+from ...errors import Failed, Unreachable, message_without_host
 from ...observed.host.unit_state import UnitConfig
 from ...observed.state import ClusterState, clock
 from ...plan.requests.choice import member_on
@@ -82,7 +82,7 @@ def _ask_each(
         try:
             answer = ask_for_hash(session.fleet.hosts[name], state.installed[name], revision)
         except (Failed, Unreachable) as problem:
-            failed[name] = bare(name, problem)
+            failed[name] = message_without_host(name, problem)
         else:
             if first and (answer.revision, answer.compacted) != (first.revision, first.compacted):
                 failed[name] = "its hash covers other revisions than those of the other members"

@@ -9,7 +9,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from ... import scripts
-from ...errors import Failed, Unreachable, bare
+from ...errors import Failed, Unreachable, message_without_host
 from ...observed.member.member_state import CORRUPT, Endpoint
 from ...observed.state import ClusterState
 from ...plan.requests.choice import member_on
@@ -55,7 +55,7 @@ def prepare_hash(host: Host, state: ClusterState) -> str:
             return obstacle
         _cache_database(host, config.data, status.db_size)
     except (Failed, Unreachable) as problem:
-        return f"its hash could not be prepared: {bare(host.name, problem)}"
+        return f"its hash could not be prepared: {message_without_host(host.name, problem)}"
     return ""
 
 

@@ -13,7 +13,7 @@ from . import interface_addresses, name_addresses
 def with_addresses(session: Session, duties: Duties) -> Session:
     """Fill in the addresses that only the hosts know. A host that reports none is left out if the task allows that."""
     cluster = session.cluster
-    former = name_addresses.certified(session)
+    former = name_addresses.certified_addresses(session)
     reported, problems = interface_addresses.read(cluster, session.fleet)
     resolved, unresolved = name_addresses.read(session, former)
     reported |= resolved

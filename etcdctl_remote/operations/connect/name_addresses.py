@@ -19,7 +19,7 @@ from ...remote.host import Command, Host
 from ..session.session import Session
 
 
-def certified(session: Session) -> dict[str, str]:
+def certified_addresses(session: Session) -> dict[str, str]:
     """Return the address that each node with a DNS name had when its certificate was issued."""
     nodes = [node for node in session.cluster.nodes if node.dns_name]
     generation = session.certs.readable() if nodes else None

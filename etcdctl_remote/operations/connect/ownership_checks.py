@@ -18,7 +18,7 @@ SECONDS = 10.0
 """Seconds for a host to report its cluster. A slower host is left to the task, which may be there to fix it."""
 
 
-def refuse_others(session: Session, duties: Duties) -> Session:
+def refuse_foreign_hosts(session: Session, duties: Duties) -> Session:
     """Refuse hosts of another cluster or installation.
 
     If the task does not need all hosts, and some belong to this cluster, the foreign ones are only left out.

@@ -46,7 +46,7 @@ def _with_new_cluster_id(operation: Operation, session: Session, consent: Consen
 def _with_our_duties(duties: Duties, operation: Operation, session: Session, consent: Consent) -> Plan:
     """Add what follows from the inventory: the nodes' users, the clients' part, the backup schedule."""
     reverts = inventory_check.reverted_by_task(duties, inventory_check.unseen_changes(session))
-    warnings = inventory_check.warnings(session, duties, reverts)
+    warnings = inventory_check.warn_or_refuse(session, duties, reverts)
     if session.access.behind and duties.outdated:
         warnings = warnings.then(old_store.dangers(session))
     if duties.needs_users and not session.access.behind:

@@ -35,7 +35,7 @@ def _no_answer(error: Problem) -> bool:
 def _hints(session: Session, state: ClusterState, silent: list[str]) -> Iterator[str]:
     cluster = session.cluster
     # Without the CA keys a new node gets no certificates, and creating new CAs needs all hosts.
-    places = () if lost_certificates.keyless(session) else vacancies(cluster, state)
+    places = () if lost_certificates.ca_key_is_lost(session) else vacancies(cluster, state)
     replacements = {place.lost: place.command for place in places}
     for name in silent:
         if name in replacements:

@@ -7,7 +7,7 @@ from dataclasses import replace
 from functools import partial
 
 from ...desired.inventory.model import ClusterSpec
-from ...errors import NotOurs, Problem, Unreachable, bare
+from ...errors import NotOurs, Problem, Unreachable, message_without_host
 from ...observed.diagnosis.member_cause import describe_cause, find_cause
 from ...observed.diagnosis.other_clusters import describe_clone, describe_other_data
 from ...observed.host.findings import Finding, Grade
@@ -77,5 +77,5 @@ def _member_findings(cluster: ClusterSpec, state: ClusterState) -> Iterator[Find
 
 def _unreachable_finding(host: str, problem: Problem) -> Finding:
     kind = "" if isinstance(problem, Unreachable | NotOurs) else f"{type(problem).__name__}: "
-    line = f"{kind}{bare(host, problem)}" + (f" → {problem.hint}" if problem.hint else "")
+    line = f"{kind}{message_without_host(host, problem)}" + (f" → {problem.hint}" if problem.hint else "")
     return Finding(host, "owner" if isinstance(problem, NotOurs) else "ssh", Grade.FAIL, line)

@@ -16,7 +16,7 @@ from urllib.parse import urlsplit
 from ...desired.host.listeners import client_urls
 from ...desired.inventory.model import ClientTls
 from ...errors import Refused
-from ...observed.clients.plain_clients import SECONDS, Seen, plain_clients, watch
+from ...observed.clients.plain_clients import SECONDS, ObservedClients, plain_clients, watch
 from ...observed.member.ports import ports_of
 from ...observed.state import ClusterState
 from ...plan.step import LossNote, Plan
@@ -90,7 +90,7 @@ def refuse_plain_clients(session: Session, desired: DesiredState, state: Cluster
     if not names:
         return
 
-    def watch_host(host: Host) -> Seen:
+    def watch_host(host: Host) -> ObservedClients:
         observed = state.hosts[host.name]
         port = ports_of(observed, cluster.ports).client
         urls = client_urls(cluster, cluster.node(host.name))

@@ -8,7 +8,7 @@ from ...errors import Refused, unchanged
 from ...observed.state import ClusterState
 from ...plan.step import Plan
 from ..installation.interface import Installation
-from ..rollout.restart_member import runner_of
+from ..rollout.restart_member import require_runner
 from ..rollout.restore_state import advise_rerun, mixed
 
 
@@ -55,7 +55,7 @@ def with_restore_ended(installation: Installation, state: ClusterState, start: P
         end = installation.delete_note(note, f"Delete the record of {original_run}")
         origin = f"the data is from before {original_run}"
     outsider_notes = [
-        f"{name} is not in the running cluster: {runner_of(state.hosts[name]).advise_stop(name)}, then "
+        f"{name} is not in the running cluster: {require_runner(state.hosts[name]).advise_stop(name)}, then "
         f"`replace-node --name {name}`"
         for name, id in mixed(installation.cluster, state).items()
         if id not in ids_in_use

@@ -155,7 +155,7 @@ def _refuse_too_few(cluster: ClusterSpec, state: ClusterState, count: int, left_
 
 def _refuse_moved(cluster: ClusterSpec, state: ClusterState) -> None:
     """Refuse if members run without a quorum at addresses that are no longer in the inventory."""
-    moved = {name: state.hosts[name] for name in data_loss.moved(cluster, state)}
+    moved = {name: state.hosts[name] for name in data_loss.readdressed_nodes(cluster, state)}
     if data_loss.majority_readdressed(cluster, state) and all(
         h.unit.active in UP_STATES for h in moved.values()
     ):

@@ -12,7 +12,7 @@ from typing import TypeVar
 
 from ... import scripts
 from ...desired.etcd.logs import only_files
-from ...errors import bare, in_full
+from ...errors import in_full, message_without_host
 from ...etcd_api.gateway import ERRORS, Gateway
 from ...local.background import start_in_background
 from ...observed.certificates.tls import HTTP1
@@ -71,7 +71,7 @@ def diagnose(session: Session, since: int) -> Findings:
     session.require_a_host()
     hosts = session.fleet.hosts
     deadline = time.monotonic() + DEADLINE
-    gaps = [f"{name}: {bare(name, problem)}" for name, problem in session.unreachable.items()]
+    gaps = [f"{name}: {message_without_host(name, problem)}" for name, problem in session.unreachable.items()]
 
     def start(subject: str, read: Callable[[Host], T]) -> dict[str, tuple[str, Future[T]]]:
         return {name: (f"{name}: {subject}", start_in_background(read, host)) for name, host in hosts.items()}
@@ -149,7 +149,9 @@ def _last_seen(session: Session) -> ClusterState:
     """Return the answers that have arrived so far, for when a slow host holds up the observation."""
     hosts = dict(session.contact.listening)
     late = {name: "no answer in time" for name in session.fleet.hosts if name not in hosts}
-    return ClusterState(hosts, late | {name: bare(name, why) for name, why in session.unreachable.items()})
+    return ClusterState(
+        hosts, late | {name: message_without_host(name, why) for name, why in session.unreachable.items()}
+    )
 
 
 def _member(observed: HostState, host: Samples, measured: Samples, log: Log, wal: WalSize) -> MemberEvidence:

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 
 from ...desired.inventory.model import ClusterSpec
-from ...observed.diagnosis.faults import listed
+from ...observed.diagnosis.faults import member_of_row
 from ...observed.diagnosis.remedies import Remedy, wording_of
 from ...observed.diagnosis.stop_signals import ToldToStop
 from ...observed.health import StatusRow
@@ -58,7 +58,7 @@ def with_stop_signals(
 def _outages(cluster: ClusterSpec, state: ClusterState) -> Iterator[FoundCause]:
     members = rows(cluster, state, {})
     for row in members:
-        joined = listed(state, row) or not state.members or (row.node in state.installed)
+        joined = member_of_row(state, row) or not state.members or (row.node in state.installed)
         if row.node and joined and (outage := _outage(state, row)):
             cause, description = outage
             start = wording_of(cluster, state).say(Remedy.START, row.node)

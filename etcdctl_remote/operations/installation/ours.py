@@ -117,7 +117,7 @@ class OurInstallation(Installation):
         return Stage(title, tuple(Remove(node, f"remove {path}", (path,)) for node in note.hosts))
 
     def moved_aside(self, note: RestoreNote, state: ClusterState) -> dict[str, MovedAside]:
-        return restore_state.moved_aside(self.cluster, note, self.session.observe)
+        return restore_state.read_moved_aside(self.cluster, note, self.session.observe)
 
     def _install_steps(self, state: ClusterState, node: str, identity: bytes) -> list[Step]:
         host = state.hosts[node]

@@ -32,7 +32,7 @@ from ..rollout.plan_notes import with_unsigned
 from ..session.consent import Consent
 from ..session.session import Session
 from . import initial_cluster, new_hosts
-from .join import Joiner, join, unaddable
+from .join import Joiner, join, why_not_addable
 
 
 def add_node(session: Session, consent: Consent, named: Sequence[str]) -> Plan:
@@ -47,7 +47,9 @@ def add_node(session: Session, consent: Consent, named: Sequence[str]) -> Plan:
     _refuse_while_voter_lost(desired, state, names)
     new_hosts.refuse_unfit_nodes(desired, state, names)
 
-    desired = apply.with_archives(session, desired, new_hosts.only(state, names), dry_run=consent.dry_run)
+    desired = apply.with_archives(
+        session, desired, new_hosts.with_only_hosts(state, names), dry_run=consent.dry_run
+    )
     task_plan = with_unsigned(plan(desired, state, names), desired)
     task_plan = with_package_warnings(task_plan, desired.cluster, session.fleet, names)
     if not named:
@@ -64,7 +66,7 @@ def add_node(session: Session, consent: Consent, named: Sequence[str]) -> Plan:
         signed_plan = plan(desired, state, names)
         session.execute(node_users.with_missing_users(session, state, desired.generation, names, signed_plan))
 
-    new_hosts.preflight(session, desired, state, task_plan, new_hosts.Turnover(names))
+    new_hosts.run_preflight(session, desired, state, task_plan, new_hosts.Turnover(names))
     carry_out(session, consent, task_plan, state, run)
 
     state = apply.observe(session, desired)
@@ -96,7 +98,7 @@ def _refuse_while_voter_lost(desired: DesiredState, state: ClusterState, names: 
         name for name in names if member_of(desired.cluster, state, desired.cluster.node(name)) is None
     ]
     commands = [vacancy.command for vacancy in vacancies(desired.cluster, state) if vacancy.new in new_nodes]
-    if commands and (reason := unaddable(desired.cluster, desired.cluster.node(new_nodes[0]), state)):
+    if commands and (reason := why_not_addable(desired.cluster, desired.cluster.node(new_nodes[0]), state)):
         raise Refused(
             f"{new_nodes[0]} cannot be added: {reason}; nothing was changed",
             f"if that host is lost for good, run {', then '.join(commands)}; otherwise bring it back first",

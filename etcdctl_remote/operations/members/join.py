@@ -188,10 +188,12 @@ def _blank(name: str) -> Gate:
 def _addable(joiner: Joiner) -> Gate:
     """Require that etcd would accept the node as a new member."""
     advice = ": fix that, or replace a lost voter with `replace-node --name NODE`, which removes it first"
-    return lambda state: unaddable(joiner.desired.cluster, joiner.node, state, advice)
+    return lambda state: why_not_addable(joiner.desired.cluster, joiner.node, state, advice)
 
 
-def unaddable(cluster: ClusterSpec, node: NodeSpec, state: ClusterState, advice: str = "") -> str | None:
+def why_not_addable(
+    cluster: ClusterSpec, node: NodeSpec, state: ClusterState, advice: str = ""
+) -> str | None:
     """Say why etcd would not add a node; `advice` is appended if too few voters are healthy."""
     if not state.has_quorum:
         return "the cluster has no quorum (no member answers a linearizable read)"

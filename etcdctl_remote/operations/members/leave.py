@@ -27,7 +27,7 @@ from ...plan.steps.membership import RemoveMember
 from ...plan.steps.node import StopEtcd
 from ..rollout import membership
 from ..rollout.old_units import replace_old_unit
-from ..rollout.restart_member import hand_over_stages, runner_of
+from ..rollout.restart_member import hand_over_stages, require_runner
 from ..rollout.uninstall import uninstall_steps
 from ..session.ownership import may_change
 from ..session.session import Session
@@ -97,7 +97,7 @@ def uninstall_stages(leaver: Leaver, state: ClusterState) -> Iterator[Stage]:
 def once_stopped(leaver: Leaver, host: HostState, title: str, steps: Sequence[Step]) -> Iterator[Stage]:
     """Stop the host's etcd, then run these steps there. Both happen only while it is not in the member list."""
     if not host.unit.idle:
-        yield stopping(leaver, StopEtcd(host.node, runner=runner_of(host)))
+        yield stopping(leaver, StopEtcd(host.node, runner=require_runner(host)))
     stopped = conditions.all_gates(
         conditions.none_runs([host.node]), _unlisted(leaver.target.member, host.node)
     )
@@ -164,7 +164,7 @@ def listed_as(
 
 def alarm_notes(target: Target, state: ClusterState) -> Iterator[str]:
     """Warn that etcd keeps the alarms of a member that is removed."""
-    if target.member and (alarms := rows.raised(state).get(target.member.id)):
+    if target.member and (alarms := rows.alarms_by_member(state).get(target.member.id)):
         yield (
             f"etcd keeps the alarm {' and '.join(alarms)} of {target.name}: the cluster accepts no writes until "
             "you run `alarms.resolve` afterwards"

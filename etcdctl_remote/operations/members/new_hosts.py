@@ -7,7 +7,7 @@ from dataclasses import dataclass, replace
 from datetime import timedelta
 
 from ...desired.inventory.model import NodeSpec
-from ...errors import HostKeyRefused, Refused, Unreachable, bare
+from ...errors import HostKeyRefused, Refused, Unreachable, message_without_host
 from ...observed.member.matching import advise_peer_url, member_at_url, member_of
 from ...observed.state import ClusterState, Data
 from ...pki.generation import Due
@@ -42,7 +42,7 @@ def refuse_unreachable(session: Session, names: Collection[str]) -> None:
             "; ".join(dict.fromkeys(host_key_hints))
             or "fix the connection; if the host is lost for good, add a new one to the inventory, "
             "then run `replace-node --name OLD --with NEW`",
-            {name: bare(name, problem) for name, problem in problems.items()},
+            {name: message_without_host(name, problem) for name, problem in problems.items()},
         )
 
 
@@ -91,12 +91,12 @@ def _refuse_address(desired: DesiredState, state: ClusterState, node: NodeSpec) 
         )
 
 
-def only(state: ClusterState, names: Collection[str]) -> ClusterState:
+def with_only_hosts(state: ClusterState, names: Collection[str]) -> ClusterState:
     """Return the state with only the named hosts, so that no release archive is fetched for the others."""
     return replace(state, hosts={name: state.hosts[name] for name in names})
 
 
-def preflight(
+def run_preflight(
     session: Session, desired: DesiredState, state: ClusterState, plan: Plan, turnover: Turnover
 ) -> None:
     """Check the hosts, the network between them and the members, and the settings.

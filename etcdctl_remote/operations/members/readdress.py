@@ -14,7 +14,7 @@ from pathlib import Path
 
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused
-from ...observed.diagnosis.data_loss import majority_readdressed, moved
+from ...observed.diagnosis.data_loss import majority_readdressed, readdressed_nodes
 from ...observed.diagnosis.new_address import lost_address
 from ...observed.member.matching import member_of
 from ...observed.member.ports import rebinding
@@ -30,7 +30,7 @@ from ..session.consent import Consent
 from ..session.session import Session, require_addresses
 from .readdress_one import readdress_one
 from .readdress_rebuild import MOVE, readdress_rebuild
-from .readdress_rolling import lacks_address, misplaced_members, one_by_one, survey
+from .readdress_rolling import lacks_address, misplaced_members, move_one_by_one, prepare_move
 
 
 def readdress(session: Session, consent: Consent, name: str, address: str) -> Plan:
@@ -51,7 +51,7 @@ def follow_inventory(session: Session, consent: Consent, folder: Path, name: str
     session = session.among(_members(cluster, state))
     if rebuild_unfinished or (majority_readdressed(cluster, state) and not name):
         return readdress_rebuild(session, consent, folder)
-    if not state.has_quorum and rebinding(cluster, state) and not (name or moved(cluster, state)):
+    if not state.has_quorum and rebinding(cluster, state) and not (name or readdressed_nodes(cluster, state)):
         return deploy(session, consent)  # the member list has names, and stays as it is
     membership.refuse_no_quorum(cluster, state)
     refuse_unreachable(state)
@@ -63,7 +63,7 @@ def follow_inventory(session: Session, consent: Consent, folder: Path, name: str
         return Plan(
             f"move {who}", notes=(Fact(f"{who} already has the address given in {cluster.source.name}"),)
         )
-    return one_by_one(session, consent, survey(session, state, moving))
+    return move_one_by_one(session, consent, prepare_move(session, state, moving))
 
 
 def _refuse_outdated(session: Session, state: ClusterState, name: str) -> None:

@@ -33,25 +33,25 @@ def readdress_one(session: Session, consent: Consent, name: str, address: str) -
     state = apply.observe(session, DesiredState(cluster, session.certs.prepare()))
 
     node = cluster.node(name)
-    after_move = moved(cluster, name, address)
+    after_move = with_address(cluster, name, address)
     membership.refuse_no_quorum(cluster, state)
     refuse_unreachable(state)
     refuse_non_voter(after_move, state, name)
     _refuse_absent(session, name, address, node.bind)
     ssh_address.refuse_out_of_reach(session, node, node.bind, address)
 
-    move = readdress_rolling.survey(replace(session, cluster=after_move), state, frozenset({name}))
+    move = readdress_rolling.prepare_move(replace(session, cluster=after_move), state, frozenset({name}))
     notes = (
         f"the new address is written to {cluster.source.name} first; the host needs both addresses until the move is done",
         *move.notes,
         *ssh_address.notes(cluster, node, node.bind, address),
     )
-    return readdress_rolling.one_by_one(
+    return readdress_rolling.move_one_by_one(
         session, consent, replace(move, edited=move.edited | {name}, notes=notes)
     )
 
 
-def moved(cluster: ClusterSpec, name: str, address: str) -> ClusterSpec:
+def with_address(cluster: ClusterSpec, name: str, address: str) -> ClusterSpec:
     """Return the cluster with a node at another address, which is dropped from its `names`."""
 
     def at_new_address(node: NodeSpec) -> NodeSpec:

@@ -46,7 +46,7 @@ def readdress_rebuild(session: Session, consent: Consent, folder: Path) -> Plan:
     cluster = installation.cluster
     if in_place.has_quorum and (note := installation.unfinished(in_place)):
         return resume.finish(session, consent, note)
-    earlier, state = resume.data_to_recover(installation, in_place)
+    earlier, state = resume.find_data_to_recover(installation, in_place)
 
     refuse_quorum(cluster, state)
     installation.refuse_unrestorable(in_place)

@@ -65,7 +65,7 @@ class Move:
     notes: tuple[str, ...]
 
 
-def survey(session: Session, state: ClusterState, moving: frozenset[str]) -> Move:
+def prepare_move(session: Session, state: ClusterState, moving: frozenset[str]) -> Move:
     """Work out the move of these members to their addresses in the session's cluster."""
     cluster = session.cluster
     generation = session.certs.held()
@@ -78,7 +78,7 @@ def survey(session: Session, state: ClusterState, moving: frozenset[str]) -> Mov
     return Move(moving, after, during, frozenset(sources), tuple(_source_notes(after, sources)))
 
 
-def one_by_one(session: Session, consent: Consent, move: Move) -> Plan:
+def move_one_by_one(session: Session, consent: Consent, move: Move) -> Plan:
     """Update each member's peer URL and restart it there; the cluster keeps its quorum all the time."""
     nodes = [move.after.node(name) for name in sorted(move.edited)]
     edits = [(move.after.source, node.name, node.bind, node.names) for node in nodes]

@@ -43,7 +43,7 @@ from ..session.session import Session
 from . import leave, new_hosts, replaced_member
 from .hosts.choice import observe_hosts
 from .hosts.interface import MemberHosts
-from .join import unaddable
+from .join import why_not_addable
 from .leave import Leaver
 from .replaced_member import Replacement
 
@@ -61,7 +61,7 @@ def replace_node(session: Session, consent: Consent, old: str, new: str) -> Plan
     change = replace(change, odd=unreadable or leaving in comparison.odd)
     refuse(hosts, state, change)
 
-    hosts = hosts.with_release(session, new_hosts.only(state, [new]), dry_run=consent.dry_run)
+    hosts = hosts.with_release(session, new_hosts.with_only_hosts(state, [new]), dry_run=consent.dry_run)
     task_plan = hosts.completed(session, state, change, membership.with_risks(plan(hosts, state, change)))
 
     def run(session: Session) -> None:
@@ -106,13 +106,15 @@ def refuse(hosts: MemberHosts, state: ClusterState, change: Replacement) -> None
         if old in state.hosts and runs_without_data(cluster, state.hosts[old]):
             fix = f"run {rescue_commands(cluster, state, old)}"
         raise Refused(f"{old} is the only voter of {cluster.name}; nothing was changed", fix)
-    if not (change.same_host or change.resumed) and replaced_member.votes(cluster, state, change.new):
+    if not (change.same_host or change.resumed) and replaced_member.is_started_voter(
+        cluster, state, change.new
+    ):
         raise Refused(
             f"{new} is already a voter, so {old} would be removed without a replacement; nothing was changed",
             f"name a node that is not a member yet; to remove {old} anyway, run `remove-node --name {old}`",
         )
     after_removal = replaced_member.once_removed(change, state)
-    if not _joins_first(change, state) and (reason := unaddable(cluster, change.new, after_removal)):
+    if not _joins_first(change, state) and (reason := why_not_addable(cluster, change.new, after_removal)):
         raise Refused(
             f"etcd would not add {new} once the old member {old} is removed: {reason}; nothing was changed",
             _advise_return(cluster, after_removal),
@@ -194,7 +196,11 @@ def _notes(change: Replacement, state: ClusterState) -> Iterator[str]:
         yield "the new member joins before the old one is removed, so the number of voters never drops"
     elif change.going:
         yield "the old member is removed first: the cluster has one voter fewer until the new one is promoted"
-    elif change.same_host and change.resumed and replaced_member.votes(change.old.cluster, state, change.new):
+    elif (
+        change.same_host
+        and change.resumed
+        and replaced_member.is_started_voter(change.old.cluster, state, change.new)
+    ):
         yield (
             "an interrupted run already added the new member, and it is kept; "
             "to replace that one too, run the task again afterwards"
@@ -225,5 +231,5 @@ def _dangers(change: Replacement, state: ClusterState) -> Iterator[str]:
 def _verify(change: Replacement, state: ClusterState) -> None:
     """Fail unless the old member is removed from the cluster and the new node is a voter."""
     still_listed = change.old.others(state.members) != state.members
-    if still_listed or not replaced_member.votes(change.old.cluster, state, change.new):
+    if still_listed or not replaced_member.is_started_voter(change.old.cluster, state, change.new):
         raise Failed(f"{change.name} is not replaced yet", "run the task again: it continues from here")

@@ -68,7 +68,7 @@ def _refuse_unless_done(cluster: ClusterSpec, state: ClusterState, old: str, new
         raise UsageError(
             message, f"another change of {new} has not finished: find that task with `audit` and run it again"
         )
-    if not votes(cluster, state, cluster.node(new)):
+    if not is_started_voter(cluster, state, cluster.node(new)):
         raise UsageError(
             message,
             f"`members` lists the members that can be replaced; to only add {new}, run `add-node --name {new}`",
@@ -110,7 +110,7 @@ def _has_joined(state: ClusterState, node: NodeSpec) -> bool:
     return bool(host and host.data is Data.MEMBER and member and member.sound)
 
 
-def votes(cluster: ClusterSpec, state: ClusterState, node: NodeSpec) -> bool:
+def is_started_voter(cluster: ClusterSpec, state: ClusterState, node: NodeSpec) -> bool:
     """Whether the node is a voter that has started."""
     member = member_of(cluster, state, node)
     return member is not None and member.started and not member.learner

@@ -22,7 +22,7 @@ def host_written(cluster: ClusterSpec, name: str) -> bool:
     return isinstance(node, dict) and bool(node.get("host"))
 
 
-def follows(cluster: ClusterSpec, node: NodeSpec, old: str, new: str) -> bool:
+def ssh_uses_new_address(cluster: ClusterSpec, node: NodeSpec, old: str, new: str) -> bool:
     """Whether SSH connects to the new address after the move."""
     return node.host == old and old != new and not host_written(cluster, node.name)
 
@@ -30,7 +30,7 @@ def follows(cluster: ClusterSpec, node: NodeSpec, old: str, new: str) -> bool:
 def refuse_out_of_reach(session: Session, node: NodeSpec, old: str, new: str) -> None:
     """Refuse if SSH will use the new address after the move, but cannot log in there."""
     cluster = session.cluster
-    if not follows(cluster, node, old, new):
+    if not ssh_uses_new_address(cluster, node, old, new):
         return
     after_move = replace(cluster, nodes=(replace(node, host=new),))
     try:
@@ -65,5 +65,5 @@ def notes(cluster: ClusterSpec, node: NodeSpec, old: str, new: str) -> Iterator[
         stays = f"SSH keeps using {node.host}, the `host` of {node.name} in {cluster.source.name}"
         warning = f": {old} must not be removed from its host while SSH uses it" if node.host == old else ""
         yield stays + warning
-    elif follows(cluster, node, old, new):
+    elif ssh_uses_new_address(cluster, node, old, new):
         yield f"SSH will use {new} after the move: the host key must be known under that address too"

@@ -94,7 +94,7 @@ def warnings(session: Session, etcd: Version, *, auth: bool) -> Plan:
     return plan
 
 
-def stale_tokens(session: Session) -> Plan:
+def stale_token_warnings(session: Session) -> Plan:
     """Warn before a change of etcd's users, which makes every JWT token stale."""
     return Plan("").with_dangers(
         Coded("locks-out", f"{name}: Patroni {patroni} {_STAYS_DENIED}")

@@ -61,7 +61,7 @@ def _url_host(url: str) -> str | None:
         return None
 
 
-def cost(cluster: ClusterSpec, backup: FetchedBackup) -> str:
+def describe_danger(cluster: ClusterSpec, backup: FetchedBackup) -> str:
     """Return the danger for which the operator must type the cluster's name."""
     return "; ".join(filter(None, (_describe_loss(cluster, backup), backup.unproven)))
 
@@ -74,7 +74,7 @@ def _describe_loss(cluster: ClusterSpec, backup: FetchedBackup) -> str:
 
 def notes(cluster: ClusterSpec, state: ClusterState, backup: FetchedBackup) -> Iterator[str]:
     """Say what is lost, whether the backup's origin is proven, and which cluster it is from."""
-    danger = cost(cluster, backup)
+    danger = describe_danger(cluster, backup)
     yield LossNote(_describe_loss(cluster, backup), restates=danger)
     if backup.unproven:
         yield LossNote(

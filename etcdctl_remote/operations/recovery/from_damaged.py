@@ -98,7 +98,7 @@ def _before_stop(job: Rebuild) -> tuple[Stage, ...]:
     def still_down(state: ClusterState) -> str | None:
         return "the cluster has a quorum again" if state.has_quorum else None
 
-    return *rebuild.tools(job), *rebuild.prepare(job), replace(rebuild.record(job), gate=still_down)
+    return *rebuild.tools(job), *rebuild.prepare(job), replace(rebuild.write_note_stage(job), gate=still_down)
 
 
 def _switch(job: Rebuild) -> tuple[Stage, ...]:

@@ -28,7 +28,7 @@ from ...plan.steps.edit_snapshot import EditSnapshot
 from ...plan.steps.node import Remove
 from ...plan.steps.restore import PREPARED, Places, PrepareData, SwapData
 from ...values.secret import Login
-from ..backups.surviving_logs import Survivor, snapshot_step, version_on
+from ..backups.surviving_logs import Survivor, plan_snapshot, version_on
 from ..carry_out import take_back
 from ..deploy.start_stop import DEADLINE
 from ..installation.interface import Installation, MemberSettings
@@ -37,7 +37,7 @@ from ..patroni.pause import Pause
 from ..rollout import pending_change
 from ..rollout.checks.left_behind import v2_dangers
 from ..rollout.old_units import replace_old_unit, with_our_units
-from ..rollout.restart_member import runner_of, start_steps, stop_all_stages
+from ..rollout.restart_member import require_runner, start_steps, stop_all_stages
 from ..rollout.restore_state import RestoreNote, stamp_of
 from ..rollout.stability import observe_stable
 from ..session.session import Session
@@ -135,7 +135,7 @@ def tools(job: Rebuild) -> Iterator[Stage]:
         yield Stage("Prepare the hosts", steps)
 
 
-def take_out(job: Rebuild, state: ClusterState, log: Survivor) -> Step:
+def copy_data_step(job: Rebuild, state: ClusterState, log: Survivor) -> Step:
     """Plan to make the snapshot from a member's data.
 
     A temporary etcd runs on a copy of the data. It is never newer than the inventory's version, because it would then
@@ -145,7 +145,7 @@ def take_out(job: Rebuild, state: ClusterState, log: Survivor) -> Step:
     if job.pause and job.pause.old.cluster.minor > version.minor:  # the host was downgraded since
         version = job.cluster.version
     programs = Layout.release(version, job.cluster.releases)
-    return replace(snapshot_step(job.cluster, state, log, job.snapshot), programs=programs)
+    return replace(plan_snapshot(job.cluster, state, log, job.snapshot), programs=programs)
 
 
 def prepare(job: Rebuild) -> Iterator[Stage]:
@@ -191,7 +191,7 @@ def _edit_stages(job: Rebuild) -> Iterator[Stage]:
     yield Stage(f"Keep {' and '.join(changes_by_purpose)}", (edit,))
 
 
-def record(job: Rebuild) -> Stage:
+def write_note_stage(job: Rebuild) -> Stage:
     """Plan to write the note from which an undo, or a later run, finds the old data."""
     return job.installation.write_note(job.note, "Record where the current data will be kept")
 
@@ -199,7 +199,9 @@ def record(job: Rebuild) -> Stage:
 def stop(installation: Installation, state: ClusterState) -> Iterator[Stage]:
     """Plan to stop every member that runs, or that its runner (such as systemd or kubelet) may start again."""
     running = [
-        name for name, host in state.hosts.items() if not (host.unit.idle and runner_of(host).acts_at_once)
+        name
+        for name, host in state.hosts.items()
+        if not (host.unit.idle and require_runner(host).acts_at_once)
     ]
     yield from installation.before_outage()
     yield from stop_all_stages(installation.cluster, running, state, replaced=True)

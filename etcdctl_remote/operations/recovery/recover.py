@@ -94,7 +94,7 @@ def recover(
     if note and in_place.has_quorum and _agrees_with_source(node, note):
         return resume.finish(session, consent, note)
     # After an interrupted run, `state` shows the data that this `earlier` run has moved aside.
-    earlier, state = resume.data_to_recover(installation, in_place)
+    earlier, state = resume.find_data_to_recover(installation, in_place)
 
     refuse_quorum(cluster, state, node)
     continues_salvage = earlier is not None and earlier.source == SALVAGED
@@ -113,7 +113,7 @@ def recover(
         return recover_salvaged(session, consent, replace(job, earlier=earlier), member)
 
     choice = _choose_survivor(session, state, node)
-    job = _rebuild_from(installation.with_release(state, dry_run=consent.dry_run), state, choice.best, folder)
+    job = _build_job(installation.with_release(state, dry_run=consent.dry_run), state, choice.best, folder)
     job = replace(job, earlier=earlier)
     recovery = plan(job, choice, loss_note(cluster, state, choice.logs, choice.best, choice.sides))
     carry_out(
@@ -134,7 +134,7 @@ def _choose_survivor(session: Session, state: ClusterState, node: str) -> Choice
     return Choice(logs, best, named=bool(node), sides=find_sides(session, state, logs, best.node))
 
 
-def _rebuild_from(installation: Installation, state: ClusterState, best: Survivor, folder: Path) -> Rebuild:
+def _build_job(installation: Installation, state: ClusterState, best: Survivor, folder: Path) -> Rebuild:
     """Describe the cluster that is built from a survivor's data. Refused if the inventory's etcd cannot read it."""
     keys = old_keys.on_host(installation.session, best.node, state.installed[best.node].data)
     refuse_newer_data(installation.cluster, state, best.node, keys.cluster.minor)
@@ -155,12 +155,12 @@ def best_log(session: Session, state: ClusterState, logs: Mapping[str, Survivor]
     """Return the log of `node`, or else the newest of those whose data is sound and agrees."""
     if node:
         return choose(session.cluster, state, logs, node)
-    best_undamaged(session.cluster, state, logs)  # refuses if the logs cannot be compared
+    choose_undamaged(session.cluster, state, logs)  # refuses if the logs cannot be compared
     sound_logs = {name: logs[name] for name in data_loss.with_data(state)}
     return furthest(keep_agreeing_logs(session, state, sound_logs))
 
 
-def best_undamaged(cluster: ClusterSpec, state: ClusterState, logs: Mapping[str, Survivor]) -> Survivor:
+def choose_undamaged(cluster: ClusterSpec, state: ClusterState, logs: Mapping[str, Survivor]) -> Survivor:
     """Choose the newest log among the members whose data is not damaged. Refused if the logs cannot be compared."""
     refuse_mixed(cluster, logs)
     sound_state = replace(state, hosts={name: state.hosts[name] for name in data_loss.with_data(state)})
@@ -199,13 +199,13 @@ def _before_stop(job: Rebuild, choice: Choice) -> tuple[Stage, ...]:
     return (
         *rebuild.trials(job.installation, job.state),
         *rebuild.tools(job),
-        replace(rebuild.record(job), gate=still_no_quorum),
+        replace(rebuild.write_note_stage(job), gate=still_no_quorum),
     )
 
 
 def _after_stop(job: Rebuild, best: Survivor) -> tuple[Stage, ...]:
     return (
-        Stage(f"Copy the data of {best.node}", (rebuild.take_out(job, job.state, best),)),
+        Stage(f"Copy the data of {best.node}", (rebuild.copy_data_step(job, job.state, best),)),
         *rebuild.prepare(job),
         rebuild.swap(job),
         *rebuild.start(job),

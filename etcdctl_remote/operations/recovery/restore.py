@@ -123,7 +123,7 @@ def plan(job: Rebuild, backup: FetchedBackup, trial: DrillResult | None) -> Plan
         f"restore {cluster.name} from {backup.name}",
         (*_before_stop(job), *_switch(job)),
         notes,
-        dangers=(Coded("loses-writes", backup_checks.cost(cluster, backup)),),
+        dangers=(Coded("loses-writes", backup_checks.describe_danger(cluster, backup)),),
     )
     return rebuild.with_warnings(job, restore_plan)
 
@@ -133,7 +133,7 @@ def _before_stop(job: Rebuild) -> tuple[Stage, ...]:
         *rebuild.trials(job.installation, job.state),
         *rebuild.tools(job),
         *rebuild.prepare(job),
-        rebuild.record(job),
+        rebuild.write_note_stage(job),
     )
 
 

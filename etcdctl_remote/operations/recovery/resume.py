@@ -63,10 +63,10 @@ def interrupted_run(installation: Installation, state: ClusterState) -> RestoreN
     """Return the note of the run to continue; None if this run is a new one."""
     stopped = installation.unfinished(state) and not state.has_quorum
     logs = read_logs(installation.session, state) if stopped else {}
-    return to_continue(installation, state, logs, datetime.now(UTC))
+    return note_to_continue(installation, state, logs, datetime.now(UTC))
 
 
-def to_continue(
+def note_to_continue(
     installation: Installation, state: ClusterState, logs: Mapping[str, Survivor], at: datetime
 ) -> RestoreNote | None:
     """Return the note of the run to continue; None if there is none, or if its new cluster has been in use.
@@ -90,7 +90,7 @@ def to_continue(
     return None if was_in_use else note
 
 
-def data_to_recover(
+def find_data_to_recover(
     installation: Installation, state: ClusterState
 ) -> tuple[RestoreNote | None, ClusterState]:
     """Return the interrupted run to continue, if any, and the state of the data that the recovery starts from.

@@ -290,7 +290,7 @@ def _describe_loss(job: Rebuild) -> str:
 
 
 def _copy_stage(job: Rebuild, old_state: ClusterState, log: Survivor) -> Stage:
-    return Stage(f"Copy the previous data of {log.node}", (rebuild.take_out(job, old_state, log),))
+    return Stage(f"Copy the previous data of {log.node}", (rebuild.copy_data_step(job, old_state, log),))
 
 
 def _copy_newest_data(

@@ -20,11 +20,11 @@ from ..patroni import patroni
 from ..session.session import Session
 
 
-def client_warnings(session: Session, target: Version) -> Plan:
+def check_clients(session: Session, target: Version) -> Plan:
     """Say what the restarts and the new version mean for clients. Refused if they would lose their endpoints."""
     endpoint_change.refuse_pending(session)
     restarts = Plan("", notes=tuple(tokens.restart_notes(session)))
-    return restarts.then(patroni.warnings(session, target, auth=tokens.seen_on(session)))
+    return restarts.then(patroni.warnings(session, target, auth=tokens.auth_seen_enabled(session)))
 
 
 def refuse_status_denied(session: Session, state: ClusterState, stops: Collection[Version]) -> None:

@@ -19,7 +19,7 @@ from ...plan.step import Plan, Stage
 from ...plan.steps.release import AwaitSnapshot, CancelDowngrade, EnableDowngrade
 from ...plan.version_conditions import agreed_on
 from ..session.session import Session
-from .release_change import RERUN, ReleaseChange, newest_etcdctl
+from .release_change import RERUN, ReleaseChange, require_newest_etcdctl
 
 
 def check_if_needed(release: Version, running: Collection[Version]) -> bool:
@@ -43,7 +43,7 @@ def plan(change: ReleaseChange, state: ClusterState, running: Version) -> Plan:
     previous_line = f"{running.major}.{running.minor - 1}"
     cluster = change.cluster
     nodes = change.nodes
-    node, etcdctl = newest_etcdctl(cluster, state)
+    node, etcdctl = require_newest_etcdctl(cluster, state)
     title = f"start a downgrade to {previous_line}, only to make every member write a snapshot"
     begin = EnableDowngrade(node, previous_line, etcdctl, title)
     wait = tuple(AwaitSnapshot(name, cluster.paths.data, state.furthest) for name in nodes)

@@ -27,7 +27,7 @@ from ...plan.steps.release import EnableDowngrade
 from ..carry_out import carry_out
 from ..clients import endpoint_change
 from ..rollout import apply
-from ..rollout.apply import all_archives
+from ..rollout.apply import acquire_all_archives
 from ..rollout.rolling import plan_rolling
 from ..rollout.switch_certificates import refuse_lost_revocations
 from ..session.consent import Consent
@@ -52,10 +52,10 @@ def downgrade(session: Session, consent: Consent, newest: Version, *, exact: boo
     refuse_lost_revocations(desired, state)
     if fallback := find_stranded(session, change, state, newest):
         return put_back_stranded(session, consent, change, fallback)
-    running = release_change.running_releases(cluster, state)
+    running = release_change.require_running_releases(cluster, state)
     if exact and max(running.values()).line == newest.line:
         return upgrade(session, consent, UpgradeRequest(newest, older_patch=True))
-    target = newest if exact else upgrade_path.back_to(running, newest)
+    target = newest if exact else upgrade_path.downgrade_patch(running, newest)
     if not upgrade_path.check_downgrade(running, newest):
         # A run may have been killed after the last restart, before it wrote the inventory.
         if cluster.version.line != target.line and not consent.dry_run:
@@ -66,7 +66,7 @@ def downgrade(session: Session, consent: Consent, newest: Version, *, exact: boo
     endpoint_change.refuse_pending(session)
 
     change = replace(
-        change, releases=(target,), archives=all_archives(session, (target,), state, consent.dry_run)
+        change, releases=(target,), archives=acquire_all_archives(session, (target,), state, consent.dry_run)
     )
     preparation = _preparation(change, target, state)
     whole_plan = plan(change, preparation, state)
@@ -88,7 +88,7 @@ def plan(change: ReleaseChange, preparation: Plan, state: ClusterState) -> Plan:
     """Plan the whole downgrade: the `preparation` stages, then the restarts."""
     (target,) = change.releases
     restarts = plan_rolling(change.desired(target), release_change.as_installed(state, change.releases))
-    highest = max(release_change.running_releases(change.cluster, state).values())
+    highest = max(release_change.require_running_releases(change.cluster, state).values())
     undo_note = (
         "until the last member runs the older version, you can undo this with "
         f"`upgrade --to {highest}`, which cancels the downgrade first"
@@ -99,7 +99,7 @@ def plan(change: ReleaseChange, preparation: Plan, state: ClusterState) -> Plan:
         (
             undo_note,
             LossNote(f"etcd {target.line} cannot restore backups of {highest.line}: run `backup` afterwards"),
-            *advisories.known(target),
+            *advisories.known_issues(target),
             *preparation.notes,
         ),
     )
@@ -111,12 +111,12 @@ def _preparation(change: ReleaseChange, target: Version, state: ClusterState) ->
     After a half-done upgrade that stage is left out. The cluster version is still the older one, so the older
     binaries work, and etcd would refuse to enable a downgrade.
     """
-    preparation = release_change.preparation(change, state, datetime.now(UTC))
-    running = release_change.running_releases(change.cluster, state)
+    preparation = release_change.plan_preparation(change, state, datetime.now(UTC))
+    running = release_change.require_running_releases(change.cluster, state)
     if min(running.values()).line == target.line and version_conditions.no_downgrade(state) is None:
         return preparation
     newer = [name for name, version in running.items() if version.line != target.line]
-    node, etcdctl = release_change.newest_etcdctl(change.cluster, state)
+    node, etcdctl = release_change.require_newest_etcdctl(change.cluster, state)
     convert = Stage(
         f"Convert the data to the format of {target.line}",
         (EnableDowngrade(node, target.line, etcdctl),),

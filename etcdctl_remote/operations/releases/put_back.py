@@ -31,7 +31,7 @@ from ..rollout.desired_state import stale, without_bootstrap_flags
 from ..rollout.restart_member import restart_stages
 from ..rollout.stability import observe_stable
 from ..rollout.trials.peer_links import refuse_partitioned
-from ..rollout.verify import paths
+from ..rollout.verify import paths_to_observe
 from ..session.consent import Consent
 from ..session.session import Session
 from .release_change import RERUN, ReleaseChange, installed_versions, replaceable
@@ -197,7 +197,7 @@ def _start_new(session: Session, change: ReleaseChange, way_back: Fallback) -> b
 
 
 def _observe(session: Session, change: ReleaseChange, way_back: Fallback) -> ClusterState:
-    return observe_stable(session, paths(change.desired(way_back.new)), tuple(session.fleet.hosts))
+    return observe_stable(session, paths_to_observe(change.desired(way_back.new)), tuple(session.fleet.hosts))
 
 
 def _advice(change: ReleaseChange, state: ClusterState, node: str) -> str:
@@ -217,7 +217,9 @@ def _tried(host: HostState, new: Version, wanted: HostSpec) -> bool:
 def _why_too_late(state: ClusterState, way_back: Fallback) -> str:
     """Say why the old release would not start any more; empty if it would."""
     cluster_versions = [
-        version_conditions.agreed(state, name) for name in state.hosts if name != way_back.node
+        version_conditions.reported_cluster_version(state, name)
+        for name in state.hosts
+        if name != way_back.node
     ]
     if way_back.old.line == way_back.new.line or not cluster_versions:
         return ""

@@ -88,7 +88,7 @@ def require_current_certificates(session: Session) -> Generation:
     return generation
 
 
-def running_releases(cluster: ClusterSpec, state: ClusterState) -> dict[str, Version]:
+def require_running_releases(cluster: ClusterSpec, state: ClusterState) -> dict[str, Version]:
     """Return each member's version; Refused if a member is unhealthy or its version is unknown."""
     reasons = {name: conditions.why_unhealthy(state, name) for name in sorted(state.hosts)}
     if unhealthy := {name: reason for name, reason in reasons.items() if reason}:
@@ -158,7 +158,7 @@ def refuse_unsafe_change(desired: DesiredState, state: ClusterState) -> None:
 
 def _refuse_alarmed(state: ClusterState) -> None:
     """Refuse to start while an alarm is active: the cluster accepts no writes, and another version fixes no alarm."""
-    if alarms := rows.raised(state):
+    if alarms := rows.alarms_by_member(state):
         names = {host.member_id: name for name, host in state.hosts.items()}
         kinds = sorted({kind for member_alarms in alarms.values() for kind in member_alarms})
         raise Refused(
@@ -173,13 +173,15 @@ def _refuse_alarmed(state: ClusterState) -> None:
 
 def refuse_different_data(session: Session, state: ClusterState) -> None:
     """Refuse members that hold different data. The data is compared once, before the first member has another release."""
-    if len(set(running_releases(session.cluster, state).values())) == 1:
+    if len(set(require_running_releases(session.cluster, state).values())) == 1:
         refuse_different(session, state)
 
 
-def preparation(change: ReleaseChange, state: ClusterState, now: datetime, *, has_v2: bool = False) -> Plan:
+def plan_preparation(
+    change: ReleaseChange, state: ClusterState, now: datetime, *, has_v2: bool = False
+) -> Plan:
     """Plan all that comes before the first restart: install and try the releases, save a snapshot."""
-    running = running_releases(change.cluster, state)
+    running = require_running_releases(change.cluster, state)
     trials = [
         step
         for release in change.releases
@@ -261,12 +263,12 @@ def as_installed(state: ClusterState, releases: Iterable[Version]) -> ClusterSta
     )
 
 
-def newest_etcdctl(cluster: ClusterSpec, state: ClusterState) -> tuple[str, tuple[str, ...]]:
+def require_newest_etcdctl(cluster: ClusterSpec, state: ClusterState) -> tuple[str, tuple[str, ...]]:
     """Return a node with the newest running version, preferably the leader, and that version's etcdctl.
 
     Only 3.6 and newer can start or cancel a downgrade.
     """
-    running = running_releases(cluster, state)
+    running = require_running_releases(cluster, state)
     node = max(running, key=lambda name: (running[name], name == state.leader))
     config = state.hosts[node].installed
     if config is None:

@@ -19,7 +19,13 @@ from ..rollout.stability import wait_for_gate
 from ..rollout.verify import refuse_stalled, verify_converged
 from ..session.session import Session
 from .put_back import fallback, put_back
-from .release_change import RERUN, ReleaseChange, installed_versions, refuse_unsafe_change, running_releases
+from .release_change import (
+    RERUN,
+    ReleaseChange,
+    installed_versions,
+    refuse_unsafe_change,
+    require_running_releases,
+)
 
 AGREEMENT = 60.0
 """Seconds for the members to agree on a cluster version. The leader checks every four seconds."""
@@ -60,7 +66,7 @@ def observe_serving(session: Session, change: ReleaseChange, version: Version) -
     desired = change.desired(version)
     state = apply.observe(session, desired, links=True)
     refuse_unsafe_change(desired, state)
-    running_releases(change.cluster, state)
+    require_running_releases(change.cluster, state)
     return state
 
 

@@ -34,14 +34,14 @@ from ...values.codes import coded
 from ..carry_out import carry_out
 from ..patroni import patroni
 from ..rollout import apply, membership
-from ..rollout.apply import all_archives
+from ..rollout.apply import acquire_all_archives
 from ..rollout.desired_state import as_deployed, stale
 from ..rollout.rolling import plan_rolling
 from ..rollout.switch_certificates import refuse_lost_revocations
 from ..session.consent import Consent
 from ..session.session import Session, require_addresses
 from . import checkpoint, leave_v2, release_change, v2_usage
-from .auth_check import client_warnings, refuse_status_denied
+from .auth_check import check_clients, refuse_status_denied
 from .inventory_version import record_version, refuse_unfit_inventory
 from .put_back import find_stranded, put_back_stranded
 from .release_change import ReleaseChange
@@ -75,19 +75,19 @@ def upgrade(session: Session, consent: Consent, request: UpgradeRequest) -> Plan
     refuse_lost_revocations(desired, state)
     if fallback := find_stranded(session, change, state, target):
         return put_back_stranded(session, consent, change, fallback)
-    running = release_change.running_releases(cluster, state)
+    running = release_change.require_running_releases(cluster, state)
     releases = upgrade_path.find_upgrade_path(running, target, back=request.older_patch)
     refuse_unfit_inventory(cluster.source, releases)
     refuse_status_denied(session, state, releases)
 
     intermediates = upgrade_path.intermediates(running, releases)
-    archives = all_archives(session, releases, state, consent.dry_run, intermediates)
+    archives = acquire_all_archives(session, releases, state, consent.dry_run, intermediates)
     change = replace(change, releases=releases, archives=archives)
     usage = _find_v2_usage(session, change, state)
     preparation = _preparation(change, state, usage)
     whole_plan = plan(change, preparation, state, usage)
     if whole_plan:
-        whole_plan = whole_plan.then(client_warnings(session, target))
+        whole_plan = whole_plan.then(check_clients(session, target))
     change = replace(change, agreed=risks(whole_plan))
     finished = True
 
@@ -109,7 +109,7 @@ def upgrade(session: Session, consent: Consent, request: UpgradeRequest) -> Plan
 
 def _find_v2_usage(session: Session, change: ReleaseChange, state: ClusterState) -> V2Usage | None:
     """Look for the v2 API, if this upgrade starts the first member with 3.6."""
-    running = set(release_change.running_releases(change.cluster, state).values())
+    running = set(release_change.require_running_releases(change.cluster, state).values())
     if max(running).minor >= 6 or not any(release.line == "3.6" for release in change.releases):
         return None
     into = (
@@ -150,7 +150,7 @@ def plan(change: ReleaseChange, preparation: Plan, state: ClusterState, usage: V
     releases = change.releases
     if not releases:
         return replace(preparation, title=f"upgrade {name}")
-    running = sorted(set(release_change.running_releases(change.cluster, state).values()))
+    running = sorted(set(release_change.require_running_releases(change.cluster, state).values()))
     stages = [*preparation.stages]
     expected = release_change.as_installed(state, releases)
     running_before = running
@@ -177,15 +177,15 @@ def plan(change: ReleaseChange, preparation: Plan, state: ClusterState, usage: V
 def _preparation(change: ReleaseChange, state: ClusterState, usage: V2Usage | None) -> Plan:
     """Plan the stages before the first restart. A downgrade in progress is cancelled, even if no restart follows."""
     if change.releases:
-        preparation = release_change.preparation(change, state, datetime.now(UTC), has_v2=bool(usage))
+        preparation = release_change.plan_preparation(change, state, datetime.now(UTC), has_v2=bool(usage))
     else:
         preparation = Plan("no member restarts")
     if version_conditions.no_downgrade(state) is None:
         return preparation
-    lowest = min(release_change.running_releases(change.cluster, state).values())
+    lowest = min(release_change.require_running_releases(change.cluster, state).values())
     cancel = Stage(
         "Cancel the downgrade in progress",
-        (CancelDowngrade(*release_change.newest_etcdctl(change.cluster, state)),),
+        (CancelDowngrade(*release_change.require_newest_etcdctl(change.cluster, state)),),
         until=version_conditions.agreed_on(lowest.line, change.nodes),
         dials=change.nodes,
     )
@@ -194,14 +194,14 @@ def _preparation(change: ReleaseChange, state: ClusterState, usage: V2Usage | No
 
 def _notes(change: ReleaseChange, state: ClusterState) -> Iterator[str]:
     """Explain each intermediate version, the target's known issues, and other changes that the restarts apply."""
-    running = release_change.running_releases(change.cluster, state)
+    running = release_change.require_running_releases(change.cluster, state)
     target = change.releases[-1]
     for release, why in upgrade_path.intermediates(running, change.releases).items():
         yield f"intermediate version {release}, because {why}"
     if not versions.listed(target):
         newest_known = versions.newest(target.line)
         yield f"etcd {target} is newer than etcdctl-remote knows ({newest_known}), so its known issues cannot be listed"
-    yield from filter(None, (advisories.why_avoid(target), *advisories.known(target)))
+    yield from filter(None, (advisories.why_avoid(target), *advisories.known_issues(target)))
     yield "the leader restarts last; the order changes if another member becomes the leader"
     edited = [
         name
@@ -217,7 +217,7 @@ def _prepare_minor_version(
 ) -> None:
     """Do what the minor version of `release` needs before a member starts with it."""
     state = observe_serving(session, change, release)
-    running = release_change.running_releases(change.cluster, state).values()
+    running = release_change.require_running_releases(change.cluster, state).values()
     if len({version.line for version in running}) == 1:
         # A killed run may not have waited for the cluster version to rise. Until it has risen, etcd refuses the next minor
         # version and any downgrade.

@@ -28,7 +28,7 @@ from .trials.new_certificates import refuse_rejected_leaves
 from .trials.new_settings import refuse_unstartable
 from .trials.peer_links import refuse_partitioned
 from .uninstall import installed_paths
-from .verify import paths, refuse_stalled, verify_converged
+from .verify import paths_to_observe, refuse_stalled, verify_converged
 
 
 def observe(
@@ -45,10 +45,11 @@ def observe(
     observed too, so that the plan can show the risks that a gate would find in them. On the node that is `leaving`,
     the paths that must be uninstalled are observed too.
     """
-    wanted_paths = paths(desired)
+    wanted_paths = paths_to_observe(desired)
     if before:
         wanted_paths = {
-            name: tuple(dict.fromkeys((*wanted_paths[name], *more))) for name, more in paths(before).items()
+            name: tuple(dict.fromkeys((*wanted_paths[name], *more)))
+            for name, more in paths_to_observe(before).items()
         }
     if leaving in wanted_paths:
         wanted_paths[leaving] = tuple(
@@ -129,7 +130,7 @@ def _refuse_unready(session: Session, desired: DesiredState, state: ClusterState
         refuse_unstartable(session, desired, state, with_new_unit & started)
 
 
-def all_archives(
+def acquire_all_archives(
     session: Session,
     releases: Iterable[Version],
     state: ClusterState,

@@ -55,7 +55,7 @@ def require_generation(cluster: ClusterSpec, generation: Generation | None) -> G
     return generation
 
 
-def keyless(session: Session) -> bool:
+def ca_key_is_lost(session: Session) -> bool:
     """Whether the certificates are here, but the key of a CA that signs here is lost."""
     with suppress(Problem):
         generation = session.certs.held()

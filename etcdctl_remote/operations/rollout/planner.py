@@ -21,7 +21,7 @@ from ...plan.permit import permit_for_steps
 from ...plan.step import Plan, Stage
 from ...plan.steps.node import RestartEtcd, StopEtcd
 from .checks.data_stayed import data_stayed
-from .checks.misplaced_data import deferred, retrying_elsewhere, without
+from .checks.misplaced_data import deferred, retrying_elsewhere, without_postponed
 from .checks.quorum_refusals import lost_quorum, stop_by_hand
 from .checks.safety import refuse_unsafe
 from .desired_state import DesiredState
@@ -41,7 +41,7 @@ def plan(desired: DesiredState, state: ClusterState) -> Plan:
     if not state.formed:
         return bootstrap(desired, state)
     task_plan = plan_rolling(desired, state) if state.has_quorum else repair_without_quorum(desired, state)
-    return without(task_plan, deferred(desired, state)).with_notes(downgrade_notes(state))
+    return without_postponed(task_plan, deferred(desired, state)).with_notes(downgrade_notes(state))
 
 
 def repair_without_quorum(desired: DesiredState, state: ClusterState) -> Plan:

@@ -37,7 +37,7 @@ def order(nodes: Iterable[str], state: ClusterState) -> list[str]:
     return sorted(nodes, key=lambda name: (name in state.serving, name == state.leader, name))
 
 
-def runner_of(host: HostState) -> Stoppable:
+def require_runner(host: HostState) -> Stoppable:
     """Return what stops and starts a host's member; Refused if only its owner can. A blank host gets our unit."""
     runner = Unit(host.old_unit) if host.old_unit else runner_on(host)
     if by_hand(host) or not isinstance(runner, Stoppable):
@@ -59,7 +59,7 @@ def start_steps(
             name,
             after=tuple(peers[:index]),
             own=wire.credential_to_present(generation, (name, Kind.PEER)),
-            runner=runner_of(state.hosts[name]),
+            runner=require_runner(state.hosts[name]),
         )
         for index, name in enumerate(nodes)
     )
@@ -135,7 +135,9 @@ def stop_all_stages(
     follower_urls = [cluster.peer_url(cluster.node(name)) for name in up if name != state.leader]
     waits_for = {state.leader: tuple(follower_urls)} if not replaced else {}
     steps = tuple(
-        StopEtcd(name, after=waits_for.get(name, ()), replaced=replaced, runner=runner_of(state.hosts[name]))
+        StopEtcd(
+            name, after=waits_for.get(name, ()), replaced=replaced, runner=require_runner(state.hosts[name])
+        )
         for name in up
     )
     if steps:

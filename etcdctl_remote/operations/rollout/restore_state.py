@@ -183,7 +183,7 @@ class MovedAside:
     """Whether etcd has since made a new, empty member in its place. Our own unit prevents that."""
 
 
-def moved_aside(cluster: ClusterSpec, note: RestoreNote, observe: Observe) -> dict[str, MovedAside]:
+def read_moved_aside(cluster: ClusterSpec, note: RestoreNote, observe: Observe) -> dict[str, MovedAside]:
     """Return what each host has moved aside. A host where nothing was moved yet is left out."""
     place = f"{cluster.paths.data}/{note.aside}"
     member = f"{place}/member"

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator
 from dataclasses import replace
 
-from ...desired.host.build_host_spec import LISTS
+from ...desired.host.build_host_spec import REVOCATION_LISTS
 from ...desired.host.spec import DirSpec, FileSpec, HostSpec, LinkSpec
 from ...desired.inventory.model import ClusterSpec, NodeSpec
 from ...errors import Refused
@@ -179,7 +179,11 @@ def lists_in_use(state: ClusterState) -> dict[str, list[str]]:
 
 
 def _lists_in(flags: Collection[str]) -> list[str]:
-    return [file for name, file in LISTS.items() if any(flag.startswith(f"--{name}=") for flag in flags)]
+    return [
+        file
+        for name, file in REVOCATION_LISTS.items()
+        if any(flag.startswith(f"--{name}=") for flag in flags)
+    ]
 
 
 def refuse_lost_revocations(desired: DesiredState, state: ClusterState) -> None:

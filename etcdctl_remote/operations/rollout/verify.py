@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from ...desired.host.build_host_spec import LISTS
+from ...desired.host.build_host_spec import REVOCATION_LISTS
 from ...desired.host.spec import HostSpec
 from ...desired.layout import Layout
 from ...errors import Failed, Refused
@@ -19,12 +19,12 @@ from .stability import look_again, observe_stable
 from .switch_certificates import bundle_paths, list_path
 
 
-def paths(desired: DesiredState) -> dict[str, tuple[str, ...]]:
+def paths_to_observe(desired: DesiredState) -> dict[str, tuple[str, ...]]:
     """Name, by node, the paths that a plan depends on, including the notes that interrupted tasks leave."""
     specs = [desired.spec(node, HostState(node.name), formed=True) for node in desired.cluster.nodes]
     on_every_node = (
         *(f"{path}/." for path in desired.cluster.paths.directories),
-        *(list_path(desired, name) for name in LISTS.values()),
+        *(list_path(desired, name) for name in REVOCATION_LISTS.values()),
         *bundle_paths(desired),
         desired.cluster.paths.restore_note,
         Layout.PENDING_CHANGE,
@@ -71,7 +71,7 @@ def _has_steps(outcome: tuple[ClusterState, Plan]) -> bool:
 
 def _observe_and_plan(desired: DesiredState, session: Session) -> tuple[ClusterState, Plan]:
     """Observe, and plan what is left. If the planner refuses, reword that to say that the deploy has already run."""
-    state = observe_stable(session, paths(desired))
+    state = observe_stable(session, paths_to_observe(desired))
     try:
         return state, plan(desired, state)
     except Refused as refusal:

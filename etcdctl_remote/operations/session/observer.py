@@ -8,7 +8,7 @@ from ssl import SSLContext
 
 from ...desired.inventory.model import ClusterSpec
 from ...desired.layout import Layout
-from ...errors import HostKeyRefused, LoginFailed, NotOurs, Problem, bare, split_answers
+from ...errors import HostKeyRefused, LoginFailed, NotOurs, Problem, message_without_host, split_answers
 from ...local.background import result_within, start_in_background
 from ...observed.certificates.on_node import NodeCertificates, read
 from ...observed.certificates.unloadable_files import with_unusable
@@ -105,7 +105,7 @@ class Observer:
     ) -> ClusterState:
         """Combine the hosts' answers with the reasons of those that `failed` now or were never connected."""
         silent = {**self.unreachable, **failed}
-        reasons = {name: bare(name, problem) for name, problem in silent.items()}
+        reasons = {name: message_without_host(name, problem) for name, problem in silent.items()}
         not_ours = frozenset(
             name for name, problem in self.unreachable.items() if isinstance(problem, NotOurs)
         )

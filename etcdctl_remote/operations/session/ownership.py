@@ -14,9 +14,9 @@ from ...desired.host.identity import Identity, member_id
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused
 from ...observed.data.location import directory
-from ...observed.diagnosis.data_loss import HOLDS, NOT_OURS, data_paths, shared_with_others
+from ...observed.diagnosis.data_loss import FOREIGN_FILES_ADVICE, HOLDS, data_paths, describe_shared_directory
 from ...observed.host.file_state import Marker
-from ...observed.host.foreign import STAYS
+from ...observed.host.foreign import LEAVE_UNTOUCHED
 from ...observed.member.matching import advise_name
 from ...observed.state import ClusterState, Data, HostState
 from ...pki.generation import Generation
@@ -105,7 +105,7 @@ def foreign_process_reason(cluster: ClusterSpec, host: HostState, token: str) ->
         reason = (
             f"etcd runs from a unit that etcdctl-remote did not install ({unit.fragment}, {unit.program})"
         )
-    return f"{reason}: {STAYS}" if reason else ""
+    return f"{reason}: {LEAVE_UNTOUCHED}" if reason else ""
 
 
 def foreign_data_reason(cluster: ClusterSpec, host: HostState, token: str) -> str:
@@ -119,12 +119,12 @@ def foreign_data_reason(cluster: ClusterSpec, host: HostState, token: str) -> st
         elif data is Data.OTHER and not marked and not other_installation_reason(cluster, host):
             folder = directory(host, path)
             if folder is None or folder.owner != cluster.user:
-                reason = shared_with_others(cluster, path)
+                reason = describe_shared_directory(cluster, path)
         elif data is Data.NO_LOG and not ours:
-            reason = f"{path} {HOLDS[data]}, {NOT_OURS}"
+            reason = f"{path} {HOLDS[data]}, {FOREIGN_FILES_ADVICE}"
         elif data is Data.MEMBER and not ours:
             reason = (
-                f"{path} contains the data of an etcd that is not part of this cluster: {STAYS}, "
+                f"{path} contains the data of an etcd that is not part of this cluster: {LEAVE_UNTOUCHED}, "
                 "or choose another `paths.data`"
             )
     return reason

@@ -11,7 +11,7 @@ from functools import partial
 from ... import scripts
 from ...desired.inventory.abilities import has_programs
 from ...desired.inventory.model import NodeSpec
-from ...errors import Problem, Unreachable, bare, in_full, none_reached, split_answers
+from ...errors import Problem, Unreachable, in_full, message_without_host, none_reached, split_answers
 from ...etcd_api.gateway import ERRORS
 from ...observed.health import EndpointHealth, HealthAnswer, HealthReport
 from ...observed.member import answers, etcdctl
@@ -111,7 +111,9 @@ def _ask(session: Session, host: Host) -> HealthAnswer:
         raise
     except Problem as problem:
         endpoint = session.cluster.client_url(node)
-        return EndpointHealth(node.name, endpoint, False, None, bare(node.name, problem)), None
+        return EndpointHealth(
+            node.name, endpoint, False, None, message_without_host(node.name, problem)
+        ), None
     answer, _, status = result.text.partition(_STATUS)
     parsed = _parse_health(session, node, answer, result.stderr.decode("utf-8", "replace"))
     return replace(parsed, asked=result.exit != _NOT_INSTALLED), _parse_status(status)
@@ -163,5 +165,5 @@ def _parse_health(session: Session, node: NodeSpec, answer: str, stderr: str) ->
 
 def _not_asked(session: Session, node: NodeSpec, problem: Problem | None) -> EndpointHealth:
     endpoint = session.cluster.client_url(node) if node.address else session.cluster.endpoint(node.host)
-    why = bare(node.name, problem) if problem else Coded("unreachable", "unreachable")
+    why = message_without_host(node.name, problem) if problem else Coded("unreachable", "unreachable")
     return EndpointHealth(node.name, endpoint, False, None, why, asked=False)

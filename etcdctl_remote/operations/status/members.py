@@ -8,7 +8,7 @@ from typing import Literal
 
 from ...desired.inventory.model import ClusterSpec
 from ...desired.layout import Layout
-from ...observed.diagnosis.faults import diagnose, listed
+from ...observed.diagnosis.faults import diagnose, member_of_row
 from ...observed.health import StatusRow
 from ...observed.member.matching import peer_url
 from ...observed.member.member_state import Member
@@ -84,7 +84,7 @@ def _rows(cluster: ClusterSpec, state: ClusterState) -> Iterator[MemberRow]:
     faults = diagnose(cluster, state)
     for row in rows(cluster, state, {}):
         fix = next((fault.advice for fault in faults if fault.row == row), "")
-        if member := listed(state, row):
+        if member := member_of_row(state, row):
             yield MemberRow(
                 role=_role(row, member),
                 id=member.id,

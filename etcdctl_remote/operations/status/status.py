@@ -252,7 +252,7 @@ def _first_advice(session: Session, state: ClusterState) -> Iterator[Coded]:
         fix = lost_certificates.advise_restore(session.cluster)
         message = f"the certificates of {session.cluster.name} are missing on this computer"
         yield Coded("store-missing", f"{message}: {fix}")
-    if state.has_quorum and lost_certificates.keyless(session):
+    if state.has_quorum and lost_certificates.ca_key_is_lost(session):
         message = "the CA keys are lost, or were never imported, so no certificate can be issued"
         adopted = session.cluster.paths.config == Layout.ADOPTED_CONFIG
         keep = (

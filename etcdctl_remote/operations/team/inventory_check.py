@@ -108,7 +108,7 @@ def reverted_by_task(duties: Duties, reverts: Sequence[Revert]) -> list[Revert]:
     return [revert for revert in reverts if applies(duties, revert.key) or misses_client(revert)]
 
 
-def warnings(session: Session, duties: Duties, reverts: Sequence[Revert]) -> Plan:
+def warn_or_refuse(session: Session, duties: Duties, reverts: Sequence[Revert]) -> Plan:
     """Return the reverts as notes and dangers of a plan.
 
     A task that always needs the cluster's name is refused without `--outdated`, if a revert changes access.

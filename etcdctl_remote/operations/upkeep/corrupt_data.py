@@ -12,7 +12,7 @@ from functools import partial
 from ...errors import Refused
 from ...observed.diagnosis.remedies import Remedy, wording_of
 from ...observed.member.member_state import CORRUPT, NO_ID
-from ...observed.rows import raised
+from ...observed.rows import alarms_by_member
 from ...observed.state import ClusterState
 from ...plan.step import Plan, Stage
 from ...plan.steps.upkeep import RaiseCorruptAlarm
@@ -37,7 +37,7 @@ def refuse_different(session: Session, consent: Consent, state: ClusterState) ->
         if not any(host.member_id == member.id for host in state.serving.values())
     }
     for name, id in silent.items():
-        if CORRUPT in raised(state).get(id, ()):
+        if CORRUPT in alarms_by_member(state).get(id, ()):
             raise Refused(
                 f"{name} raised the alarm {CORRUPT} and does not respond, so its data cannot be checked",
                 _then_rerun(f"run {replace_command(name)} to copy the data from the other members"),
@@ -80,7 +80,7 @@ def _report_and_refuse(
 def plan_named_alarm(session: Session, state: ClusterState, name: str) -> Plan:
     """Plan an alarm for a member that has none, if an active alarm names no member. Another member gets the request."""
     id = state.hosts[name].member_id or NO_ID
-    alarms = raised(state)
+    alarms = alarms_by_member(state)
     via, _ = membership.choose_voter(state, but=[name])
     step = RaiseCorruptAlarm(via, name, id, partial(connect, session, via))
     needed = NO_ID in alarms and CORRUPT not in alarms.get(id, ())

@@ -114,7 +114,7 @@ def turn(name: str, state: ClusterState, limits: DefragLimits) -> Iterator[Stage
     caught_up = conditions.caught_up([name])
     yield Stage(
         f"Defragment {name}",
-        (step(state.hosts[name], limits),),
+        (plan_step(state.hosts[name], limits),),
         gate=planned_permit(
             Intent(Act.DEFRAGMENT, name), state=state, also=conditions.all_gates(caught_up, *not_leading)
         ),
@@ -124,7 +124,7 @@ def turn(name: str, state: ClusterState, limits: DefragLimits) -> Iterator[Stage
     )
 
 
-def step(host: HostState, limits: DefragLimits) -> Defragment:
+def plan_step(host: HostState, limits: DefragLimits) -> Defragment:
     """Build the step for one member, with its estimated downtime."""
     if host.endpoint is None or host.installed is None:
         raise Failed(f"{host.node} does not report the size of its database", "see `status`")

@@ -25,7 +25,7 @@ from ...observed.diagnosis.remedies import Remedy, wording_of
 from ...observed.diagnosis.vacancies import vacancies
 from ...observed.member.alarms import NOSPACE
 from ...observed.member.member_state import CORRUPT
-from ...observed.rows import raised
+from ...observed.rows import alarms_by_member
 from ...observed.state import ClusterState, Data
 from ...plan.permit import Permit, risks
 from ...plan.quorum_view import quorum_view
@@ -101,7 +101,7 @@ def resolve(session: Session, consent: Consent) -> Plan:
 
 def find_alarm_case(cluster: ClusterSpec, state: ClusterState) -> Case:
     """Find the active alarms, and the members whose databases must shrink."""
-    kinds = frozenset(kind for alarms in raised(state).values() for kind in alarms)
+    kinds = frozenset(kind for alarms in alarms_by_member(state).values() for kind in alarms)
     full = [
         node.name
         for node in cluster.nodes
@@ -165,7 +165,7 @@ def _disarm_only_stage(state: ClusterState, *, agreed: bool) -> Stage:
 
 
 def _no_alarm(state: ClusterState) -> str | None:
-    active = sorted({kind for alarms in raised(state).values() for kind in alarms})
+    active = sorted({kind for alarms in alarms_by_member(state).values() for kind in alarms})
     return f"the alarm {' and '.join(active)} is still active" if active else None
 
 

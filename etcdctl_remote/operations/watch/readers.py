@@ -10,7 +10,7 @@ from contextlib import closing, suppress
 from dataclasses import replace
 
 from ...desired.inventory.abilities import allows
-from ...errors import HostKeyRefused, LoginFailed, NotOurs, Problem, bare, in_full
+from ...errors import HostKeyRefused, LoginFailed, NotOurs, Problem, in_full, message_without_host
 from ...etcd_api.gateway import ERRORS, Gateway
 from ...etcd_api.responses import DIAL_SECONDS
 from ...local.background import start_thread
@@ -63,7 +63,7 @@ class NodeReader:
         while True:
             if problem:
                 restart_hint = "" if endpoint_known else "; start the view again when it is back"
-                self._record_failure(f"{bare(self._name, problem)}{restart_hint}")
+                self._record_failure(f"{message_without_host(self._name, problem)}{restart_hint}")
             pause = AFTER_REFUSAL if isinstance(problem, LoginFailed | HostKeyRefused) else PERIOD
             if isinstance(problem, NotOurs) or not endpoint_known or self._stop.wait(pause):
                 return

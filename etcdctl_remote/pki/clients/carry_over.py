@@ -40,7 +40,7 @@ def _readable_entries(root: Path, serials: set[str]) -> Iterator[Issued]:
     A damaged store must not prevent its own replacement.
     """
     with suppress(OSError):
-        yield from issued.other_than(root, serials)
+        yield from issued.read_entries_except(root, serials)
 
 
 def _copy(entry: Issued, root: Path, new: Store) -> None:

@@ -93,7 +93,7 @@ def read_register(root: Path) -> tuple[Issued, ...]:
         ) from error
 
 
-def other_than(root: Path, serials: Collection[str]) -> Iterator[Issued]:
+def read_entries_except(root: Path, serials: Collection[str]) -> Iterator[Issued]:
     """Read the entries whose serial is not among `serials`, oldest first. Damaged entries are skipped."""
     for number in reading.numbered(root / FOLDER):
         folder = root / FOLDER / number
@@ -161,7 +161,7 @@ def _read_entry(folder: Path) -> Issued:
         )
     path = folder / f"{name}.crt"
     pem = reading.read_required(path)
-    key = reading.private_key(folder / f"{name}.key", folder.parents[1])
+    key = reading.read_private_key(folder / f"{name}.key", folder.parents[1])
     try:
         leaf = read_leaf(pem, key)
     except ValueError as error:

@@ -18,9 +18,9 @@ SEALED = f"passwords.{reading.SEALED}"
 
 def content(store: Store) -> Secret | None:
     """Read the file, decrypted; None if there is none. If a killed `certs.init` left two, use the unencrypted one."""
-    if plain := reading.private_key(store.root / FILE, store.root):
+    if plain := reading.read_private_key(store.root / FILE, store.root):
         return plain
-    sealed = reading.private_key(store.root / SEALED, store.root)
+    sealed = reading.read_private_key(store.root / SEALED, store.root)
     return store.keys.open(sealed.reveal, str(store.root / SEALED)) if sealed else None
 
 

@@ -55,7 +55,7 @@ class InstallRelease:
         release = Layout.release(self.version, self.releases)
         archive = f"{self.releases}/{self.archive.name}"
         if self.origin is None:
-            self._upload(host, archive, _naming_fetch(progress))
+            self._upload(host, archive, _with_slow_upload_advice(progress))
         elif why := files.download(host, self.origin.url, self.origin.login, archive, self.sha256):
             progress(
                 0, 0, f"cannot download {self.origin.url}: {why.rstrip('.')}; sending it from this computer"
@@ -84,7 +84,7 @@ class InstallRelease:
         return error.with_hint(hint)
 
 
-def _naming_fetch(progress: Progress) -> Callable[[int, int], None]:
+def _with_slow_upload_advice(progress: Progress) -> Callable[[int, int], None]:
     """Pass progress on, and say once that hosts can download if the upload will take long."""
     began = time.monotonic()
     advised = False

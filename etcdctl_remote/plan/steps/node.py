@@ -130,7 +130,7 @@ class StartEtcd:
                 time.sleep(0.1)
         host.run(self.runner.start_command())
         if self.wait:
-            host.run(units.ready())
+            host.run(units.await_start())
 
 
 @dataclass(frozen=True)
@@ -235,7 +235,7 @@ class ForgetUnit:
         host.run(units.forget_unit(Layout.UNIT))
 
 
-def titles(paths: Sequence[str]) -> str:
+def summarize_paths(paths: Sequence[str]) -> str:
     """Name a few paths in a line: the first three and how many more."""
     shown = ", ".join(paths[:3])
     return shown if len(paths) <= 3 else f"{shown} and {len(paths) - 3} more"

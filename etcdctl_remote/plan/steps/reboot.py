@@ -9,7 +9,15 @@ from dataclasses import dataclass, field
 
 from ... import scripts
 from ...desired.layout import Layout
-from ...errors import CommandFailed, ConnectionLost, Failed, HostKeyRefused, Problem, Unreachable, bare
+from ...errors import (
+    CommandFailed,
+    ConnectionLost,
+    Failed,
+    HostKeyRefused,
+    Problem,
+    Unreachable,
+    message_without_host,
+)
 from ...observed.host.boot import read_boot
 from ...remote.host import Command, Host
 from ...values import untrusted
@@ -104,5 +112,5 @@ class Reboot:
         except HostKeyRefused:
             raise
         except Problem as problem:
-            return bare(self.host, problem)
+            return message_without_host(self.host, problem)
         return ""

@@ -17,7 +17,7 @@ from ...desired.inventory.model import ClusterSpec
 from ...errors import Problem, Refused
 from ...local.background import start_in_background
 from ...observed.member.answers import MemberConnections
-from ...operations.connect.ownership_checks import refuse_others
+from ...operations.connect.ownership_checks import refuse_foreign_hosts
 from ...operations.session.duties import Duties, Mode, StoreUse
 from ...operations.session.records import Records
 from ...operations.session.session import Session
@@ -68,7 +68,7 @@ def _prepare_managed(session: Session, duties: Duties) -> Iterator[Session]:
         raise unreachable_hosts.explain_unreachable(session)
     _guard_secrets(session, duties)
     get_records = _start_reading_records(session, duties)
-    session = refuse_others(session, duties)
+    session = refuse_foreign_hosts(session, duties)
     connections = MemberConnections(session.certs.tls_context, session.certs.login)
     with ExitStack() as stack:
         session = replace(

@@ -21,12 +21,12 @@ from invoke.tasks import Task
 from ...console.terminal.std_streams import ensure_streams
 from ...errors import BadInventory, Failed, Interrupted, LeftAtQuestion, Problem, UsageError, unwrapped
 from ...values.secret import redacted
-from .inventory_choice import ENVIRONMENT, inventory_path
+from .inventory_choice import ENVIRONMENT, choose_inventory
 from .last_lines import ending_with_unfinished
 from .printed_commands import commands, naming
 from .signals import interrupt_on_sigterm
 
-__all__ = ["ENVIRONMENT", "HELP", "SHORT", "ShortFlagTask", "command", "helps", "inventory_path"]
+__all__ = ["ENVIRONMENT", "HELP", "SHORT", "ShortFlagTask", "choose_inventory", "command", "helps"]
 
 SHORT = {"inventory": "i", "output": "o", "yes": "y", "dry_run": "n", "command": "c", "follow": "f"}
 

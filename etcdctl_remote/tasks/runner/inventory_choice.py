@@ -16,7 +16,7 @@ DEFAULT = "inventory.yaml"
 INIT = "init --cluster NAME --node NAME=ADDRESS"
 
 
-def inventory_path(given: str) -> Path:
+def choose_inventory(given: str) -> Path:
     """Return the inventory to use. Raise UsageError if it is not a file, or is an example."""
     from_environment = {
         os.environ[name] for name in (ENVIRONMENT, FORMER_ENVIRONMENT) if os.environ.get(name)

@@ -13,7 +13,7 @@ from types import CodeType, FrameType
 
 from ...local.background import start_thread
 
-SAME_SIGNAL = 0.5
+SAME_SIGNAL_SECONDS = 0.5
 """A second SIGTERM within this many seconds counts as the same signal."""
 RESEND_SECONDS = 0.02
 """Seconds after which a dropped interrupt is sent again."""
@@ -40,7 +40,7 @@ def interrupt_on_sigterm() -> Iterator[None]:
 
     def on_sigterm(number: int, frame: FrameType | None) -> None:
         now = time.monotonic()
-        if signal_times and now - signal_times[0] < SAME_SIGNAL:
+        if signal_times and now - signal_times[0] < SAME_SIGNAL_SECONDS:
             return
         signal_times.append(now)
         on_interrupt = signal.getsignal(signal.SIGINT)

@@ -13,7 +13,7 @@ from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab
 from etcdctl_remote.observed.state import AllLinks
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
-from etcdctl_remote.operations.rollout.verify import paths
+from etcdctl_remote.operations.rollout.verify import paths_to_observe
 from etcdctl_remote.operations.session.duties import looking
 from etcdctl_remote.plan.steps import snapshot
 from etcdctl_remote.tasks.runner.open_session import open_session
@@ -45,7 +45,7 @@ def test_an_observation_takes_at_most_30_kb_from_a_host(
     ):
         hosts = opened.fleet.hosts
         opened.observe()
-        planned = paths(DesiredState(opened.cluster, opened.certs.prepare()))
+        planned = paths_to_observe(DesiredState(opened.cluster, opened.certs.prepare()))
         for asked, dials in (
             (planned, AllLinks(hosts)),
             ({}, AllLinks(hosts)),

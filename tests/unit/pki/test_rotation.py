@@ -83,11 +83,11 @@ def test_old_and_new_cas_are_known_in_every_rotation_state(cluster: ClusterSpec,
     before, both, new, last, after = states(store, cluster)
     for state in (both, new, last):
         assert rotation.old_and_new(state) == (before.authorities, after.authorities)
-        assert rotation.under_way(state) == rotation.BOTH
+        assert rotation.ports_being_replaced(state) == rotation.BOTH
     for state in (before, after):
         with pytest.raises(ValueError, match="no CA is being replaced"):
             rotation.old_and_new(state)
-        assert rotation.under_way(state) == frozenset()
+        assert rotation.ports_being_replaced(state) == frozenset()
     assert both.authorities == before.authorities
     assert new.authorities == last.authorities == after.authorities
     assert new.rotation is not None
@@ -104,8 +104,8 @@ def test_rotating_one_ca_leaves_the_other_ca_unchanged(
     assert len({g.ca_bundle if peers else g.peer_ca_bundle for g in every}) == 3
     for slot in every[0].leaves:
         assert len({g.leaves[slot].serial for g in every}) == (1 if (slot[1] is Kind.PEER) is peers else 2)
-    assert rotation.under_way(every[1]) == {which}
-    assert rotation.under_way(every[2]) == {which}
+    assert rotation.ports_being_replaced(every[1]) == {which}
+    assert rotation.ports_being_replaced(every[2]) == {which}
 
 
 def test_each_rotation_state_lists_its_changes(cluster: ClusterSpec, store: Store) -> None:

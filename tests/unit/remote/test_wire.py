@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from etcdctl_remote.remote.ssh_config import Server
-from etcdctl_remote.remote.wire import not_connected
+from etcdctl_remote.remote.wire import connection_error
 
 
 def server(proxy: str | None = None) -> Server:
@@ -15,7 +15,7 @@ def server(proxy: str | None = None) -> Server:
 @pytest.mark.parametrize("error", [EOFError(), ConnectionResetError(104, "Connection reset by peer")])
 def test_failed_proxy_command_is_not_blamed_on_sshd(error: Exception) -> None:
     """What to try by hand does not repeat its line, which may have a password; without one it is sshd that closed."""
-    message = not_connected(error, server("nc -x gate %h %p"), "n1")
+    message = connection_error(error, server("nc -x gate %h %p"), "n1")
     assert "ProxyCommand did not connect" in message.message
     assert message.hint == "run `ssh -p 22 ops@10.0.0.1` to see why"
-    assert "closed before sshd sent its banner" in not_connected(error, server(), "n1").message
+    assert "closed before sshd sent its banner" in connection_error(error, server(), "n1").message

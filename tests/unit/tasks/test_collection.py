@@ -122,7 +122,7 @@ def test_a_labs_inventory_is_kept_or_written(
     labs = SimpleNamespace(
         find=lambda _: lab if stands else None, up=lambda *_, **__: lab, Shape=dict, DEFAULT_STATE=tmp_path
     )
-    monkeypatch.setattr("etcdctl_remote.tasks.lab._lab_nodes", lambda: labs)
+    monkeypatch.setattr("etcdctl_remote.tasks.lab._import_lab", lambda: labs)
     lab_up(Context())
     assert f"{lab.inventory} {done}. Next" in capsys.readouterr().out
 
@@ -135,7 +135,7 @@ def test_lab_up_refuses_an_unwritable_state_folder(
     if there:
         state.mkdir()
     labs = SimpleNamespace(find=lambda _: None, DEFAULT_STATE=state)
-    monkeypatch.setattr("etcdctl_remote.tasks.lab._lab_nodes", lambda: labs)
+    monkeypatch.setattr("etcdctl_remote.tasks.lab._import_lab", lambda: labs)
     monkeypatch.setattr("os.access", lambda path, mode: path != (state if there else tmp_path))
     with pytest.raises(Exit) as caught:
         lab_up(Context())

@@ -19,7 +19,7 @@ from ....remote.runners import API_SERVER, StaticPod, Unit
 from ....values import untrusted
 from ...rollout import apply
 from ...rollout.checks.safety import refuse_unreachable
-from ...rollout.restart_member import runner_of
+from ...rollout.restart_member import require_runner
 from ...rollout.restore_state import SALVAGED, MovedAside, RestoreNote
 from ...rollout.stability import look_again, observe_stable
 from ..discovery.locate import Located
@@ -126,7 +126,7 @@ class AttachedInstallation(Installation):
 
     def restart_step(self, state: ClusterState, node: str) -> RestartByRunner:
         host = state.hosts[node]
-        return RestartByRunner(node, runner=runner_of(host), pid=host.unit.pid)
+        return RestartByRunner(node, runner=require_runner(host), pid=host.unit.pid)
 
     def trial_stages(self, nodes: Collection[str]) -> Iterator[Stage]:
         """Try only plain units. kubelet applies a changed manifest at once, and a container keeps its settings."""
@@ -235,7 +235,7 @@ class AttachedInstallation(Installation):
 
 
 def _awaits_kubelet(state: ClusterState) -> bool:
-    runners = (runner_of(host) for host in state.hosts.values() if not host.unit.running)
+    runners = (require_runner(host) for host in state.hosts.values() if not host.unit.running)
     return any(isinstance(runner, StaticPod) and not runner.stopped for runner in runners)
 
 

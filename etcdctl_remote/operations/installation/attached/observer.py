@@ -13,7 +13,7 @@ from ssl import SSLContext
 from .... import scripts
 from ....desired.inventory.model import ClusterSpec, MemberPlace, Version
 from ....desired.layout import Layout
-from ....errors import NotOurs, Problem, TimedOut, bare, in_full, split_answers
+from ....errors import NotOurs, Problem, TimedOut, in_full, message_without_host, split_answers
 from ....etcd_api.gateway import ERRORS, MemberApi
 from ....local.background import result_within, start_in_background
 from ....observed.certificates.on_node import NodeCertificates
@@ -62,7 +62,7 @@ class AttachedObserver(Observer):
             hosts, _ = split_answers(self.fleet.spread(opened, partial(self._ask, dials)), "observe")
         self.contact.listening.update(hosts)
         problems = {**self.unreachable, **failed}
-        unreachable = {name: bare(name, problem) for name, problem in problems.items()}
+        unreachable = {name: message_without_host(name, problem) for name, problem in problems.items()}
         hints = {name: _advise(problem, ClusterState(hosts)) for name, problem in problems.items()}
         theirs = frozenset(name for name, problem in problems.items() if isinstance(problem, NotOurs))
         state = case_matched(self.cluster, ClusterState(hosts, unreachable, began, hints, theirs))
@@ -175,7 +175,9 @@ class AttachedObserver(Observer):
         if (
             member.etcd.config_file
         ):  # the file may have been edited since the start, so etcd is asked for its quota
-            observed = quota.with_reported(observed, self.connections.metrics(host, *member.place) or "")
+            observed = quota.with_reported_quota(
+                observed, self.connections.metrics(host, *member.place) or ""
+            )
         return replace(observed, endpoint=answer.endpoint, own_members=answer.members or ()), etcd
 
     def _follow_restart(self, host: Host, pid: int) -> AttachedMember:

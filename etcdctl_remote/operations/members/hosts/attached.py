@@ -41,10 +41,10 @@ from ...installation.discovery.files import read_files
 from ...installation.discovery.locate import Located
 from ...rollout import membership
 from ...rollout.observe_members import observe_members
-from ...rollout.restart_member import runner_of
+from ...rollout.restart_member import require_runner
 from ...session.session import Session
 from .. import leave
-from ..join import catching_up, unaddable
+from ..join import catching_up, why_not_addable
 from ..promote import promoting
 from ..replaced_member import Replacement
 from .interface import MemberHosts
@@ -75,7 +75,7 @@ def observe(installation: AttachedInstallation, old: str, new: str) -> tuple[Att
         session.cluster, version=installation.observer.version(state) or session.cluster.version
     )
     installation = replace(installation, session=replace(session, cluster=cluster))
-    return AttachedHost(installation, new, runner_of(state.hosts[new]), surroundings), state
+    return AttachedHost(installation, new, require_runner(state.hosts[new]), surroundings), state
 
 
 def _unsupported(why: str) -> Refused:
@@ -210,7 +210,9 @@ class AttachedHost(MemberHosts):
         yield Stage(
             f"Add {node} as a learner",
             (AddLearner(voter, node, urls, state.installed[voter].client),),
-            gate=conditions.all_gates(stopped, lambda later: unaddable(self.cluster, change.new, later)),
+            gate=conditions.all_gates(
+                stopped, lambda later: why_not_addable(self.cluster, change.new, later)
+            ),
             until=membership.listed_at(urls[0], node, state),
             deadline=membership.CONFIRM_SECONDS,
         )

@@ -96,7 +96,7 @@ class OurHosts(MemberHosts):
         return node_users.with_missing_users(session, state, self.desired.generation, nodes, plan)
 
     def preflight(self, session: Session, state: ClusterState, plan: Plan, turnover: Turnover) -> None:
-        new_hosts.preflight(session, self.desired, state, plan, turnover)
+        new_hosts.run_preflight(session, self.desired, state, plan, turnover)
 
     def execute(
         self, session: Session, state: ClusterState, change: Replacement, plan: Callable[[MemberHosts], Plan]

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 
 from ....desired.etcd import logs
-from ....desired.host.render import ASSERTS
+from ....desired.host.render import LAST_SYSTEMD_WITH_ASSERTS
 from ....desired.inventory.model import ClusterSpec
 from ....desired.inventory.words import SYSTEM
 from ....desired.layout import Layout
@@ -119,7 +119,7 @@ def first_start_cleared(desired: DesiredState, state: ClusterState) -> dict[str,
 
 def _guards(key: str, host: HostState) -> bool:
     """Whether a key checks the marker. Newer systemd skips `Assert…` at a restart, so `ExecStartPre` checks too."""
-    return key not in FIRST_START_KEYS or (key == "ExecStartPre" and host.systemd > ASSERTS)
+    return key not in FIRST_START_KEYS or (key == "ExecStartPre" and host.systemd > LAST_SYSTEMD_WITH_ASSERTS)
 
 
 def _advise_removal(lines: list[ClearedKey]) -> str:

@@ -58,7 +58,7 @@ def retrying_elsewhere(state: ClusterState) -> tuple[str, ...]:
     )
 
 
-def without(plan: Plan, postponed: Mapping[str, str]) -> Plan:
+def without_postponed(plan: Plan, postponed: Mapping[str, str]) -> Plan:
     """Drop the steps for these hosts, and add a note for each."""
     stages = (
         replace(stage, steps=tuple(step for step in stage.steps if step.host not in postponed))

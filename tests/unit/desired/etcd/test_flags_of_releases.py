@@ -81,18 +81,18 @@ def test_etcd_help_lists_the_same_flags_as_the_table(version: str, etcd: Etcd) -
     listed = set(re.findall(r"(?m)^\s+--([a-z0-9.-]+)", etcd("--help")))
     listed -= HELP_IS_STALE.get(release.line, set())
     unlisted = UNDOCUMENTED | FORGOTTEN_BY_HELP.get(release.line, set())
-    assert listed == set(settings.known(release)) - unlisted
+    assert listed == set(settings.flag_names(release)) - unlisted
 
 
 def test_etcd_accepts_every_flag_of_the_table(version: str, etcd: Etcd) -> None:
     """All flags at once with a value each; the program stumbles only over the last, which no etcd has."""
-    known = [name for name in settings.known(versions.parse_known(version)) if name not in UNDOCUMENTED]
+    known = [name for name in settings.flag_names(versions.parse_known(version)) if name not in UNDOCUMENTED]
     said = etcd(*(f"--{name}={sample(name)}" for name in known), "--no-etcd-has-this")
     assert "flag provided but not defined: -no-etcd-has-this" in said
 
 
 def test_etcd_refuses_flags_of_other_releases(version: str, etcd: Etcd) -> None:
-    absent = set(settings.flags()) - set(settings.known(versions.parse_known(version)))
+    absent = set(settings.flags()) - set(settings.flag_names(versions.parse_known(version)))
     taken = {
         name for name in absent if "flag provided but not defined" not in etcd(f"--{name}={sample(name)}")
     }
@@ -121,4 +121,4 @@ def test_every_generated_flag_is_a_setting_or_a_managed_flag(version: str) -> No
     line = flags(cluster, cluster.nodes[0], Membership("token", "new", LISTED))
     ours = set(line) - set(cluster.nodes[0].settings)
     assert ours - set(OWNED) == {"client-cert-auth", "peer-client-cert-auth"}, "true, unless they are set"
-    assert set(line) <= set(settings.known(cluster.version))
+    assert set(line) <= set(settings.flag_names(cluster.version))

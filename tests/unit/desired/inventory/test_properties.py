@@ -30,7 +30,7 @@ ADDRESSES = st.ip_addresses().filter(
 LAST = versions.newest("3.6")
 FREE = sorted(
     name
-    for name in settings.known(LAST)
+    for name in settings.flag_names(LAST)
     if name not in OWNED and settings.flags()[name].kind == "uint" and "experimental" not in name
 )
 WORDS = """

@@ -23,7 +23,7 @@ from etcdctl_remote.observed.member.member_state import Endpoint, Member
 from etcdctl_remote.observed.report import status
 from etcdctl_remote.observed.state import ClusterState, Data, HostState
 from etcdctl_remote.operations.backups.surviving_logs import Survivor
-from etcdctl_remote.operations.recovery.recover import best_undamaged, loss_note, refuse_startable
+from etcdctl_remote.operations.recovery.recover import choose_undamaged, loss_note, refuse_startable
 from etcdctl_remote.operations.rollout.restart_member import restart_stages
 from etcdctl_remote.plan.steps.node import CreateUser
 from tests.shells import runs, sh
@@ -204,11 +204,11 @@ def log(number, index, cluster_id=9):
 def test_recover_picks_the_undamaged_member_and_reports_lost_entries():
     now = seen(leaderless(1), down(2, "database=damaged"), down(3, "database=damaged"))
     logs = {each.node: each for each in (log(1, 10), log(2, 15), log(3, 10))}
-    best = best_undamaged(cluster_spec(), now, logs)
+    best = choose_undamaged(cluster_spec(), now, logs)
     assert best.node == "n1"
     assert "still on n2 (log entries: 5); its data is damaged" in loss_note(cluster_spec(), now, logs, best)
     with pytest.raises(Refused, match="2 different clusters"):
-        best_undamaged(cluster_spec(), now, {**logs, "n1": log(1, 10, cluster_id=8)})
+        choose_undamaged(cluster_spec(), now, {**logs, "n1": log(1, 10, cluster_id=8)})
 
 
 def test_under_an_alarm_no_tolerance_is_claimed():

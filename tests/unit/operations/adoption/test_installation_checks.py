@@ -7,14 +7,14 @@ from dataclasses import replace
 import pytest
 
 from etcdctl_remote.desired.inventory.model import Version
-from etcdctl_remote.operations.adoption.installation_checks import between_members, of_member
+from etcdctl_remote.operations.adoption.installation_checks import member_obstacles, obstacles_between_members
 from etcdctl_remote.operations.installation.discovery.config import ignored
 
 from .installations import cluster_of, installation
 
 
 def obstacles(found):
-    return list(of_member(cluster_of(installation()), found))
+    return list(member_obstacles(cluster_of(installation()), found))
 
 
 def test_all_obstacles_of_a_member_are_listed_without_a_line_number():
@@ -38,7 +38,7 @@ def test_a_stored_peer_url_of_localhost_gets_its_command():
 
 def test_each_difference_between_hosts_is_a_sentence():
     found = {"a": installation(1), "b": replace(installation(2), user="root", runtime=("GOGC=50",))}
-    assert list(between_members(found)) == [
+    assert list(obstacles_between_members(found)) == [
         "the hosts differ in `service.Environment`: a has the default, b has GOGC=50",
         "the hosts differ in `user`: a has etcd, b has root",
     ]
@@ -48,7 +48,7 @@ def test_each_difference_between_hosts_is_a_sentence():
 def test_a_counted_gomaxprocs_is_left_out(written, differences):
     unit = {"ExecStart": [f"/bin/bash -c GOMAXPROCS={written} etcd"]}
     found = {f"n{n}": replace(installation(n), systemd=unit, runtime=(f"GOMAXPROCS={n}",)) for n in (1, 2)}
-    assert len(list(between_members(found))) == differences
+    assert len(list(obstacles_between_members(found))) == differences
 
 
 @pytest.mark.parametrize(

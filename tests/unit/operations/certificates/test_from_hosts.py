@@ -23,7 +23,7 @@ from etcdctl_remote.pki.generation import State
 from etcdctl_remote.pki.profiles import Kind, node_profiles
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.remote.host import Command, Result
-from etcdctl_remote.remote.sudo_log import LOOK
+from etcdctl_remote.remote.sudo_log import DETECT_RECORDING
 from etcdctl_remote.values.secret import Secret
 from tests.simulation.deployment import FORCED, Deployment, DeploymentFactory, ca_state
 from tests.unit.operations.certificates.application_trust import mutual_trust
@@ -35,7 +35,7 @@ def lost(deployment: Deployment, *nodes: str) -> None:
     all = holding(deployment)
     files = {node: all[node] for node in nodes or all}
     shutil.rmtree(deployment.store.root)
-    deployment.store.save(from_nodes.generation_of(deployment.cluster, held.token, files))
+    deployment.store.save(from_nodes.rebuild_generation(deployment.cluster, held.token, files))
 
 
 @pytest.mark.parametrize("pki", ["", "peer_ca: same"])
@@ -86,7 +86,7 @@ def test_store_lost_during_a_ca_replacement_is_rebuilt_and_replaceable(
     deployment = make_deployment()
     deployment.replace_ca(pause="before-drop")
     lost(deployment)
-    assert rotation.under_way(deployment.held) == frozenset()
+    assert rotation.ports_being_replaced(deployment.held) == frozenset()
     assert not deployment.deploy()
     deployment.replace_ca(confirm="demo")
     deployment.assert_converged()
@@ -158,7 +158,7 @@ def test_ca_trusted_by_only_one_host_is_reported_and_not_imported(make_deploymen
         "server.key": leaf.key_pem.reveal,
     }
     shutil.rmtree(deployment.store.root)
-    deployment.store.save(from_nodes.generation_of(deployment.cluster, held.token, files))
+    deployment.store.save(from_nodes.rebuild_generation(deployment.cluster, held.token, files))
     assert deployment.held.ca_bundle == held.ca_bundle
     assert deployment.held.authorities.client.certificate == held.authorities.client.certificate
     assert from_nodes.minority_cas(files) == {strange.common_name: ("n1",)}
@@ -172,7 +172,7 @@ class Telling:
         self.files = files
 
     def run(self, command: Command) -> Result:
-        if command is LOOK:
+        if command is DETECT_RECORDING:
             return Result(0, b"", b"")
         if self.files is None:
             raise CommandFailed(self.name, command.about, 1, "cd: no such directory")

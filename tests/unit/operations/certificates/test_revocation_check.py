@@ -45,7 +45,7 @@ def proving(
 
 def prove(want: DesiredState, wanted: RevokeOptions) -> None:
     opened = fake_session(*(CannedHost(node.name) for node in want.cluster.nodes), spec=want.cluster)
-    revocation_check.prove(opened, want.generation, revocation_targets(want, wanted))
+    revocation_check.verify_revocation(opened, want.generation, revocation_targets(want, wanted))
 
 
 @pytest.mark.parametrize(

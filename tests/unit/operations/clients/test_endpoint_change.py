@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from etcdctl_remote.operations.clients.endpoint_change import unknown_for
+from etcdctl_remote.operations.clients.endpoint_change import seconds_until_others_known
 
 
 @pytest.mark.parametrize(
@@ -17,4 +17,4 @@ from etcdctl_remote.operations.clients.endpoint_change import unknown_for
     ],
 )
 def test_an_endpoint_stays_until_patroni_must_know_another(own, others, seconds):
-    assert unknown_for(own, others, 320) == seconds
+    assert seconds_until_others_known(own, others, 320) == seconds

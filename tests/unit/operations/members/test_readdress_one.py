@@ -8,7 +8,7 @@ import pytest
 
 from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.operations.members import arguments
-from etcdctl_remote.operations.members.readdress_one import moved, refuse_non_voter
+from etcdctl_remote.operations.members.readdress_one import refuse_non_voter, with_address
 from etcdctl_remote.operations.members.readdress_rolling import refuse_taken
 from tests.simulation.builders import desired_cluster
 from tests.simulation.membership import MemberEntry, membership_world
@@ -20,7 +20,7 @@ def test_readdress_refuses_learners_non_members_and_taken_addresses(tmp_path: Pa
     """etcd once made a voter of a learner that was moved; a URL that another member has is refused."""
     want = desired_cluster(tmp_path)
     world = membership_world(want)
-    there = moved(want.cluster, "n2", NEW)
+    there = with_address(want.cluster, "n2", NEW)
     refuse_non_voter(there, world.observe(), "n2")
     refuse_taken(there, world.observe(), ["n2"])
     world.roster[0x77] = MemberEntry(0x77, "old", f"https://{NEW}:2380")

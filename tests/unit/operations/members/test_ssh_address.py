@@ -41,7 +41,7 @@ def test_ssh_follows_the_new_address_unless_host_is_set_explicitly(
     tmp_path: Path, node: str, follows: bool, expected: str
 ) -> None:
     cluster = reached(tmp_path, node)
-    assert ssh_address.follows(cluster, cluster.node("n2"), OLD, NEW) == follows
+    assert ssh_address.ssh_uses_new_address(cluster, cluster.node("n2"), OLD, NEW) == follows
     (note,) = ssh_address.notes(cluster, cluster.node("n2"), OLD, NEW)
     assert expected in note
     assert ("must not be removed" in note) == (not follows and cluster.node("n2").host == OLD)

@@ -16,13 +16,13 @@ from etcdctl_remote.operations.deploy.start_stop import plan_start
 from etcdctl_remote.operations.installation.ours import OurInstallation
 from etcdctl_remote.operations.recovery import restore, undo_renames
 from etcdctl_remote.operations.recovery.rebuild import Rebuild
-from etcdctl_remote.operations.recovery.resume import to_continue
+from etcdctl_remote.operations.recovery.resume import note_to_continue
 from etcdctl_remote.operations.recovery.revisions import restore_command_with_bump
 from etcdctl_remote.operations.recovery.undo import old_members, plan
 from etcdctl_remote.operations.rollout.checks.safety import refuse_unrestorable
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
-from etcdctl_remote.operations.rollout.restore_state import is_back, moved_aside, read_note
-from etcdctl_remote.operations.rollout.verify import paths
+from etcdctl_remote.operations.rollout.restore_state import is_back, read_moved_aside, read_note
+from etcdctl_remote.operations.rollout.verify import paths_to_observe
 from etcdctl_remote.operations.session.user_interface import UserInterface
 from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.remote.fleet import Fleet
@@ -58,7 +58,7 @@ def survivor_logs(world: SnapshotWorld, now: ClusterState) -> dict[str, Survivor
 def observe_for_restore(want: DesiredState, world: SnapshotWorld) -> ClusterState:
     """What the operation asks for, and what it refuses."""
     now = world.observe(
-        {name: (*known, want.cluster.paths.restore_note) for name, known in paths(want).items()}
+        {name: (*known, want.cluster.paths.restore_note) for name, known in paths_to_observe(want).items()}
     )
     refuse_unrestorable(want, now)
     return now
@@ -70,7 +70,9 @@ def rebuild_job(
     """Set up a rebuild as the operations do, where no log can be read."""
     command = restore_command_with_bump(want.cluster, now, None, at)
     installation = seen_as(want, now)
-    return Rebuild(task, installation, now, snapshot, command, at, to_continue(installation, now, {}, at))
+    return Rebuild(
+        task, installation, now, snapshot, command, at, note_to_continue(installation, now, {}, at)
+    )
 
 
 def plan_restore(want: DesiredState, now: ClusterState, backup: FetchedBackup, at: datetime = AT) -> Plan:
@@ -95,7 +97,7 @@ def plan_undo(want: DesiredState, world: SnapshotWorld, at: datetime) -> Plan:
     note = read_note(cluster, now)
     if note and is_back(note, now):
         return with_restore_ended(ours(want, world), now, plan_start(cluster, now, want.generation))
-    before = old_members(now, note, moved_aside(cluster, note, world.observe)) if note else None
+    before = old_members(now, note, read_moved_aside(cluster, note, world.observe)) if note else None
     if note is None or before is None:
         return undo_renames.plan(ours(want, world), now, at)
     again = replace(rebuild_job(want, now, Path(f"undone {at}.db"), at, note.task), earlier=note)

@@ -32,7 +32,7 @@ from etcdctl_remote.operations.recovery.recover import (
 from etcdctl_remote.operations.recovery.revisions import PACE
 from etcdctl_remote.operations.rollout import apply
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
-from etcdctl_remote.operations.rollout.restore_state import MovedAside, RestoreNote, moved_aside
+from etcdctl_remote.operations.rollout.restore_state import MovedAside, RestoreNote, read_moved_aside
 from etcdctl_remote.operations.session.session import Session
 from etcdctl_remote.operations.session.user_interface import UserInterface
 from etcdctl_remote.pki.authority import Credential
@@ -94,8 +94,8 @@ def planned(want: DesiredState, now: ClusterState, found: Mapping[str, Survivor]
 
 def recovering(want: DesiredState, world: SnapshotWorld, at: datetime = AT) -> Plan:
     now = observe_for_restore(want, world)
-    if note := resume.to_continue(ours(want, world), now, {}, at):
-        now = resume.with_old_data(now, note, moved_aside(want.cluster, note, world.observe))
+    if note := resume.note_to_continue(ours(want, world), now, {}, at):
+        now = resume.with_old_data(now, note, read_moved_aside(want.cluster, note, world.observe))
     refuse_alive(want, now, "")
     return planned(want, now, survivor_logs(world, now), at)
 
@@ -475,10 +475,10 @@ def test_data_of_an_interrupted_run_is_kept_once_a_leader_was_elected(
     log = tmp_path / "member/wal/0.wal"
     log.parent.mkdir(parents=True)
     log.write_bytes(Log().entry(1, 1).entry(1, 2).file)
-    earlier, before = resume.data_to_recover(OurInstallation(opened), now)
+    earlier, before = resume.find_data_to_recover(OurInstallation(opened), now)
     assert (earlier, before.hosts["n1"].installed.data) == (note, f"{tmp_path}/moved-aside.{note.stamp}")
     log.write_bytes(Log().entry(1, 1).entry(2, 2).file)
-    assert resume.data_to_recover(OurInstallation(opened), now) == (None, now)
+    assert resume.find_data_to_recover(OurInstallation(opened), now) == (None, now)
 
 
 def test_third_recover_keeps_writes_made_between_two_interrupted_runs(

@@ -20,7 +20,7 @@ from etcdctl_remote.operations.recovery import backup_checks, undo_renames
 from etcdctl_remote.operations.recovery.backup_checks import refuse_newer, refuse_other_cluster
 from etcdctl_remote.operations.recovery.rebuild import cleanup_on_failure
 from etcdctl_remote.operations.recovery.restore import restore
-from etcdctl_remote.operations.recovery.resume import to_continue
+from etcdctl_remote.operations.recovery.resume import note_to_continue
 from etcdctl_remote.operations.recovery.revisions import JUMP, restore_command_with_bump
 from etcdctl_remote.operations.recovery.undo import old_members
 from etcdctl_remote.operations.recovery.verify_members import verify_members
@@ -186,7 +186,7 @@ def test_rerun_of_an_almost_finished_undo_keeps_new_writes(tmp_path: Path) -> No
     todo = plan_undo(want, world, LATER)
     run(replace(todo, stages=todo.stages[:-1]), world)
     world.write("fourth")
-    assert to_continue(ours(want, world), observe_for_restore(want, world), {}, AT) is None, (
+    assert note_to_continue(ours(want, world), observe_for_restore(want, world), {}, AT) is None, (
         "another restore keeps what there is now"
     )
     run_undo(want, world, LAST)
@@ -492,7 +492,7 @@ def test_plan_warns_when_the_backups_origin_is_not_verified(tmp_path: Path) -> N
         source = replace(BACKUP, manifest=manifest(), doubt=doubt)
         notes = plan_restore(want, now, source).notes
         assert sum(said in note for note in notes) == times
-        assert backup_checks.cost(want.cluster, source).count(said) == times
+        assert backup_checks.describe_danger(want.cluster, source).count(said) == times
     with pytest.raises(Refused, match="is a backup of another cluster"):
         refuse_other_cluster(want.cluster, replace(BACKUP, members={"x": "https://[:::]:2380"}))
 

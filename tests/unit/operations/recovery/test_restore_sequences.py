@@ -17,7 +17,7 @@ from etcdctl_remote.operations.backups.surviving_logs import RESTORED, Survivor
 from etcdctl_remote.operations.deploy.end_restore import refuse_half_swapped, with_restore_ended
 from etcdctl_remote.operations.deploy.start_stop import plan_start
 from etcdctl_remote.operations.recovery.restore import plan
-from etcdctl_remote.operations.recovery.resume import to_continue
+from etcdctl_remote.operations.recovery.resume import note_to_continue
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.plan.step import Plan
 from tests.simulation.builders import desired_cluster
@@ -82,7 +82,7 @@ class Story:
     def restore(self, cut: int | None) -> None:
         now = observe_for_restore(self.want, self.world)
         at = self.world.at
-        earlier = to_continue(ours(self.want, self.world), now, self.world.logs(), at)
+        earlier = note_to_continue(ours(self.want, self.world), now, self.world.logs(), at)
         todo = plan(replace(rebuild_job(self.want, now, BACKUP.path, at), earlier=earlier), BACKUP, None)
         before = list(self.world.acknowledged) if now.has_quorum else None
         goes_on = any("was interrupted" in note for note in todo.notes)

@@ -10,7 +10,7 @@ from etcdctl_remote.desired.etcd import upgrade_path
 from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, ReleaseSpec, Version
 from etcdctl_remote.errors import UsageError
 from etcdctl_remote.observed.state import ClusterState, HostState
-from etcdctl_remote.operations.rollout.apply import acquire_archives, all_archives
+from etcdctl_remote.operations.rollout.apply import acquire_all_archives, acquire_archives
 from etcdctl_remote.operations.session.session import Session
 from etcdctl_remote.operations.session.user_interface import UserInterface
 from etcdctl_remote.remote.fleet import Fleet
@@ -38,7 +38,7 @@ def test_all_missing_archives_are_named_at_once(tmp_path: Path, dry_run: bool) -
     now = ClusterState({"n1": HostState("n1", arch="amd64"), "n2": HostState("n2", arch="arm64")})
     why = upgrade_path.intermediates(running, stops)
     with pytest.raises(UsageError) as caught:
-        all_archives(session(nowhere, []), stops, now, dry_run, why)
+        acquire_all_archives(session(nowhere, []), stops, now, dry_run, why)
     message = caught.value.message
     assert message.startswith(
         "intermediate version 3.5.37 is required because every member must run 3.5.32 or newer before"

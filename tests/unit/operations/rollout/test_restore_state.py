@@ -18,7 +18,7 @@ from etcdctl_remote.operations.deploy.deploy import deploy
 from etcdctl_remote.operations.deploy.end_restore import refuse_half_swapped, with_restore_ended
 from etcdctl_remote.operations.deploy.start_stop import start
 from etcdctl_remote.operations.installation.ours import OurInstallation
-from etcdctl_remote.operations.recovery.resume import to_continue
+from etcdctl_remote.operations.recovery.resume import note_to_continue
 from etcdctl_remote.operations.rollout.restore_state import (
     RestoreNote,
     note_at_login,
@@ -81,7 +81,7 @@ def test_restore_whose_data_was_used_for_long_counts_as_finished(deployment: Dep
             1,
         )
         return (
-            to_continue(
+            note_to_continue(
                 OurInstallation(deployment.session()), now, {"n1": log}, PAST.began + timedelta(days=14)
             )
             is None

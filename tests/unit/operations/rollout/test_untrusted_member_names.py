@@ -225,13 +225,13 @@ def test_any_restore_note_is_well_formed_or_ignored(text: str) -> None:
 )
 def test_any_lock_holder_text_gives_a_safe_one_line_message(holder: str, process: str, number: str) -> None:
     for problem in (
-        fence.taken("n1", f"{holder}\n{process}\n{number}\n"),
-        fence.still_busy("n1", f"{holder} {process}"),
+        fence.lock_error("n1", f"{holder}\n{process}\n{number}\n"),
+        fence.busy_error("n1", f"{holder} {process}"),
     ):
         assert isinstance(problem, Problem)
         assert untrusted_input.is_one_line(problem.message)
         assert untrusted_input.is_one_line(problem.hint)
-    hint = fence.taken("n1", f"{{}}\n{process}\n{number}\n").hint
+    hint = fence.lock_error("n1", f"{{}}\n{process}\n{number}\n").hint
     assert "sudo kill" not in hint or process.strip().split("\n")[0].isdigit()
 
 

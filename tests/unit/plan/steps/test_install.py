@@ -164,7 +164,9 @@ def test_an_upload_of_more_than_20_seconds_names_the_key_once(monkeypatch, speed
     remarks = []
     total = 23_000_000
     monkeypatch.setattr(install.time, "monotonic", lambda: now[0])
-    report = install._naming_fetch(lambda done, total, remark="": remark and remarks.append((now[0], remark)))
+    report = install._with_slow_upload_advice(
+        lambda done, total, remark="": remark and remarks.append((now[0], remark))
+    )
     for now[0] in count():
         report(done := min(total, int(install.WINDOW + now[0] * speed)), total)
         if done == total:

@@ -10,7 +10,7 @@ from invoke.context import Context
 
 from etcdctl_remote.errors import UsageError
 from etcdctl_remote.tasks.deploy import init
-from etcdctl_remote.tasks.runner.inventory_choice import inventory_path
+from etcdctl_remote.tasks.runner.inventory_choice import choose_inventory
 from tests.unit.program import ROOT
 
 OWN = "cluster: demo\nversion: 3.6.14\nnodes: {n1: 10.0.0.11}\n"
@@ -27,7 +27,7 @@ def here(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 def refused(given: str = "") -> str:
     with pytest.raises(UsageError) as caught:
-        inventory_path(given)
+        choose_inventory(given)
     return str(caught.value)
 
 
@@ -50,7 +50,7 @@ def test_example_inventory_is_refused(old: str, new: str, here: Path) -> None:
     (here / ".lab/demo").mkdir(parents=True)
     (here / ".lab/demo/inventory.yaml").write_text(OWN)
     assert "-i .lab/demo/inventory.yaml" in refused()
-    assert inventory_path(".lab/demo/inventory.yaml").is_file()
+    assert choose_inventory(".lab/demo/inventory.yaml").is_file()
 
 
 @pytest.mark.parametrize(
@@ -66,7 +66,7 @@ def test_example_inventory_is_refused(old: str, new: str, here: Path) -> None:
 )
 def test_inventory_that_is_not_the_example_is_accepted(text: str) -> None:
     Path("inventory.yaml").write_text(text)
-    assert inventory_path("") == Path("inventory.yaml")
+    assert choose_inventory("") == Path("inventory.yaml")
 
 
 def test_folder_given_as_inventory_is_refused(here: Path) -> None:
@@ -89,19 +89,19 @@ def test_the_older_variable_goes_on_working(monkeypatch: pytest.MonkeyPatch, her
     for name in ("old", "new"):
         (here / name).write_text(OWN)
     monkeypatch.setenv("ETCDCTL_REMOTE_INVENTORY", "old")
-    assert inventory_path("") == Path("old")
+    assert choose_inventory("") == Path("old")
     monkeypatch.setenv("ETCDCTLREMOTE_INVENTORY", "new")
     with pytest.raises(UsageError, match="name different inventories: new and old"):
-        inventory_path("")
-    assert inventory_path("new") == Path("new")
+        choose_inventory("")
+    assert choose_inventory("new") == Path("new")
     monkeypatch.setenv("ETCDCTL_REMOTE_INVENTORY", "new")
-    assert inventory_path("") == Path("new")
+    assert choose_inventory("") == Path("new")
 
 
 def test_inventory_given_as_a_pipe_is_not_read_early(here: Path) -> None:
     """`-i <(sops -d inventory.yaml)`: whoever looked into it would take it away."""
     os.mkfifo(here / "pipe")
-    assert inventory_path("pipe") == Path("pipe")
+    assert choose_inventory("pipe") == Path("pipe")
 
 
 @pytest.mark.parametrize(

@@ -119,7 +119,7 @@ def offline(tmp_path, monkeypatch):
         (open_session, "_record_run"),
         (Fleet, "connect"),
         (fetch, "locate_backup"),
-        (lab, "_lab_nodes"),
+        (lab, "_import_lab"),
     ):
         monkeypatch.setattr(module, name, end)
 
