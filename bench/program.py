@@ -16,7 +16,7 @@ from etcdctl_remote.backups.listing import read_listing
 from etcdctl_remote.backups.manifest import Manifest
 from etcdctl_remote.backups.open import open_backup_stores
 from etcdctl_remote.desired.inventory import reader as inventory
-from etcdctl_remote.plan.entries import beside
+from etcdctl_remote.plan.journal_entries import beside
 
 CHECKOUT = (sys.executable, "-c", "from etcdctl_remote.program import main; main()")
 """What the console script does, from this checkout, whether it is installed or not."""

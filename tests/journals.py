@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from etcdctl_remote.console.views.audit import Run, newest_first
-from etcdctl_remote.plan.entries import read_lines
+from etcdctl_remote.plan.journal_entries import read_lines
 
 
 def runs(lines: Sequence[str]) -> list[Run]:

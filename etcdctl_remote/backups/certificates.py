@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from contextlib import suppress
 from dataclasses import dataclass
 
-from ..desired.inventory.places import copy_command, is_address
+from ..desired.inventory.backup_locations import copy_command, is_address
 from ..errors import Problem
 from .listing import newest_pki
 from .store import BackupStore

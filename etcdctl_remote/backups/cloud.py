@@ -22,8 +22,8 @@ from typing import TYPE_CHECKING, Any, BinaryIO, TypeVar
 from urllib.parse import quote, urlencode
 from xml.etree import ElementTree
 
+from ..desired.inventory.backup_locations import StoreAddress
 from ..desired.inventory.encoding import read_bounded
-from ..desired.inventory.places import StoreAddress
 from ..errors import Failed, Problem, UsageError
 from ..local.extras import extra_install_command
 from ..remote.fleet import Fleet

@@ -15,8 +15,8 @@ from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 
+from ..desired.inventory.backup_locations import StoreAddress
 from ..desired.inventory.encoding import read_bounded
-from ..desired.inventory.places import StoreAddress
 from ..errors import UsageError
 from ..values.untrusted import line
 

@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import BinaryIO
 
-from ..desired.inventory import places
+from ..desired.inventory import backup_locations
 from ..desired.inventory.model import ClusterSpec
 from ..errors import Failed
 from ..local import durable, gitignore
@@ -165,7 +165,9 @@ def folder_of(text: str, inventory: Path) -> Folder:
 
 def local_names(cluster: ClusterSpec) -> list[str]:
     """Name the cluster's backups in the folders on this computer, newest first. Nothing is verified."""
-    folders = (folder_of(text, cluster.source) for text in cluster.backup.to if not places.is_address(text))
+    folders = (
+        folder_of(text, cluster.source) for text in cluster.backup.to if not backup_locations.is_address(text)
+    )
     pattern = re.compile(rf"{re.escape(cluster.name)}-[0-9]{{8}}T[0-9]{{6}}Z\.db(\.age)?")
     names = {name for folder in folders for name in folder.sizes() if pattern.fullmatch(name)}
     return sorted(names, reverse=True)

@@ -21,7 +21,7 @@ from typing import Annotated, Any
 from pydantic import Field, StrictBool, TypeAdapter, ValidationError, with_config
 
 from ..desired.inventory.model import Version
-from ..desired.inventory.words import NAME
+from ..desired.inventory.value_checks import NAME
 from ..errors import Failed
 from ..values.untrusted import RELEASE, SHA256, line, number
 from .agreement import Agreement

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from pathlib import Path
 
-from ..desired.inventory import places
+from ..desired.inventory import backup_locations
 from ..desired.inventory.model import ClusterSpec
 from ..errors import UsageError, collecting, refuse_mistakes
 from ..values.secret import Secret
@@ -31,10 +31,10 @@ def open_backup_stores(cluster: ClusterSpec, ask: Ask | None = None) -> tuple[Ba
 
 def open_backup_store(text: str, inventory: Path, ask: Ask | None = None) -> BackupStore:
     """Open one location: an address, or a folder. A relative folder is relative to the inventory."""
-    if not places.is_address(text):
+    if not backup_locations.is_address(text):
         return folder_of(text, inventory)
     try:
-        place = places.parse(text)
+        place = backup_locations.parse(text)
     except ValueError as error:
         raise UsageError(str(error)) from None
     if place.kind == "sftp":
@@ -48,7 +48,7 @@ def open_backup_store(text: str, inventory: Path, ask: Ask | None = None) -> Bac
 
 def open_backup_file(text: str, inventory: Path, ask: Ask | None = None) -> tuple[BackupStore, str]:
     """Open the store of one backup, given by its path or address, and return the store and the backup's name."""
-    path, mark, options = text.partition("?") if places.is_address(text) else (text, "", "")
+    path, mark, options = text.partition("?") if backup_locations.is_address(text) else (text, "", "")
     folder, slash, name = path.rpartition("/")
     if not name:
         raise UsageError(f"{text} has no file name", "`backup.list` shows the available backups")

@@ -15,7 +15,7 @@ from ..errors import UsageError
 from ..pki import backup_key
 from ..pki.backup_key import Signer
 from ..pki.reading import root_of
-from ..plan.entries import beside, read_lines, recorded_backups
+from ..plan.journal_entries import beside, read_lines, recorded_backups
 from .manifest import Manifest
 
 

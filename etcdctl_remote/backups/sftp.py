@@ -16,8 +16,8 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import BinaryIO, TypeVar
 
+from ..desired.inventory.backup_locations import StoreAddress
 from ..desired.inventory.model import SshSpec
-from ..desired.inventory.places import StoreAddress
 from ..errors import Failed, HostKeyRefused, LoginFailed, Unreachable
 from ..local.durable import PART
 from ..remote.connection import Link

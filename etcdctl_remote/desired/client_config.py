@@ -10,7 +10,7 @@ import yaml
 
 from ..values.secret import Login
 from .inventory.model import ClusterSpec, url
-from .inventory.words import OWN_ADDRESS, is_local
+from .inventory.value_checks import OWN_ADDRESS, is_local
 
 
 class TlsFiles(NamedTuple):

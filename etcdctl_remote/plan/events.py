@@ -6,7 +6,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from .canary import CanaryReport
-from .entries import Baseline
+from .journal_entries import Baseline
 from .step import StageKind
 
 

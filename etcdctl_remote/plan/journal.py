@@ -28,9 +28,9 @@ from ..local import durable
 from ..observed.state import clock
 from ..values.secret import redacted_all
 from . import events
-from .entries import Baseline
-from .entries import beside as beside
 from .events import Event
+from .journal_entries import Baseline
+from .journal_entries import beside as beside
 from .step import Plan
 
 PATIENCE = 5.0

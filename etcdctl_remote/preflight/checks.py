@@ -16,9 +16,9 @@ from ..remote.fleet import HOSTS, Fleet
 from ..remote.host import Host
 from . import firewall
 from .connections import Connection, Trial, among
-from .disk import measure
 from .facts import Facts
 from .facts import ask as ask_for_facts
+from .fsync import measure
 from .host_checks import RECORDED, judge
 from .latency import latency
 from .names import names

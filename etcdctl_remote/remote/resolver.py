@@ -10,7 +10,7 @@ import time
 from dataclasses import dataclass, field
 
 from .. import scripts
-from ..desired.inventory.words import is_ip_address
+from ..desired.inventory.value_checks import is_ip_address
 from .host import Command, Host
 
 CACHE_SECONDS = 30.0

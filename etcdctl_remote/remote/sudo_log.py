@@ -45,7 +45,7 @@ class Recording:
 
 
 def recording(lines: Iterable[str]) -> Recording | None:
-    """Parse the output of `LOOK`; None if sudo records nothing."""
+    """Parse the output of `DETECT_RECORDING`; None if sudo records nothing."""
     rows = [line.split(" ", 2) for line in lines if line.count(" ") >= 2]
     if not rows:
         return None

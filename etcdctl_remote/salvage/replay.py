@@ -27,7 +27,7 @@ from ..plan.steps.restore import MARGIN, restore_timeout
 from ..plan.steps.snapshot import main_error_line
 from ..remote.exchange import ErrorTail
 from ..remote.host import Command, Host
-from ..remote.local import ThisComputer
+from ..remote.this_computer import ThisComputer
 from .method import Base
 
 BASE = "base.db"

@@ -202,12 +202,12 @@ def _restore_from_shared(inventory: str, out: Output, ui: UserInterface) -> None
 
 def passphrase_from(source: str, ask: Ask | None, flag: str = "--passphrase") -> Passphrase:
     """Parse the source of a passphrase. The passphrase itself is never an argument."""
-    from ..desired.inventory import words
+    from ..desired.inventory import value_checks
     from ..pki.keyring import Passphrase
 
     noun = flag.rpartition("-")[2]
     try:
-        return Passphrase(words.check_passphrase_source(source), ask, by=flag, noun=noun)
+        return Passphrase(value_checks.check_passphrase_source(source), ask, by=flag, noun=noun)
     except ValueError:
         raise UsageError(
             f"{flag} takes the source of the {noun}, not the {noun} itself",

@@ -262,7 +262,7 @@ def audit(context: Context, inventory: str = "", output: str = "text", run: str 
     Example: `etcdctl-remote audit --last 5`
     """
     from ..console.views import audit as history
-    from ..plan.entries import beside, read_backwards
+    from ..plan.journal_entries import beside, read_backwards
 
     if last and run:
         raise UsageError("--last cannot be used with --run", "use --last to list runs, or --run to show one")

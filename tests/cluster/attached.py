@@ -8,7 +8,7 @@ from dataclasses import replace
 
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import each
-from etcdctl_remote.plan.entries import beside
+from etcdctl_remote.plan.journal_entries import beside
 from etcdctl_remote.tasks import namespace
 from tests.attached_commands import refused_commands
 from tests.waiting import until

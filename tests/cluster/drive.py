@@ -24,7 +24,7 @@ from cryptography import x509
 
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, LabNode, each
-from etcdctl_remote.plan.entries import beside
+from etcdctl_remote.plan.journal_entries import beside
 from etcdctl_remote.tasks import namespace
 from tests.journals import read
 from tests.waiting import PATIENCE

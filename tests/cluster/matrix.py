@@ -18,7 +18,7 @@ from typing import Any
 
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, LabNode, each
-from etcdctl_remote.plan.entries import beside
+from etcdctl_remote.plan.journal_entries import beside
 from tests.journals import read
 from tests.lab import faults
 

@@ -18,7 +18,7 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.backups.cloud import PART, Bucket
-from etcdctl_remote.desired.inventory.places import parse
+from etcdctl_remote.desired.inventory.backup_locations import parse
 from etcdctl_remote.errors import Failed, Refused, Unreachable
 from tests.waiting import PATIENCE
 
@@ -208,7 +208,7 @@ MEASURED = """
 import sys
 from pathlib import Path
 from etcdctl_remote.backups.cloud import Bucket
-from etcdctl_remote.desired.inventory.places import parse
+from etcdctl_remote.desired.inventory.backup_locations import parse
 store = Bucket(sys.argv[1], parse(sys.argv[1]))
 store.put("large", Path(sys.argv[2]), lambda count: None)
 store.get("large", Path(sys.argv[2] + ".back"), lambda count: None)

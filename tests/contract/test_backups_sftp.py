@@ -13,7 +13,7 @@ import pytest
 from etcdctl_remote.backups.folder import Folder
 from etcdctl_remote.backups.listing import read_listing
 from etcdctl_remote.backups.sftp import SftpFolder
-from etcdctl_remote.desired.inventory.places import parse
+from etcdctl_remote.desired.inventory.backup_locations import parse
 from etcdctl_remote.errors import Failed, HostKeyRefused, Refused, Unreachable
 from tests.unit.backups.manifests import NOW, manifest, store
 

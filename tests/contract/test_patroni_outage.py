@@ -13,7 +13,7 @@ from etcdctl_remote.etcd_api.grpc import Grpc
 from etcdctl_remote.lab.releases import FOR_TESTS
 from etcdctl_remote.observed.clients.patroni import read
 from etcdctl_remote.observed.data.keys import text
-from etcdctl_remote.operations.patroni import outage, patroni, resume
+from etcdctl_remote.operations.patroni import outage_pause, patroni, resume
 from etcdctl_remote.operations.patroni.record import read_records
 from etcdctl_remote.operations.patroni.with_patroni import with_patroni
 from etcdctl_remote.operations.session.observer import Contact
@@ -97,7 +97,7 @@ def cluster(programs, tmp_path, monkeypatch):
     with running_etcd(programs(FOR_TESTS[0]), tmp_path / "data") as (process, client):
         assert wait_for_leader(process, client)
         cluster = Cluster(int(client.rpartition(":")[2]))
-        for module in (patroni, outage):
+        for module in (patroni, outage_pause):
             monkeypatch.setattr(module, "serving", lambda session: ["n1"])
         monkeypatch.setattr(patroni.admin, "connect_as_node", cluster.connect)
         cluster.ask("lease/grant", ID=LEASE, TTL=600)
@@ -124,7 +124,7 @@ def test_a_dry_run_only_announces_the_pause(cluster):
 
 
 def test_a_pause_that_the_operator_sets_at_the_same_time_stays(cluster, monkeypatch):
-    monkeypatch.setattr(outage, "write_record", lambda *given: cluster.put("config", '{"pause": true}'))
+    monkeypatch.setattr(outage_pause, "write_record", lambda *given: cluster.put("config", '{"pause": true}'))
     assert not cluster.run().incomplete
     assert cluster.scope.config == {"pause": True}
 

@@ -10,7 +10,7 @@ import pytest
 from etcdctl_remote.lab.releases import FOR_TESTS
 from etcdctl_remote.observed.data.keys import KeyValue
 from etcdctl_remote.operations.patroni import old_keys
-from etcdctl_remote.operations.patroni.pause import Pause
+from etcdctl_remote.operations.patroni.rebuild_pause import Pause
 from etcdctl_remote.plan.step import ignore_progress
 from etcdctl_remote.plan.steps.edit_snapshot import EditSnapshot
 from tests.contract.plain_member import running_etcd, wait_for_leader

@@ -16,9 +16,9 @@ from etcdctl_remote.errors import CommandFailed
 from etcdctl_remote.observed.member.member_state import Endpoint
 from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.operations.session.user_interface import UserInterface
-from etcdctl_remote.plan.entries import beside
 from etcdctl_remote.plan.events import StepDone
 from etcdctl_remote.plan.journal import Journal
+from etcdctl_remote.plan.journal_entries import beside
 from etcdctl_remote.plan.step import Plan, Step
 from etcdctl_remote.plan.steps.upkeep import (
     Compact,

@@ -26,8 +26,8 @@ from etcdctl_remote.operations.session.user_interface import UserInterface
 from etcdctl_remote.pki.authority import Credential
 from etcdctl_remote.pki.generation import Due, Generation, State
 from etcdctl_remote.pki.store import Store
-from etcdctl_remote.plan.entries import beside
 from etcdctl_remote.plan.journal import Journal
+from etcdctl_remote.plan.journal_entries import beside
 from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.releases.acquire import Archive
 from etcdctl_remote.remote.fleet import Fleet

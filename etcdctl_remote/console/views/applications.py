@@ -6,7 +6,7 @@ from ...desired.inventory.model import ClusterSpec
 from ...operations.certificates.application_files import OPERATOR
 from ...operations.certificates.issue import Issuance
 from ...pki.outgoing_csr import describe_subject
-from .sections import etcdctl, kubeadm, sections
+from .application_config import etcdctl, kubeadm, sections
 
 
 def document(cluster: ClusterSpec, issuance: Issuance) -> dict[str, object]:

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field, replace
 from itertools import islice
 
 from ...errors import UsageError
-from ...plan.entries import Entry, Tell, entries, quiet
+from ...plan.journal_entries import Entry, Tell, entries, quiet
 from ...values.quantities import seconds, size
 from ..terminal.tables import Cell, Table
 

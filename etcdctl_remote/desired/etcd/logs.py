@@ -7,7 +7,7 @@ import posixpath
 from collections.abc import Iterator, Mapping
 
 from ..host import service
-from ..inventory import words
+from ..inventory import value_checks
 from .settings import Complaint
 
 EXCLUSIVE_TARGETS = ("default", "systemd/journal")
@@ -54,7 +54,7 @@ def complaints(
 def _misplaced(path: str, used_paths: Mapping[str, str], options: Mapping[str, object]) -> str:
     """Say why etcd cannot, or must not, log to a file; empty if it can."""
     try:
-        directory = posixpath.dirname(words.check_log_file(path))
+        directory = posixpath.dirname(value_checks.check_log_file(path))
     except ValueError as error:
         return str(error)
     for name, other in used_paths.items():

@@ -14,7 +14,7 @@ from collections.abc import Iterable
 from dataclasses import asdict, dataclass
 
 from ...values.untrusted import HEX, matching
-from ..inventory.words import NAME
+from ..inventory.value_checks import NAME
 
 
 @dataclass(frozen=True)

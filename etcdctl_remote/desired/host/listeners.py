@@ -10,7 +10,7 @@ from collections.abc import Iterable, Iterator
 from urllib.parse import urlsplit
 
 from ..inventory.model import ClusterSpec, NodeSpec, url
-from ..inventory.words import OWN_ADDRESS, is_loopback
+from ..inventory.value_checks import OWN_ADDRESS, is_loopback
 
 
 def loopback(node: NodeSpec) -> str:

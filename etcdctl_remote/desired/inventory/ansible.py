@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any
 
 from ...errors import UsageError
-from . import init, words
+from . import init, value_checks
 
 _SECTION = re.compile(r"\[([\w.-]+)(?::(vars|children))?\]\s*([#;].*)?")
 _RANGE = re.compile(r"\[([0-9]{1,3}):([0-9]{1,3})\]|\[([a-z]):([a-z])\]")
@@ -86,7 +86,7 @@ def _read_ini(text: str) -> dict[str, Group]:
             if not _HOST.fullmatch(pattern) or pattern.endswith(":"):
                 return {}
             _add_hosts(group, pattern, host_variables)
-    dotted = all("." in host and words.HOST_NAME.fullmatch(host) for host in group.hosts)
+    dotted = all("." in host and value_checks.HOST_NAME.fullmatch(host) for host in group.hosts)
     return groups if len(groups) > 1 or "ansible_" in text or dotted else {}
 
 
@@ -190,7 +190,9 @@ def _flags(hosts: dict[str, Variables]) -> dict[str, list[str]]:
         values = {host_variables.get(key, "") for host_variables in hosts.values()}
         flags[flag] = list(values - {""}) if len(values) == 1 else []
     for number, (host, host_variables) in enumerate(hosts.items(), 1):
-        name = host_variables.get("etcd_member_name") or (host if words.is_host_name(host) else f"n{number}")
+        name = host_variables.get("etcd_member_name") or (
+            host if value_checks.is_host_name(host) else f"n{number}"
+        )
         ssh_host = host_variables.get("ansible_host", host)
         port = host_variables.get("ansible_port", "22")
         address = host_variables.get("ip", ssh_host)

@@ -8,7 +8,7 @@ from pathlib import Path
 from ..etcd import settings, versions
 from ..host import service
 from ..layout import Layout
-from . import places, schema, words
+from . import backup_locations, schema, value_checks
 from .attached import Attach
 from .client_checks import PATRONI_PREFIX
 from .durations import parse_duration
@@ -31,7 +31,7 @@ from .model import (
     TlsSpec,
 )
 from .setting_checks import fitting_key
-from .words import OWN_ADDRESS
+from .value_checks import OWN_ADDRESS
 
 
 def cluster_spec(model: schema.Inventory, path: Path, warnings: tuple[str, ...]) -> ClusterSpec:
@@ -93,7 +93,7 @@ def _shared(model: schema.Shared, base_dir: Path) -> SharedSpec:
 
 
 def _location(text: str, base_dir: Path) -> str:
-    return text if places.is_address(text) else str(_anchored(text, base_dir))
+    return text if backup_locations.is_address(text) else str(_anchored(text, base_dir))
 
 
 def _external(model: schema.External, cluster: str, base_dir: Path) -> ExternalSpec:
@@ -119,7 +119,7 @@ def _backup(model: schema.Backup, base_dir: Path) -> BackupSpec:
 
 def _node(model: schema.Inventory, name: str, base_dir: Path) -> NodeSpec:
     node = model.nodes[name]
-    dns_name = node.address if words.is_host_name(node.address or "") else None
+    dns_name = node.address if value_checks.is_host_name(node.address or "") else None
     return NodeSpec(
         name=name,
         host=node.host or node.address or "",

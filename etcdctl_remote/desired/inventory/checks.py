@@ -13,7 +13,7 @@ from ..etcd import logs, versions
 from ..etcd.settings import Complaint, check, resolve
 from ..host import service
 from ..layout import Layout
-from . import attached, client_checks, pki_checks, places, words
+from . import attached, backup_locations, client_checks, pki_checks, value_checks
 from .model import Version
 from .setting_checks import relations, unfit_key
 from .yamltree import InventoryFault, Mistake, Path, Tree, mapping
@@ -58,7 +58,7 @@ def _errors(data: object) -> Iterator[InventoryFault]:
     yield from pki_checks.errors(pki)
     yield from client_checks.errors(data)
     yield from attached.errors(data)
-    yield from places.errors(mapping(data, "backup"))
+    yield from backup_locations.errors(mapping(data, "backup"))
 
 
 def _lifetimes(pki: Mapping[str, object]) -> Iterator[InventoryFault]:
@@ -123,10 +123,8 @@ def _loopback(nodes: Mapping[str, object]) -> Iterator[InventoryFault]:
     for name, node in nodes.items():
         parts = node if isinstance(node, Mapping) else {"address": node}
         address = parts.get("address")
-        if len(nodes) > 1 and isinstance(address, str) and words.is_loopback(address):
-            text = (
-                f"{words.why_no_loopback(address)}. To move a member that is already running, use `readdress`"
-            )
+        if len(nodes) > 1 and isinstance(address, str) and value_checks.is_loopback(address):
+            text = f"{value_checks.why_no_loopback(address)}. To move a member that is already running, use `readdress`"
             yield InventoryFault(("nodes", name, "address"), text)
 
 
@@ -277,11 +275,11 @@ def _version(data: object) -> Version | None:
 
 def _normalised_address(address: str) -> str:
     try:
-        return words.check_address(address)
+        return value_checks.check_address(address)
     except ValueError:
         return address
 
 
 def _whole_number(value: object, unit: str = "") -> int:
-    value = words.parse_number(value, unit)
+    value = value_checks.parse_number(value, unit)
     return value if isinstance(value, int) and not isinstance(value, bool) else 0

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 
-from . import words
+from . import value_checks
 from .yamltree import InventoryFault, Path, mapping
 
 PATRONI_PREFIX = "/service/"
@@ -79,7 +79,7 @@ def _destination(path: Path, client: Mapping[str, object]) -> Iterator[Inventory
     directory = client.get("to")
     if client.get("hosts") and isinstance(directory, str):
         try:
-            words.check_own_path(directory)
+            value_checks.check_own_path(directory)
         except ValueError as error:
             yield InventoryFault((*path, "to"), str(error).replace("only etcd uses", "only this client uses"))
     if not client.get("hosts") and client.get("group"):

@@ -20,7 +20,7 @@ from yaml.nodes import MappingNode, ScalarNode
 
 from ... import errors
 from ...local import durable
-from . import reader, words, yaml_edits
+from . import reader, value_checks, yaml_edits
 from .encoding import Encoding, decoded
 from .init import quoted
 from .model import Version
@@ -162,7 +162,7 @@ def set_address(
     """
     document = read_document(path)
     node = document.data["nodes"].get(name)
-    if words.is_host_name(str(_address(node) or "")):
+    if value_checks.is_host_name(str(_address(node) or "")):
         address = str(_address(node))
     new_names = _names(node) if names is None else list(names)
     if (_address(node), _names(node)) == (address, new_names):

@@ -13,7 +13,7 @@ import yaml
 from ... import errors
 from ..etcd import settings, versions
 from ..etcd.owned import OWNED
-from . import schema, words
+from . import schema, value_checks
 from .ssh_target import SshTarget
 
 TEXT = """\
@@ -64,11 +64,11 @@ def new_inventory(
     _check_flag(versions.parse_known, release, "--version", mistakes)
     pairs = [_parse_node(node, mistakes) for node in nodes]
     if cluster:
-        _check_flag(words.check_name, cluster, "--cluster", mistakes)
+        _check_flag(value_checks.check_name, cluster, "--cluster", mistakes)
     else:
         mistakes.append("--cluster is missing; name the cluster with --cluster NAME")
     if login.user:
-        _check_flag(words.check_login, login.user, "--user", mistakes)
+        _check_flag(value_checks.check_login, login.user, "--user", mistakes)
     lines = _nodes(pairs, login.ssh, mistakes)
     mistakes += _conflicts(pairs)
     if not nodes:
@@ -98,9 +98,9 @@ def _conflicts(pairs: Sequence[tuple[str, str]]) -> list[str]:
     if len(pairs) > 1:
         # The reader refuses these too, but with a line number and with advice for a cluster that already runs.
         mistakes += [
-            f"--node {name}={address}: {words.why_no_loopback(address)}"
+            f"--node {name}={address}: {value_checks.why_no_loopback(address)}"
             for name, address in pairs
-            if words.is_loopback(address)
+            if value_checks.is_loopback(address)
         ]
     return mistakes
 
@@ -154,8 +154,8 @@ def _parse_node(text: str, mistakes: list[str]) -> tuple[str, str]:
         mistakes.append(f"--node {text}: expected NAME=ADDRESS")
         return text, text
     where = f"--node {text}"
-    name = _check_flag(words.check_name, name.strip(), where, mistakes)
-    address = _check_flag(words.check_advertised, address.strip().strip("[]"), where, mistakes)
+    name = _check_flag(value_checks.check_name, name.strip(), where, mistakes)
+    address = _check_flag(value_checks.check_advertised, address.strip().strip("[]"), where, mistakes)
     return name, address
 
 

@@ -231,7 +231,7 @@ class BackupSpec:
     """Where backups go, which keys they are encrypted for, and how old the newest may be."""
 
     to: tuple[str, ...] = ("backups",)
-    """Folders, absolute once the inventory is read, or addresses: `sftp://`, `s3://`, `gs://`, `az://` (`places`)."""
+    """Folders, absolute once the inventory is read, or addresses: `sftp://`, `s3://`, `gs://`, `az://`."""
     encrypt: tuple[str, ...] = ()
     """age recipients and SSH public keys. If empty, backups are stored unencrypted."""
     identity: Path | None = None

@@ -10,7 +10,7 @@ from pydantic import AfterValidator, BaseModel, BeforeValidator, ConfigDict, Fie
 
 from ...errors import UsageError
 from ..etcd import versions
-from . import places, words
+from . import backup_locations, value_checks
 from .durations import FORMS, parse_duration
 
 
@@ -40,7 +40,7 @@ def port_as_map(value: object) -> object:
 
 def _number(unit: str = "") -> BeforeValidator:
     """Accept a number in quotes too, and a duration if the number counts a `unit`."""
-    return BeforeValidator(partial(words.parse_number, unit=unit), json_schema_input_type=float | str)
+    return BeforeValidator(partial(value_checks.parse_number, unit=unit), json_schema_input_type=float | str)
 
 
 def section(value: object) -> object:
@@ -82,9 +82,9 @@ def switch(value: object) -> object:
 
 
 def _require_own_address_first(entries: list[str]) -> list[str]:
-    if entries and entries[0] not in (words.OWN_ADDRESS, *words.EVERYWHERE):
+    if entries and entries[0] not in (value_checks.OWN_ADDRESS, *value_checks.EVERYWHERE):
         raise ValueError(
-            f"the first entry is {entries[0]!r}; expected `{words.OWN_ADDRESS}`, {' or '.join(words.EVERYWHERE)}, "
+            f"the first entry is {entries[0]!r}; expected `{value_checks.OWN_ADDRESS}`, {' or '.join(value_checks.EVERYWHERE)}, "
             "without scheme and port"
         )
     return entries
@@ -101,35 +101,43 @@ def _pattern(regex: str) -> Any:
     return Field(json_schema_extra={"pattern": f"^({regex})$"})
 
 
-Name = Annotated[str, AfterValidator(words.check_name), _pattern(words.NAME.pattern)]
+Name = Annotated[str, AfterValidator(value_checks.check_name), _pattern(value_checks.NAME.pattern)]
 Release_ = Annotated[str, AfterValidator(_check_version), _pattern(r"v?\d+\.\d+\.\d+")]
-SshHost = Annotated[str, AfterValidator(words.check_ssh_host)]
-Advertised = Annotated[str, AfterValidator(words.check_advertised)]
-Alternative = Annotated[str, AfterValidator(words.check_alternative)]
-Interface = Annotated[str, AfterValidator(words.check_interface), _pattern(words.INTERFACE.pattern)]
-Hop = Annotated[str, AfterValidator(words.check_hop)]
-User = Annotated[str, AfterValidator(words.check_user), _pattern(words.USER.pattern)]
-Login = Annotated[str, AfterValidator(words.check_login)]
-RemotePath = Annotated[str, AfterValidator(words.check_remote_path), _pattern("/.+")]
-OwnPath = Annotated[str, AfterValidator(words.check_own_path), _pattern("/.+")]
-Sha256 = Annotated[str, AfterValidator(words.check_sha256), _pattern(words.SHA256.pattern)]
-Url = Annotated[str, AfterValidator(words.check_release_url), _pattern("https?://.+")]
-Archive = Annotated[str, AfterValidator(words.check_archive)]
-LocalPath = Annotated[str, AfterValidator(words.check_local_path)]
-Source = Annotated[str, AfterValidator(words.check_passphrase_source), _pattern(words.SOURCE.pattern)]
-Recipient = Annotated[str, AfterValidator(words.check_recipient), _pattern(words.RECIPIENT.pattern)]
+SshHost = Annotated[str, AfterValidator(value_checks.check_ssh_host)]
+Advertised = Annotated[str, AfterValidator(value_checks.check_advertised)]
+Alternative = Annotated[str, AfterValidator(value_checks.check_alternative)]
+Interface = Annotated[
+    str, AfterValidator(value_checks.check_interface), _pattern(value_checks.INTERFACE.pattern)
+]
+Hop = Annotated[str, AfterValidator(value_checks.check_hop)]
+User = Annotated[str, AfterValidator(value_checks.check_user), _pattern(value_checks.USER.pattern)]
+Login = Annotated[str, AfterValidator(value_checks.check_login)]
+RemotePath = Annotated[str, AfterValidator(value_checks.check_remote_path), _pattern("/.+")]
+OwnPath = Annotated[str, AfterValidator(value_checks.check_own_path), _pattern("/.+")]
+Sha256 = Annotated[str, AfterValidator(value_checks.check_sha256), _pattern(value_checks.SHA256.pattern)]
+Url = Annotated[str, AfterValidator(value_checks.check_release_url), _pattern("https?://.+")]
+Archive = Annotated[str, AfterValidator(value_checks.check_archive)]
+LocalPath = Annotated[str, AfterValidator(value_checks.check_local_path)]
+Source = Annotated[
+    str, AfterValidator(value_checks.check_passphrase_source), _pattern(value_checks.SOURCE.pattern)
+]
+Recipient = Annotated[
+    str, AfterValidator(value_checks.check_recipient), _pattern(value_checks.RECIPIENT.pattern)
+]
 Span = Annotated[
     str, AfterValidator(_check_duration), BeforeValidator(_require_unit), _pattern("([0-9.]+ ?[a-z]+ ?)+")
 ]
-Place = Annotated[str, AfterValidator(places.check_location)]
+Place = Annotated[str, AfterValidator(backup_locations.check_location)]
 Places = Annotated[
     list[Place], BeforeValidator(_as_list, json_schema_input_type=Place | list[Place]), Field(min_length=1)
 ]
-ClientName = Annotated[str, AfterValidator(words.check_client_name), _pattern(words.NAME.pattern)]
-Line = Annotated[str, AfterValidator(words.check_line)]
+ClientName = Annotated[
+    str, AfterValidator(value_checks.check_client_name), _pattern(value_checks.NAME.pattern)
+]
+Line = Annotated[str, AfterValidator(value_checks.check_line)]
 CommandLine = Annotated[Line, BeforeValidator(_stripped), Field(min_length=1)]
 Texts = Annotated[list[Line], BeforeValidator(_as_list, json_schema_input_type=str | list[str])]
-Listener = Annotated[str, AfterValidator(words.check_listener)]
+Listener = Annotated[str, AfterValidator(value_checks.check_listener)]
 Listeners = Annotated[list[Listener], AfterValidator(_require_own_address_first)]
 Count = Annotated[int, Field(ge=0, le=10000), _number()]
 Argv = Annotated[list[LocalPath], Field(min_length=1)]

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from dataclasses import dataclass
 
-from . import words
+from . import value_checks
 from .model import NodeSpec
 
 _HOST_AND_PORT = re.compile(r"(?P<host>[^:\[\]]+|\[[^\[\]]+\])(:(?P<port>[0-9]{1,5}))?")
@@ -23,9 +23,9 @@ class SshTarget:
     def parse(cls, text: str) -> SshTarget:
         """Read the value of a flag; ValueError says what is wrong with it."""
         login, at, endpoint = text.rpartition("@")
-        user = words.check_login(login) if at else None
-        if words.is_ip_address(endpoint):
-            return cls(words.check_ssh_host(endpoint), user)
+        user = value_checks.check_login(login) if at else None
+        if value_checks.is_ip_address(endpoint):
+            return cls(value_checks.check_ssh_host(endpoint), user)
         match = _HOST_AND_PORT.fullmatch(endpoint)
         if match is None:
             raise ValueError(
@@ -34,7 +34,7 @@ class SshTarget:
         port = int(match["port"]) if match["port"] else None
         if port is not None and not 0 < port < 65536:
             raise ValueError(f"{text!r} has no valid port; expected 1 to 65535")
-        return cls(words.check_ssh_host(match["host"].strip("[]")), user, port)
+        return cls(value_checks.check_ssh_host(match["host"].strip("[]")), user, port)
 
     @classmethod
     def of(cls, node: NodeSpec) -> SshTarget:

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
-from ...desired.inventory import words
+from ...desired.inventory import value_checks
 from ...values import untrusted
 from ..host.file_state import PathState
 from ..host.unit_state import WrongDataDir
@@ -100,6 +100,6 @@ def other_data_dir(host: HostState) -> str:
 
 def _usable(place: DataLocation) -> bool:
     try:
-        return all(words.check_remote_path(path) == path for path in (place.data, place.wal) if path)
+        return all(value_checks.check_remote_path(path) == path for path in (place.data, place.wal) if path)
     except ValueError:
         return False

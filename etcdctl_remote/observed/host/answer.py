@@ -14,7 +14,7 @@ from typing import TypeVar
 
 from ...desired.etcd.release import arch_of
 from ...desired.host import identity
-from ...desired.inventory import words
+from ...desired.inventory import value_checks
 from ...desired.layout import Layout
 from ...scripts import sections
 from ...values import untrusted
@@ -189,7 +189,7 @@ def _unit_config(lines: list[str], real_location: DataLocation | None) -> UnitCo
 
     def path(name: str) -> str:
         text = fields.get(name, "")
-        return words.check_remote_path(untrusted.clean(text)) if text else ""
+        return value_checks.check_remote_path(untrusted.clean(text)) if text else ""
 
     try:
         data = path("data")

@@ -14,7 +14,7 @@ from urllib.parse import SplitResult, urlsplit
 from ...desired.etcd import settings
 from ...desired.etcd.owned import OWNED
 from ...desired.host import service
-from ...desired.inventory import words
+from ...desired.inventory import value_checks
 from ...desired.inventory.model import KeyType, PkiSpec
 from ...desired.inventory.setting_checks import fitting_key
 from ...desired.inventory.ssh_target import SshTarget
@@ -28,7 +28,7 @@ Data = dict[str, Any]
 """Plain data, as in an inventory."""
 
 LOCAL = ("localhost", "127.0.0.1", "::1")
-_EVERYWHERE = tuple(each.strip("[]") for each in words.EVERYWHERE)
+_EVERYWHERE = tuple(each.strip("[]") for each in value_checks.EVERYWHERE)
 
 
 def describe(etcd: RunningEtcd) -> Data:
@@ -98,8 +98,11 @@ def _address(etcd: RunningEtcd, advertised: str) -> str:
 def _listen(etcd: RunningEtcd, address: str, client: SplitResult, peer: SplitResult) -> Data:
     """Return the section `listen`: the listeners that differ from our defaults, with the node's own address first."""
     local = "[::1]" if ":" in address else "127.0.0.1"
-    defaults = {"client": {words.OWN_ADDRESS} | ({local} - {address}), "peer": {words.OWN_ADDRESS}}
-    main_entries = (words.OWN_ADDRESS, *words.EVERYWHERE)
+    defaults = {
+        "client": {value_checks.OWN_ADDRESS} | ({local} - {address}),
+        "peer": {value_checks.OWN_ADDRESS},
+    }
+    main_entries = (value_checks.OWN_ADDRESS, *value_checks.EVERYWHERE)
     section = {"metrics": [_entry(url, address, None) for url in _urls(etcd, "metrics")]}
     for kind, main in (("client", client), ("peer", peer)):
         entries = sorted(
@@ -126,7 +129,7 @@ def _entry(url: SplitResult, address: str, main: SplitResult | None) -> str:
     scheme = "" if main and url.scheme == main.scheme else f"{url.scheme}://"
     port = "" if main and url.port == main.port else f":{url.port}"
     if is_own_address:
-        host = words.OWN_ADDRESS
+        host = value_checks.OWN_ADDRESS
     elif ":" in host:
         host = f"[{host}]"
     return scheme + host + port
@@ -248,5 +251,5 @@ def _extra_names(
             continue
         for name in {name.lower() for name in server.leaf.names} - usual_names:
             with suppress(ValueError):
-                names[host].add(words.check_alternative(name))
+                names[host].add(value_checks.check_alternative(name))
     return names

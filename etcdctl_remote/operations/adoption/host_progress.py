@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from ... import scripts
 from ...desired.host import schedule
 from ...desired.inventory.model import ClusterSpec
-from ...desired.inventory.words import REMOTE_PATH
+from ...desired.inventory.value_checks import REMOTE_PATH
 from ...desired.layout import Layout
 from ...observed.state import AllLinks, ClusterState, HostState
 from ...remote.host import Command, Host

@@ -28,7 +28,7 @@ from ..rollout.checks import host_setup
 from .describe import LOCAL, describe, differences, own_entry
 from .forced_start import find_forced_start
 from .host_progress import log_linked, old_unit
-from .inventory import inventory_text
+from .inventory_yaml import inventory_text
 from .read_hosts import HostSurvey, RunningMembers
 from .running_etcd import RunningEtcd
 

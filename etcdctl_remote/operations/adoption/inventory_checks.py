@@ -19,7 +19,7 @@ from ..rollout.desired_state import DesiredState
 from .describe import describe
 from .host_progress import taken_over
 from .installation_checks import lacking_addresses
-from .inventory import inventory_text, parse_described
+from .inventory_yaml import inventory_text, parse_described
 from .read_hosts import RunningMembers, refuse_unadoptable
 from .running_etcd import RunningEtcd
 

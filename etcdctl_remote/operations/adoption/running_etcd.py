@@ -13,7 +13,7 @@ from dataclasses import dataclass, field, replace
 
 from ... import scripts
 from ...desired.host.build_host_spec import programs
-from ...desired.inventory import words
+from ...desired.inventory import value_checks
 from ...desired.inventory.model import Version
 from ...desired.layout import Layout
 from ...errors import Refused
@@ -216,7 +216,7 @@ def read_process(etcd: FoundEtcd, output: str) -> RunningEtcd:
     environment = facts.get("runtime", "").split("\0")
     return RunningEtcd(
         pid=etcd.pid,
-        user=words.check_user(facts.get("user", "").strip()),
+        user=value_checks.check_user(facts.get("user", "").strip()),
         program=untrusted.clean(facts.get("program", "")).removesuffix(" (deleted)"),
         version=version,
         unit=str(etcd.runner),
@@ -266,7 +266,7 @@ def _tools(version: Version, lines: str) -> dict[str, str]:
     for path, name in re.findall(
         rf"^(/\S*/(etcd[cu]tl)) \w+ version: {re.escape(version.line)}[.]", lines, re.M
     ):
-        tools.setdefault(name, words.check_remote_path(path))
+        tools.setdefault(name, value_checks.check_remote_path(path))
     if version.line == "3.5" and "etcdctl" in tools:
         tools.setdefault("etcdutl", tools["etcdctl"])
     return tools

@@ -11,7 +11,7 @@ from urllib.parse import urlsplit
 
 import yaml
 
-from ...desired.inventory import editing, reader, words
+from ...desired.inventory import editing, reader, value_checks
 from ...desired.inventory.init import SshFlags
 from ...desired.inventory.model import ClusterSpec, NodeSpec, SshSpec, Version
 from ...desired.inventory.ssh_target import SshTarget
@@ -25,7 +25,7 @@ from ..deploy.init import anchored, refuse_existing, write_new
 from ..session.user_interface import UserInterface
 from . import installation_checks
 from .describe import Data, merged, own_entry
-from .inventory import HEAD, inventory_text, parse_described, ssh_section
+from .inventory_yaml import HEAD, inventory_text, parse_described, ssh_section
 from .notes import dangers, findings
 from .read_hosts import RunningMembers, survey
 
@@ -136,8 +136,8 @@ def parse_named_hosts(task: str, path: Path, request: LookRequest) -> ClusterSpe
             "to look at a cluster, give --cluster NAME, and --host once for each member", example
         )
     try:
-        words.check_name(request.name)
-        words.check_login(login.user or "root")
+        value_checks.check_name(request.name)
+        value_checks.check_login(login.user or "root")
         targets = request.targets
     except ValueError as error:
         raise UsageError(str(error), example) from None

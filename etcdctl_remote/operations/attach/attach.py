@@ -18,18 +18,18 @@ import yaml
 
 from ... import scripts
 from ...desired.etcd import versions
-from ...desired.inventory import words
+from ...desired.inventory import value_checks
 from ...desired.inventory.model import AttachSpec, ClusterSpec, MemberPlace, Version
 from ...desired.inventory.ssh_target import SshTarget
 from ...errors import Problem, Refused
 from ...observed.diagnosis.first_identity import keeps_first_identity, started_alone
 from ...observed.state import ClusterState
-from ...plan.entries import Baseline, beside
 from ...plan.journal import Journal
+from ...plan.journal_entries import Baseline, beside
 from ...remote.fleet import Fleet
 from ...remote.host import Command
 from ...values import untrusted
-from ..adoption.inventory import parse_described, ssh_section
+from ..adoption.inventory_yaml import parse_described, ssh_section
 from ..adoption.write_inventory import LookRequest, parse_named_hosts
 from ..deploy.init import anchored, refuse_existing, write_new
 from ..installation.attached.connections import AttachedConnections, AttachedMember
@@ -237,7 +237,7 @@ def _nodes(
             # This is etcd's default. Among several hosts it only means that the member's settings are unknown.
             address = "127.0.0.1" if len(targets) == 1 else target.host
         name = member
-        if not words.NAME.fullmatch(member) or member in (*nodes, "default"):
+        if not value_checks.NAME.fullmatch(member) or member in (*nodes, "default"):
             name = endpoint.replace(":", "-").replace("[", "").replace("]", "")
         ssh_keys = target.node_keys(address)
         nodes[name] = {"address": address, **ssh_keys} if ssh_keys else address

@@ -21,12 +21,12 @@ from ...backups.manifest import Manifest
 from ...backups.provenance import read_provenance
 from ...backups.store import BackupStore
 from ...desired.inventory.abilities import has_programs
+from ...desired.inventory.backup_locations import is_address
 from ...desired.inventory.model import ClusterSpec
-from ...desired.inventory.places import is_address
 from ...errors import Problem, UsageError
 from ...local.background import result_within, start_in_background
 from ...observed.member.member_state import Endpoint
-from ...plan.entries import Baseline, beside, entries, read_lines
+from ...plan.journal_entries import Baseline, beside, entries, read_lines
 from ...values.codes import Coded
 from ...values.untrusted import HEX
 

@@ -20,7 +20,7 @@ from ...backups.order import newest_first
 from ...backups.provenance import Provenance
 from ...backups.store import BackupStore
 from ...backups.versioned_buckets import hidden_backup, hidden_backups
-from ...desired.inventory.places import copy_command, is_address
+from ...desired.inventory.backup_locations import copy_command, is_address
 from ...errors import Failed, Problem, Refused, UsageError, message_without_host, unchanged
 from ...local.installed import page
 

@@ -23,8 +23,8 @@ from ...backups.seal import SUFFIX as SEALED
 from ...backups.seal import unseal
 from ...backups.spool import refuse_full
 from ...backups.store import BackupStore, Check, Sent, at_most
+from ...desired.inventory.backup_locations import is_address
 from ...desired.inventory.model import ClusterSpec
-from ...desired.inventory.places import is_address
 from ...errors import Damaged, Problem, Refused, UsageError, message_without_host, unchanged
 from ...etcd_files.stored_cluster import stored_cluster
 from ...pki.archive import MAX_BYTES

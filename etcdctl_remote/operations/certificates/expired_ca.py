@@ -22,7 +22,7 @@ from ...plan.step import LossNote, Plan, Stage, Step
 from ...plan.steps.node import RestartEtcd, StartEtcd
 from ..carry_out import carry_out
 from ..rollout import apply
-from ..rollout.checks.data_stayed import data_stayed
+from ..rollout.checks.data_unchanged import data_stayed
 from ..rollout.checks.safety import refuse_non_members
 from ..rollout.desired_state import DesiredState, stale
 from ..rollout.plan_notes import with_unsigned

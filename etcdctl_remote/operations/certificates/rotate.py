@@ -31,7 +31,7 @@ from ...plan.step import Fact, Plan, Stage
 from ...plan.steps.node import WriteFiles
 from ..carry_out import carry_out
 from ..rollout import apply, switch_certificates
-from ..rollout.checks.data_stayed import data_stayed
+from ..rollout.checks.data_unchanged import data_stayed
 from ..rollout.checks.safety import refuse_non_members
 from ..rollout.desired_state import DesiredState
 from ..rollout.lost_certificates import require_certificates

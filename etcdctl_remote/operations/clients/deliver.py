@@ -22,7 +22,7 @@ from ...plan.step import Plan
 from ...plan.steps.auth import ChangeAuth
 from ...plan.steps.clients import Reload, WriteClientFiles, WriteFolder
 from ...remote.host import Host
-from ...remote.local import ThisComputer
+from ...remote.this_computer import ThisComputer
 from ..auth.admin import Admin
 from ..auth.changes import DISABLE, ENABLE, Change
 from ..patroni import patroni

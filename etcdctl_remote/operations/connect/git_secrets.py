@@ -10,8 +10,8 @@ from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
+from ...desired.inventory.backup_locations import is_address
 from ...desired.inventory.model import ClusterSpec
-from ...desired.inventory.places import is_address
 from ...errors import UsageError
 from ...local import gitignore
 from ...pki.clients import delivery

@@ -7,7 +7,7 @@ from contextlib import suppress
 from functools import partial
 
 from ... import scripts
-from ...desired.inventory import words
+from ...desired.inventory import value_checks
 from ...desired.inventory.model import ClusterSpec, NodeSpec
 from ...errors import Failed, Problem, UsageError, split_answers
 from ...remote.fleet import Fleet
@@ -64,7 +64,9 @@ def candidates(output: str) -> list[str]:
         if len(fields) > 3 and fields[2] in by_family and not _TRANSIENT & set(fields):
             text, _, prefix = fields[3].partition("/")
             with suppress(ValueError):
-                by_family[fields[2]].append((words.check_address(text), prefix not in ("", "32", "128")))
+                by_family[fields[2]].append(
+                    (value_checks.check_address(text), prefix not in ("", "32", "128"))
+                )
     family = by_family["inet"] or by_family["inet6"]
     networked = [address for address, network in family if network]
     return networked or [address for address, _ in family]

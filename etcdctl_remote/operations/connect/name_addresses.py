@@ -11,7 +11,7 @@ from collections.abc import Iterable, Mapping
 from functools import partial
 
 from ... import scripts
-from ...desired.inventory import words
+from ...desired.inventory import value_checks
 from ...errors import Problem, UsageError, split_answers
 from ...pki.profiles import Kind, split_names
 from ...preflight.names import addresses
@@ -51,7 +51,7 @@ def _find_address(session: Session, former: Mapping[str, str], host: Host) -> st
     lines = host.run(command).text.splitlines()
     on_host = _parse_addresses(line.removeprefix("own ") for line in lines if line.startswith("own "))
     resolved = _parse_addresses(lines)
-    if resolved and all(map(words.is_loopback, resolved)):
+    if resolved and all(map(value_checks.is_loopback, resolved)):
         resolved |= on_host & _resolved_by_others(session, host, name)
     usable = sorted(resolved & on_host)
     if former_address in usable:

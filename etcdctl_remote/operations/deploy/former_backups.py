@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from ...backups.listing import read_listing as list_backups
 from ...backups.open import open_backup_store
+from ...desired.inventory.backup_locations import is_address
 from ...desired.inventory.model import ClusterSpec
-from ...desired.inventory.places import is_address
 from ...errors import Problem
 
 

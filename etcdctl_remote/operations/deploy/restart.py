@@ -25,7 +25,7 @@ from ...plan.step import Gate, Plan
 from ..carry_out import carry_out
 from ..installation.choice import installation_of
 from ..installation.interface import Installation
-from ..rollout.checks.data_stayed import data_stayed
+from ..rollout.checks.data_unchanged import data_stayed
 from ..rollout.restart_member import order, refuse_obstacles, restart_stages
 from ..rollout.stability import observe_stable
 from ..session.consent import Consent

@@ -28,7 +28,7 @@ from ...plan.steps.node import WriteFiles
 from ...values.codes import Coded
 from ..carry_out import carry_out
 from ..patroni import old_keys
-from ..patroni.pause import changed_leaders, stale_leaders
+from ..patroni.rebuild_pause import changed_leaders, stale_leaders
 from ..rollout import apply, planner
 from ..rollout.checks.safety import refuse_unreachable
 from ..rollout.desired_state import DesiredState

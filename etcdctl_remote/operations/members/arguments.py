@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator
 from pathlib import Path
 
-from ...desired.inventory import reader, words
+from ...desired.inventory import reader, value_checks
 from ...desired.inventory.model import ClusterSpec, NodeSpec
 from ...errors import UsageError, refuse_mistakes
 
@@ -49,11 +49,11 @@ def _unchangeable_address(cluster: ClusterSpec, node: NodeSpec) -> UsageError:
 
 def _address_mistakes(cluster: ClusterSpec, address: str) -> Iterator[UsageError]:
     try:
-        words.check_address(address)
+        value_checks.check_address(address)
     except ValueError as error:
         yield UsageError(f"--address: {error}; nothing was changed", "give an address such as 10.0.0.12")
         return
-    if words.is_loopback(address) and len(cluster.nodes) > 1:
+    if value_checks.is_loopback(address) and len(cluster.nodes) > 1:
         yield UsageError(
             f"--address {address} is a loopback address, which other members cannot reach; nothing was changed",
             "give an address such as 10.0.0.12",

@@ -1,6 +1,6 @@
 """Move members to new addresses, whether the old ones still exist or not. This module chooses the way.
 
-- `readdress_one` moves a member to an address that is not in the inventory yet.
+- `readdress_to_address` moves a member to an address that is not in the inventory yet.
 - `readdress_rolling` moves members one at a time, while there is a quorum.
 - `readdress_rebuild` is for a cluster whose old addresses are gone, so that there is no quorum to change the member list.
   A majority of the logs has all that was acknowledged, so the cluster is rebuilt as in a recovery.
@@ -28,9 +28,9 @@ from ..rollout.restore_state import unfinished
 from ..session.cache import work_folder
 from ..session.consent import Consent
 from ..session.session import Session, require_addresses
-from .readdress_one import readdress_one
 from .readdress_rebuild import MOVE, readdress_rebuild
 from .readdress_rolling import lacks_address, misplaced_members, move_one_by_one, prepare_move
+from .readdress_to_address import readdress_one
 
 
 def readdress(session: Session, consent: Consent, name: str, address: str) -> Plan:

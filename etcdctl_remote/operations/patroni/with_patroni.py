@@ -1,4 +1,4 @@
-"""Patroni's part of every change: pause it before an outage (`outage.py`), and resume it at the end (`resume.py`)."""
+"""Patroni's part of every change: pause it before an outage (`outage_pause.py`), and resume it at the end (`resume.py`)."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from ...plan.steps.restore import PutBack, SwapData
 from ..carry_out import Operation, before_each_stage
 from ..session.consent import Consent
 from ..session.session import Session
-from .outage import PlannedOutage
+from .outage_pause import PlannedOutage
 from .resume import MAY_BE_PAUSED, resume, resume_led, with_resume_notes
 
 

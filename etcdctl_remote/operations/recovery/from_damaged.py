@@ -20,7 +20,7 @@ from ..backups.damaged_members import SalvagedMember, SalvageRequest, salvage_be
 from ..carry_out import carry_out
 from ..installation.interface import Installation
 from ..patroni import old_keys
-from ..patroni.pause import Pause
+from ..patroni.rebuild_pause import Pause
 from ..rollout.checks.quota import refuse_beyond_quota
 from ..rollout.restore_state import SALVAGED
 from ..session.consent import Consent

@@ -33,7 +33,7 @@ from ..carry_out import take_back
 from ..deploy.start_stop import DEADLINE
 from ..installation.interface import Installation, MemberSettings
 from ..patroni.old_keys import OldKeys
-from ..patroni.pause import Pause
+from ..patroni.rebuild_pause import Pause
 from ..rollout import pending_change
 from ..rollout.checks.left_behind import v2_dangers
 from ..rollout.old_units import replace_old_unit, with_our_units

@@ -49,7 +49,7 @@ from ..carry_out import carry_out
 from ..installation.choice import installation_of
 from ..installation.interface import Installation
 from ..patroni import old_keys
-from ..patroni.pause import Pause
+from ..patroni.rebuild_pause import Pause
 from ..rollout.checks.quota import refuse_beyond_quota
 from ..rollout.restore_state import SALVAGED, RestoreNote
 from ..session.consent import Consent

@@ -12,7 +12,7 @@ Dangers, and what is done about them:
   inventory runs.
 - Watchers miss changes if revisions go back. Revisions are raised above all that were seen, and older ones are marked as
   compacted, so that clients list again.
-- An old leader key makes Patroni promote a replica. That key is not restored: see `patroni/pause.py`.
+- An old leader key makes Patroni promote a replica. That key is not restored: see `patroni/rebuild_pause.py`.
 - The backup may be forged. The plan and the question warn if no signature or journal proves its origin.
 - The restore may be a mistake, or be interrupted. The old data is moved aside, and `restore --undo` brings it back. A
   second run continues the first, and keeps the same old data. If the same backup is already in place, the second run
@@ -38,7 +38,7 @@ from ..backups.fetch import FetchedBackup
 from ..carry_out import carry_out
 from ..installation.choice import installation_of
 from ..patroni import old_keys
-from ..patroni.pause import Pause
+from ..patroni.rebuild_pause import Pause
 from ..rollout.checks.quota import refuse_beyond_quota
 from ..session.consent import Consent
 from ..session.session import Session, require_addresses

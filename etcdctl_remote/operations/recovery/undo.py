@@ -39,7 +39,7 @@ from ..carry_out import carry_out
 from ..installation.choice import installation_of
 from ..patroni import old_keys
 from ..patroni.old_keys import OldKeys
-from ..patroni.pause import Pause, changed_leaders, stale_leaders
+from ..patroni.rebuild_pause import Pause, changed_leaders, stale_leaders
 from ..rollout.checks.release import member_versions
 from ..rollout.restore_state import (
     MovedAside,

@@ -25,7 +25,7 @@ from ...plan.permit import limit_risks, risks
 from ...plan.reconcile import files
 from ...plan.step import Plan
 from ..carry_out import carry_out, take_back
-from ..rollout.checks.data_stayed import data_stayed
+from ..rollout.checks.data_unchanged import data_stayed
 from ..rollout.checks.safety import refuse_unreachable
 from ..rollout.desired_state import stale, without_bootstrap_flags
 from ..rollout.restart_member import restart_stages

@@ -21,7 +21,7 @@ from ...plan.permit import permit_for_steps
 from ...plan.step import Gate, Plan, Stage, Step
 from ...plan.steps.data import SetAside
 from ...plan.steps.node import StartEtcd, StopEtcd
-from .checks.data_stayed import data_stayed
+from .checks.data_unchanged import data_stayed
 from .desired_state import DesiredState
 from .install import deploy_plan, installing, start_or_restart
 from .trials.new_settings import first_trial_start

@@ -10,13 +10,13 @@ from contextlib import suppress
 
 from ...backups.certificates import find_certificates
 from ...backups.open import open_backup_store
+from ...desired.inventory.backup_locations import is_address
 from ...desired.inventory.model import ClusterSpec
-from ...desired.inventory.places import is_address
 from ...errors import Problem, Refused
 from ...observed.state import ClusterState
 from ...pki.generation import Generation
 from ...pki.profiles import Kind
-from ...plan.entries import beside, entries, read_lines
+from ...plan.journal_entries import beside, entries, read_lines
 from ..session.session import Session
 from .desired_state import DesiredState
 

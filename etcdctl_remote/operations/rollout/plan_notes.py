@@ -8,7 +8,7 @@ from urllib.parse import urlsplit
 
 from ...desired.host.listeners import metrics_urls
 from ...desired.host.spec import HostSpec
-from ...desired.inventory.words import is_local
+from ...desired.inventory.value_checks import is_local
 from ...observed.diagnosis.member_cause import describe_cause, find_cause, unhealthy_notes
 from ...observed.state import ClusterState
 from ...pki import rotation

@@ -20,7 +20,7 @@ from ...plan import conditions
 from ...plan.permit import permit_for_steps
 from ...plan.step import Plan, Stage
 from ...plan.steps.node import RestartEtcd, StopEtcd
-from .checks.data_stayed import data_stayed
+from .checks.data_unchanged import data_stayed
 from .checks.misplaced_data import deferred, retrying_elsewhere, without_postponed
 from .checks.quorum_refusals import lost_quorum, stop_by_hand
 from .checks.safety import refuse_unsafe

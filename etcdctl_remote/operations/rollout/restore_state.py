@@ -15,7 +15,7 @@ from itertools import chain
 from ...desired.host.identity import Identity
 from ...desired.inventory.abilities import allows
 from ...desired.inventory.model import ClusterSpec
-from ...desired.inventory.words import NAME
+from ...desired.inventory.value_checks import NAME
 from ...errors import Refused, Unreachable
 from ...observed.host.file_state import PathState
 from ...observed.state import ClusterState, Data

@@ -16,7 +16,7 @@ from ...plan.step import Plan, Stage, Step
 from ...plan.steps.membership import MoveMember
 from ...plan.steps.node import RestartAsUser
 from . import membership, switch_certificates
-from .checks.data_stayed import data_stayed
+from .checks.data_unchanged import data_stayed
 from .checks.member_list import moving
 from .checks.quorum_refusals import denied
 from .desired_state import DesiredState, stale

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Failed, Problem, UsageError, none_reached
 from ...observed.member.answers import MemberConnections
-from ...plan.entries import Entry, beside, entries, read_lines
+from ...plan.journal_entries import Entry, beside, entries, read_lines
 from ...remote.fleet import Fleet
 from .local_certificates import LocalCertificates, StoreAccess
 from .records import Records

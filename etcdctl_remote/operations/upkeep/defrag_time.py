@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
-from ...plan.entries import Entry
+from ...plan.journal_entries import Entry
 from ...values.quantities import seconds, size
 
 MIN_BYTES_PER_SECOND = 40e6

@@ -32,7 +32,7 @@ from ..auth import tokens
 from ..carry_out import carry_out
 from ..deploy.restart import refuse_too_few, refuse_unfit
 from ..rollout import apply
-from ..rollout.checks.data_stayed import data_stayed
+from ..rollout.checks.data_unchanged import data_stayed
 from ..rollout.checks.safety import refuse_non_members
 from ..rollout.desired_state import DesiredState
 from ..rollout.lost_certificates import require_certificates

@@ -16,11 +16,11 @@ from ...backups.listing import read_listing
 from ...backups.open import open_backup_store
 from ...backups.provenance import read_provenance
 from ...backups.store import BackupStore
+from ...desired.inventory.backup_locations import is_address
 from ...desired.inventory.durations import duration
 from ...desired.inventory.model import ClusterSpec
-from ...desired.inventory.places import is_address
 from ...errors import Problem, Refused
-from ...plan.entries import Entry
+from ...plan.journal_entries import Entry
 from ...values.untrusted import SIGNED
 
 

@@ -82,8 +82,8 @@ def _record_run(
     cluster: ClusterSpec, task: str, arguments: Mapping[str, object], ui: UserInterface
 ) -> Iterator[Journal]:
     """Write the start of a run into the journal, and how it ended, whatever ended it."""
-    from ...plan.entries import beside
     from ...plan.journal import Journal
+    from ...plan.journal_entries import beside
 
     journal = Journal(beside(cluster.source), warn=ui.tell)
     try:

@@ -8,7 +8,7 @@ import pytest
 
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab
-from etcdctl_remote.plan.entries import beside
+from etcdctl_remote.plan.journal_entries import beside
 from tests.cluster import drive, follow_advice, saved_cluster
 from tests.cluster.killing import CUT, KILLED
 from tests.cluster.rotation_killed import killed

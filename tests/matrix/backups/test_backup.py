@@ -25,7 +25,7 @@ from etcdctl_remote.errors import Failed, Refused
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, LabNode, each
 from etcdctl_remote.operations.backups.fetch import Fetcher
-from etcdctl_remote.plan.entries import beside
+from etcdctl_remote.plan.journal_entries import beside
 from tests.cluster import clients, drive, invariants, saved_cluster, secrets
 from tests.cluster.killing import CUT, KILLED, Cut, at_each, cuts, last_run
 from tests.cluster.matrix import PACE, STOPPED

@@ -28,7 +28,7 @@ import pytest
 from etcdctl_remote.errors import Failed
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, Shape, each
-from etcdctl_remote.plan.entries import beside
+from etcdctl_remote.plan.journal_entries import beside
 from tests.cluster import clients, drive, invariants
 from tests.cluster.killing import KILLED
 from tests.cluster.matrix import SERVES

@@ -11,7 +11,7 @@ import pytest
 
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, LabNode
-from etcdctl_remote.plan.entries import beside
+from etcdctl_remote.plan.journal_entries import beside
 from tests.cluster import canaries, drive, invariants, saved_cluster
 from tests.cluster.elections import elections
 from tests.cluster.killing import last_plan, restarts_in

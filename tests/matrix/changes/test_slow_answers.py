@@ -8,7 +8,7 @@ import pytest
 
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.operations.rollout.stability import SETTLE
-from etcdctl_remote.plan.entries import beside
+from etcdctl_remote.plan.journal_entries import beside
 from tests import journals
 from tests.cluster import adopting, drive, saved_cluster
 from tests.cluster.installers import INSTALLERS, installed

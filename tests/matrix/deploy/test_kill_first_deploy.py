@@ -8,7 +8,7 @@ import pytest
 
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, each
-from etcdctl_remote.plan.entries import beside
+from etcdctl_remote.plan.journal_entries import beside
 from tests.cluster import drive
 from tests.cluster.killing import Cut, at_each, converges, killed_at, points
 from tests.lab import faults

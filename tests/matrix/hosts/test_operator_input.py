@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.plan.entries import beside
+from etcdctl_remote.plan.journal_entries import beside
 from tests.cluster import drive
 from tests.lab.fixture_types import NEWEST, LabFactory, Release
 from tests.unit.mirror import Mirror, serve

@@ -7,7 +7,7 @@ from contextlib import closing
 import pytest
 
 from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.plan.entries import beside
+from etcdctl_remote.plan.journal_entries import beside
 from tests.cluster import drive
 from tests.cluster.database_load import GatewayClient, fill, trusted
 from tests.cluster.matrix_tasks import named, only_base

@@ -17,8 +17,8 @@ import pytest
 
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab
-from etcdctl_remote.plan.entries import beside
 from etcdctl_remote.plan.journal import operator
+from etcdctl_remote.plan.journal_entries import beside
 from tests.cluster import drive, saved_cluster, terminal
 
 pytestmark = pytest.mark.cluster

@@ -19,7 +19,7 @@ import pytest
 from etcdctl_remote.backups.cloud import Bucket
 from etcdctl_remote.backups.cloud_credentials import S3_ENDPOINT, read_store_options
 from etcdctl_remote.backups.versioned_buckets import hidden_backups, keeps_deleted
-from etcdctl_remote.desired.inventory.places import parse
+from etcdctl_remote.desired.inventory.backup_locations import parse
 from etcdctl_remote.errors import Failed, Problem, Refused, Unreachable, UsageError
 from tests.unit.pki import openssl
 

@@ -22,7 +22,7 @@ from etcdctl_remote.backups.manifest import (
     pki_of,
 )
 from etcdctl_remote.backups.manifest_fields import MESSAGE_LENGTH
-from etcdctl_remote.desired.inventory.words import NAME
+from etcdctl_remote.desired.inventory.value_checks import NAME
 from etcdctl_remote.errors import Failed
 from etcdctl_remote.values.untrusted import line
 from tests.unit.backups.manifests import NOW, manifest

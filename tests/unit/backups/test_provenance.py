@@ -15,9 +15,9 @@ from etcdctl_remote.backups.manifest import Content, Drill, KeyCount, Manifest, 
 from etcdctl_remote.backups.provenance import Provenance, read_provenance, signed
 from etcdctl_remote.pki import backup_key
 from etcdctl_remote.pki.backup_key import Signer
-from etcdctl_remote.plan.entries import beside
 from etcdctl_remote.plan.events import BackedUp
 from etcdctl_remote.plan.journal import Journal
+from etcdctl_remote.plan.journal_entries import beside
 from tests.simulation.fake_hosts import cluster_spec
 from tests.unit.backups.manifests import NOW, manifest, with_signing_key
 

@@ -28,11 +28,11 @@ def spelled_in(pattern: re.Pattern[str]) -> set[str]:
 
 
 def test_no_other_file_spells_a_path_of_the_layout():
-    """`words.py` lists the system's directories, which an inventory may not claim.
+    """`value_checks.py` lists the system's directories, which an inventory may not claim.
 
     `durable.sh` syncs the links of `systemctl enable`, whose place systemd chooses.
     """
-    assert spelled_in(PATHS) == {"inventory/words.py", "lib/durable.sh"}
+    assert spelled_in(PATHS) == {"inventory/value_checks.py", "lib/durable.sh"}
 
 
 def test_no_other_file_builds_the_arguments_of_etcdctl():

@@ -12,7 +12,7 @@ import pytest
 from hypothesis import example, given
 from hypothesis import strategies as st
 
-from etcdctl_remote.desired.inventory import words
+from etcdctl_remote.desired.inventory import value_checks
 from etcdctl_remote.etcd_api.gateway import Gateway
 from etcdctl_remote.observed.certificates import on_node
 from etcdctl_remote.observed.certificates.on_node import File
@@ -154,7 +154,7 @@ def test_garbled_observation_gives_only_safe_values_and_paths(data: st.DataObjec
     assert all(map(plain, seen.members or ()))
     if seen.installed:
         paths = seen.installed.data, seen.installed.wal, seen.installed.config, seen.installed.etcdctl
-        assert all(path == words.check_remote_path(path) for path in paths if path)
+        assert all(path == value_checks.check_remote_path(path) for path in paths if path)
         assert all(word.isprintable() and " " not in word for word in seen.installed.argv)
 
 

@@ -81,7 +81,7 @@ ELSEWHERE = {
     "RewriteMembers": "tells the members the addresses that they have",
     "TrialStart": "stops the unit of its own trial",
     "TryNextStart": "stops the unit of its own trial",
-    "units.end": "the command of StopEtcd where other data takes the place of its own",
+    "units.stop_or_kill": "the command of StopEtcd where other data takes the place of its own",
     "units.restart": "the command of RestartEtcd",
     "units.stop": "the command of StopEtcd",
     "Unit": "it gives StopEtcd its command",

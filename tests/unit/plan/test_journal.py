@@ -15,7 +15,6 @@ import pytest
 from etcdctl_remote.errors import Failed, UsageError
 from etcdctl_remote.observed.state import ClusterState, clock
 from etcdctl_remote.plan import journal as module
-from etcdctl_remote.plan.entries import beside
 from etcdctl_remote.plan.events import (
     Said,
     StageStarted,
@@ -27,6 +26,7 @@ from etcdctl_remote.plan.events import (
 )
 from etcdctl_remote.plan.execute import Executor
 from etcdctl_remote.plan.journal import Journal, boot, operator
+from etcdctl_remote.plan.journal_entries import beside
 from etcdctl_remote.plan.step import Plan, Progress, Stage
 from etcdctl_remote.remote.fleet import Fleet
 from tests.journals import read

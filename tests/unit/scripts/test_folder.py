@@ -114,7 +114,7 @@ def test_no_argument_is_a_program_for_a_shell() -> None:
     }
     assert {file: loaded(word) for file, word in after.items()} == {
         "backups/drill.py": "backups/drill",
-        "remote/local.py": None,  # the script of a `Command`
+        "remote/this_computer.py": None,  # the script of a `Command`
     }
 
 

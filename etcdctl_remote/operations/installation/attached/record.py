@@ -17,7 +17,7 @@ from pydantic import AfterValidator, Field, TypeAdapter, ValidationError
 from ....backups.manifest_fields import Hex, Message, NodeName
 from ....desired.host.spec import DirSpec, FileSpec
 from ....desired.inventory.model import ClusterSpec, MemberPlace
-from ....desired.inventory.words import NAME
+from ....desired.inventory.value_checks import NAME
 from ....desired.layout import Layout
 from ....errors import Refused, gather, split_answers
 from ....plan.steps.node import WriteFiles

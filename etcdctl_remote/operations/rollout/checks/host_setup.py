@@ -10,7 +10,7 @@ from collections.abc import Iterator, Mapping
 from ....desired.etcd import logs
 from ....desired.host.render import LAST_SYSTEMD_WITH_ASSERTS
 from ....desired.inventory.model import ClusterSpec
-from ....desired.inventory.words import SYSTEM
+from ....desired.inventory.value_checks import SYSTEM
 from ....desired.layout import Layout
 from ....observed.data.location import is_link
 from ....observed.diagnosis.start_obstacles import describe_masked, missing_account

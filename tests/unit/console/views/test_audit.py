@@ -12,9 +12,9 @@ import pytest
 from etcdctl_remote.console.terminal.style import plain
 from etcdctl_remote.console.views import audit as history
 from etcdctl_remote.errors import UsageError
-from etcdctl_remote.plan.entries import read_backwards
 from etcdctl_remote.plan.events import StageStarted, StepDone, StepFailed, StepStarted
 from etcdctl_remote.plan.journal import Journal
+from etcdctl_remote.plan.journal_entries import read_backwards
 from etcdctl_remote.plan.step import Plan
 from tests.journals import runs
 

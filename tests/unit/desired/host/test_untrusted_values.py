@@ -17,7 +17,7 @@ from etcdctl_remote.desired.host import render, schedule, service
 from etcdctl_remote.desired.host.build_host_spec import Membership, host_spec
 from etcdctl_remote.desired.host.identity import Identity
 from etcdctl_remote.desired.host.spec import Platform
-from etcdctl_remote.desired.inventory import words
+from etcdctl_remote.desired.inventory import value_checks
 from etcdctl_remote.desired.inventory.model import ClusterSpec, Version
 from etcdctl_remote.desired.layout import Layout
 from tests.unit import untrusted_input
@@ -95,13 +95,13 @@ def test_service_option_ending_in_a_backslash_is_refused(text: str) -> None:
 
 
 PLAIN: tuple[Callable[[str], str], ...] = (
-    words.check_name,
-    words.check_address,
-    words.check_advertised,
-    words.check_remote_path,
-    words.check_own_path,
-    words.check_log_file,
-    words.check_user,
+    value_checks.check_name,
+    value_checks.check_address,
+    value_checks.check_advertised,
+    value_checks.check_remote_path,
+    value_checks.check_own_path,
+    value_checks.check_log_file,
+    value_checks.check_user,
 )
 """What checks the values of all other lines: of units, scripts, the environment and the timer."""
 

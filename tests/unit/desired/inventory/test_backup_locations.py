@@ -4,7 +4,12 @@ from __future__ import annotations
 
 import pytest
 
-from etcdctl_remote.desired.inventory.places import StoreAddress, check_location, copy_command, parse
+from etcdctl_remote.desired.inventory.backup_locations import (
+    StoreAddress,
+    check_location,
+    copy_command,
+    parse,
+)
 
 
 @pytest.mark.parametrize(

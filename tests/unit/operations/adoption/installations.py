@@ -11,7 +11,7 @@ from etcdctl_remote.desired.inventory.ssh_target import SshTarget
 from etcdctl_remote.observed.member.member_state import Member
 from etcdctl_remote.observed.state import HostState
 from etcdctl_remote.operations.adoption.describe import merged
-from etcdctl_remote.operations.adoption.inventory import inventory_text, parse_described
+from etcdctl_remote.operations.adoption.inventory_yaml import inventory_text, parse_described
 from etcdctl_remote.operations.adoption.running_etcd import read_process, require_one_running
 from etcdctl_remote.operations.installation.discovery.candidates import HostScan
 

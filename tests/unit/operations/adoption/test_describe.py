@@ -10,7 +10,7 @@ from hypothesis import given
 from etcdctl_remote.desired.host.build_host_spec import Membership, flags
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.operations.adoption.describe import describe
-from etcdctl_remote.operations.adoption.inventory import parse_described
+from etcdctl_remote.operations.adoption.inventory_yaml import parse_described
 from tests.unit import untrusted_input
 
 from .installations import cluster_of, installation

@@ -11,8 +11,8 @@ from etcdctl_remote.backups.agreement import Agreement, Confirmation
 from etcdctl_remote.backups.folder import Folder
 from etcdctl_remote.desired.inventory.model import BackupSpec
 from etcdctl_remote.operations.backups.baselines import Fall, baseline_of, find_fall, local_baselines
-from etcdctl_remote.plan.entries import Baseline, beside
 from etcdctl_remote.plan.journal import Journal
+from etcdctl_remote.plan.journal_entries import Baseline, beside
 from tests.simulation.fake_hosts import cluster_spec
 from tests.unit.backups.manifests import NOW, holding, store, with_signing_key
 

@@ -18,9 +18,9 @@ from etcdctl_remote.errors import Damaged, Refused
 from etcdctl_remote.operations.backups.copies import SHOWN
 from etcdctl_remote.operations.backups.fetch import FetchedBackup, Fetcher
 from etcdctl_remote.pki.backup_key import Signer
-from etcdctl_remote.plan.entries import beside
 from etcdctl_remote.plan.events import BackedUp
 from etcdctl_remote.plan.journal import Journal
+from etcdctl_remote.plan.journal_entries import beside
 from tests.simulation import fake_hosts
 from tests.unit.backups.manifests import NOW, manifest, with_signing_key
 from tests.unit.operations.backups.backup_files import flip_bit, put_backup, snapshot_bytes, with_checksums

@@ -38,8 +38,8 @@ from etcdctl_remote.operations.session.session import Session
 from etcdctl_remote.operations.session.user_interface import UserInterface
 from etcdctl_remote.pki.backup_key import Signer
 from etcdctl_remote.pki.store import Store as PkiStore
-from etcdctl_remote.plan.entries import beside
 from etcdctl_remote.plan.journal import Journal
+from etcdctl_remote.plan.journal_entries import beside
 from etcdctl_remote.plan.steps import snapshot
 from tests.simulation.builders import deployed_world, desired_cluster
 from tests.simulation.deployment import HashingHost

@@ -20,7 +20,7 @@ from etcdctl_remote.backups.provenance import Provenance, read_provenance, signe
 from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.operations.backups.fetch import Fetcher
 from etcdctl_remote.pki.store import Store
-from etcdctl_remote.plan.entries import beside
+from etcdctl_remote.plan.journal_entries import beside
 from tests import released
 from tests.unit.backups import manifests
 from tests.unit.program import PROGRAM, Done, run

@@ -15,7 +15,7 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
-from etcdctl_remote.console.views import applications, sections
+from etcdctl_remote.console.views import application_config, applications
 from etcdctl_remote.desired.inventory.model import ClusterSpec
 from etcdctl_remote.errors import Failed, Refused, UsageError
 from etcdctl_remote.operations.certificates.export import export
@@ -283,13 +283,13 @@ def test_issue_from_a_csr_writes_certificates_but_no_key(spec: ClusterSpec, tmp_
     )
     assert modes(tmp_path / "again") == {"app.crt": "644", "ca.crt": "644"}
     assert "app.key" not in text
-    assert f"--key={sections.OWN_KEY}" in str(document["etcdctl"])
+    assert f"--key={application_config.OWN_KEY}" in str(document["etcdctl"])
     assert "kubeadm" not in document
     issue(spec, IssueOptions(kind="apiserver", csr=csr(tmp_path)), NOW)
     _, theirs = applications.exported(
         spec, export(spec, IssueOptions(out=str(tmp_path / "api"), name="apiserver"), NOW)
     )
-    assert f"{sections.OWN_KEY} → /etc/kubernetes" in str(theirs["kubeadm"])
+    assert f"{application_config.OWN_KEY} → /etc/kubernetes" in str(theirs["kubeadm"])
     assert handed.certificate.leaf.subject == "app"
 
 

@@ -13,7 +13,7 @@ from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.errors import Failed, Refused
 from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.operations.members.leave import remove_from_inventory
-from etcdctl_remote.operations.members.readdress_one import readdress_one
+from etcdctl_remote.operations.members.readdress_to_address import readdress_one
 from etcdctl_remote.operations.members.remove import remove_node
 from etcdctl_remote.operations.members.replace import replace_node
 from etcdctl_remote.operations.rollout.desired_state import DesiredState

@@ -12,7 +12,7 @@ import pytest
 from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.operations.deploy.start_stop import plan_start
-from etcdctl_remote.operations.members import readdress_one, readdress_rolling, ssh_address
+from etcdctl_remote.operations.members import readdress_rolling, readdress_to_address, ssh_address
 from etcdctl_remote.operations.members.readdress import follow_inventory
 from etcdctl_remote.operations.members.readdress_rolling import keep_running_address
 from etcdctl_remote.operations.recovery.recover import refuse_startable
@@ -234,7 +234,7 @@ def test_a_new_address_is_in_the_inventory_before_the_first_step(
         (apply, "_refuse_unready"),
         (apply, "refuse_rejected_leaves"),
         (readdress_rolling, "read_source_addresses"),
-        (readdress_one, "_refuse_absent"),
+        (readdress_to_address, "_refuse_absent"),
         (ssh_address, "refuse_out_of_reach"),
     ):
         monkeypatch.setattr(place, name, lambda *given, **more: {})
@@ -244,13 +244,15 @@ def test_a_new_address_is_in_the_inventory_before_the_first_step(
         (tmp_path / str(cut)).mkdir()
         session, world = deployed_on_disk(tmp_path / str(cut))
         source = session.cluster.source
-        todo = readdress_one.readdress_one(session, unattended_consent([], dry_run=True), "n2", "10.1.0.2")
+        todo = readdress_to_address.readdress_one(
+            session, unattended_consent([], dry_run=True), "n2", "10.1.0.2"
+        )
         assert source.read_text() == THREE_NODES
         if cut == todo.changes:
             break
         world.budget = cut
         with pytest.raises(Crash):
-            readdress_one.readdress_one(session, unattended_consent([]), "n2", "10.1.0.2")
+            readdress_to_address.readdress_one(session, unattended_consent([]), "n2", "10.1.0.2")
         assert source.read_text() == THREE_NODES.replace("10.0.0.2", "10.1.0.2")
         world.budget = None
         again = replace(session, cluster=reader.load(source))
@@ -266,7 +268,7 @@ def test_the_inventory_stays_until_the_certificates_are_signed(
     for place, name in (
         (apply, "_refuse_unready"),
         (readdress_rolling, "read_source_addresses"),
-        (readdress_one, "_refuse_absent"),
+        (readdress_to_address, "_refuse_absent"),
         (ssh_address, "refuse_out_of_reach"),
     ):
         monkeypatch.setattr(place, name, lambda *given, **more: {})
@@ -279,7 +281,7 @@ def test_the_inventory_stays_until_the_certificates_are_signed(
     monkeypatch.setattr(apply, "sign_certificates", refuse)
     session, _ = deployed_on_disk(tmp_path)
     with pytest.raises(Refused, match="no certificates"):
-        readdress_one.readdress_one(session, unattended_consent([]), "n2", "10.1.0.2")
+        readdress_to_address.readdress_one(session, unattended_consent([]), "n2", "10.1.0.2")
     assert session.cluster.source.read_text() == THREE_NODES
 
 

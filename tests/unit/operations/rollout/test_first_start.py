@@ -9,7 +9,7 @@ import pytest
 
 from etcdctl_remote.observed.host.unit_state import UnitState
 from etcdctl_remote.observed.state import ClusterState, Data
-from etcdctl_remote.operations.rollout.checks.data_stayed import data_stayed
+from etcdctl_remote.operations.rollout.checks.data_unchanged import data_stayed
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.operations.rollout.planner import plan
 from etcdctl_remote.plan.step import Plan, Stage

@@ -17,8 +17,8 @@ from etcdctl_remote.operations.team import by_certificates, shared_store
 from etcdctl_remote.operations.team.recorder import Recorder
 from etcdctl_remote.operations.team.store_check import check_store, read_records
 from etcdctl_remote.pki.generation import Due
-from etcdctl_remote.plan.entries import beside
 from etcdctl_remote.plan.journal import Journal
+from etcdctl_remote.plan.journal_entries import beside
 from etcdctl_remote.tasks.deploy import DEPLOY
 from tests.simulation.fake_hosts import LocalHost, fake_session
 

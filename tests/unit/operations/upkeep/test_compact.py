@@ -15,7 +15,7 @@ from etcdctl_remote.operations.upkeep import revision_times
 from etcdctl_remote.operations.upkeep.compact import CompactRequest, compact
 from etcdctl_remote.operations.upkeep.revision_times import Mark
 from etcdctl_remote.pki.store import Store
-from etcdctl_remote.plan.entries import beside
+from etcdctl_remote.plan.journal_entries import beside
 from etcdctl_remote.plan.step import Plan
 from tests.simulation.clocks import set_node_clocks
 from tests.simulation.consent import unattended_consent

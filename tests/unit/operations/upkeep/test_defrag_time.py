@@ -15,7 +15,7 @@ from etcdctl_remote.operations.upkeep.defrag_time import (
     estimate,
     read_measurements,
 )
-from etcdctl_remote.plan.entries import entries
+from etcdctl_remote.plan.journal_entries import entries
 
 MEASURED = (
     ("3.5.33", 74e6, 1.69),

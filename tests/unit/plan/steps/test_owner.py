@@ -19,7 +19,7 @@ from etcdctl_remote.observed.data import database_copies
 from etcdctl_remote.plan.steps.data import DeleteData, MoveAside
 from etcdctl_remote.plan.steps.node import Remove
 from etcdctl_remote.plan.steps.upkeep import RemoveCopies
-from etcdctl_remote.preflight import disk
+from etcdctl_remote.preflight import fsync
 from etcdctl_remote.remote import files
 from tests.shells import runs
 from tests.simulation.fake_hosts import LocalHost
@@ -159,7 +159,7 @@ def test_root_owned_folders_in_the_data_directory_stay_unless_they_are_named(dat
 
 
 def test_disk_latency_probe_runs_as_the_directorys_owner(data: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(disk, "WRITES", 2)  # each one starts three processes
+    monkeypatch.setattr(fsync, "WRITES", 2)  # each one starts three processes
     host = mounted(data.parent)
     (data.parent / "bin/dd").write_text("#!/bin/sh\nid -u\n")
     (data.parent / "bin/dd").chmod(0o755)
@@ -167,8 +167,8 @@ def test_disk_latency_probe_runs_as_the_directorys_owner(data: Path, monkeypatch
         '#!/bin/sh\n[ "$1 $2" != "-c %d" ] || { for last; do :; done; echo "$last"; exit; }\nexec /usr/bin/stat "$@"\n'
     )
     (data.parent / "bin/stat").chmod(0o755)
-    assert set(host.run(disk.command(str(data))).text.split()) == {str(ETCD)}
-    assert set(host.run(disk.command(f"{data.parent}/none")).text.split()) == {"0"}
+    assert set(host.run(fsync.command(str(data))).text.split()) == {str(ETCD)}
+    assert set(host.run(fsync.command(f"{data.parent}/none")).text.split()) == {"0"}
 
 
 @runs("data/move_aside", "data/delete", "files/write")

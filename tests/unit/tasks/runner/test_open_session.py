@@ -20,7 +20,7 @@ from etcdctl_remote.operations.connect import interface_addresses
 from etcdctl_remote.operations.connect.interface_addresses import candidates
 from etcdctl_remote.operations.session.duties import Duties, Mode, looking, upkeep
 from etcdctl_remote.operations.session.user_interface import UserInterface
-from etcdctl_remote.plan.entries import beside
+from etcdctl_remote.plan.journal_entries import beside
 from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.remote.host import Command
 from etcdctl_remote.tasks.runner.open_session import open_journal, open_session

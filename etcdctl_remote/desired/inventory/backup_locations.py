@@ -8,7 +8,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import asdict, dataclass, field
 from urllib.parse import parse_qsl, unquote, urlsplit
 
-from . import words
+from . import value_checks
 from .model import KeepSpec
 from .yamltree import InventoryFault
 
@@ -133,7 +133,7 @@ def errors(backup: Mapping[str, object]) -> Iterator[InventoryFault]:
     keep = backup.get("keep")
     defaults = asdict(KeepSpec())
     if isinstance(keep, Mapping) and not any(
-        words.parse_number(keep.get(period, default)) for period, default in defaults.items()
+        value_checks.parse_number(keep.get(period, default)) for period, default in defaults.items()
     ):
         yield InventoryFault(
             ("backup", "keep"),

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.observed.host.findings import Grade
-from etcdctl_remote.preflight.disk import SIZE, WRITES, command, judge, read
+from etcdctl_remote.preflight.fsync import SIZE, WRITES, command, judge, read
 from tests.shells import runs, sh
 
 ONE = "1+0 records in\n1+0 records out\n2300 bytes (2.3 kB, 2.2 KiB) copied, {} s, 6.9 MB/s\n"

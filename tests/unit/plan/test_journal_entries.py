@@ -11,8 +11,8 @@ import pytest
 
 from etcdctl_remote.operations.session.user_interface import UserInterface
 from etcdctl_remote.operations.upkeep import defrag_time, revision_times
-from etcdctl_remote.plan import entries as module
-from etcdctl_remote.plan.entries import Entry, beside, entries, read_backwards, recorded_backups
+from etcdctl_remote.plan import journal_entries as module
+from etcdctl_remote.plan.journal_entries import Entry, beside, entries, read_backwards, recorded_backups
 from tests.simulation.fake_hosts import cluster_spec, fake_session
 
 SOUND: list[Entry] = [

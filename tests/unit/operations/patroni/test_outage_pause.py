@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from etcdctl_remote.operations.deploy.start_stop import plan_stop
-from etcdctl_remote.operations.patroni.outage import begins_outage, has_temporary_outage
+from etcdctl_remote.operations.patroni.outage_pause import begins_outage, has_temporary_outage
 from etcdctl_remote.operations.recovery import resume
 from tests.simulation.rebuilds import WORLDS, new_operator
 

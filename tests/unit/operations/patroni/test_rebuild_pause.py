@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from etcdctl_remote.operations.patroni.old_keys import OldKeys
-from etcdctl_remote.operations.patroni.pause import Pause
+from etcdctl_remote.operations.patroni.rebuild_pause import Pause
 from etcdctl_remote.operations.patroni.record import RECORD
 from etcdctl_remote.plan.steps.edit_snapshot import request
 from tests.unit.operations.patroni.patroni_keys import PREFIX, member, scopes

@@ -8,8 +8,8 @@ import pytest
 
 from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.operations.members import arguments
-from etcdctl_remote.operations.members.readdress_one import refuse_non_voter, with_address
 from etcdctl_remote.operations.members.readdress_rolling import refuse_taken
+from etcdctl_remote.operations.members.readdress_to_address import refuse_non_voter, with_address
 from tests.simulation.builders import desired_cluster
 from tests.simulation.membership import MemberEntry, membership_world
 
