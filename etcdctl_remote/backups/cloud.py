@@ -61,7 +61,7 @@ class Bucket:
     url: str
     place: StoreAddress
     patience: timedelta = PATIENCE
-    made: bool = field(default=False, init=False)
+    newly_created: bool = field(default=False, init=False)
     summing: bool = field(default=False, init=False)
     """Whether uploads carry the SHA-256 of each part. Only set if the store asks for it, because others refuse it."""
 

@@ -36,7 +36,7 @@ class Folder:
     for_git: bool = False
     """Whether its files are safe to commit. Otherwise a new folder gets a .gitignore."""
     url: str = field(init=False)
-    made: bool = field(default=False, init=False)
+    newly_created: bool = field(default=False, init=False)
 
     def __post_init__(self) -> None:
         self.url = str(self.path)
@@ -123,7 +123,7 @@ class Folder:
     def _make(self) -> None:
         if not self.path.is_dir():
             self.path.mkdir(mode=0o700)
-            self.made = True
+            self.newly_created = True
             durable.sync_folder(self.path.parent)
             if not self.for_git:
                 gitignore.ignore(self.path)

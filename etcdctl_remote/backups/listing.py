@@ -124,7 +124,7 @@ def _names_to_try(backup: str, names: Sequence[str], provenance: Provenance) -> 
 
     Otherwise the original manifest is always included: in a store that forbids deletion it survives, whatever is added.
     """
-    if not (provenance.has_key or provenance.noted):
+    if not (provenance.has_key or provenance.journal_checksums):
         return names[-1:]
     original = [name for name in names[:-MANIFESTS_TRIED] if name == f"{backup}{SUFFIX}"]
     return *reversed(names[-MANIFESTS_TRIED:]), *original

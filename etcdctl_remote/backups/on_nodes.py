@@ -42,7 +42,7 @@ class OnNode:
     last_line_at: datetime | None = None
     backups: tuple[Manifest, ...] = ()
     """Oldest first."""
-    passed: tuple[str, ...] = ()
+    skipped_manifests: tuple[str, ...] = ()
     """The manifests that cannot be read, or cannot be right, and why."""
     current: bool = True
     """Whether its script is the one that this release installs."""
@@ -50,7 +50,7 @@ class OnNode:
     @property
     def invalid(self) -> int:
         """How many manifests were skipped."""
-        return len(self.passed)
+        return len(self.skipped_manifests)
 
     @property
     def failed(self) -> bool:
@@ -83,7 +83,7 @@ def parse(cluster: ClusterSpec, node: str, text: str, now: datetime) -> OnNode:
         last_line=last_line,
         last_line_at=last_line_at,
         backups=manifests,
-        passed=skipped,
+        skipped_manifests=skipped,
         current=installed is None or _script_lines(cluster, installed, node) == answer["schedule"],
     )
 

@@ -1,7 +1,7 @@
 """Which backup is the newer one. Pure.
 
 Dates can mislead, because a clock may have been wrong. So can revisions: they fall when a cluster is restored by hand,
-and the cluster may keep its id. Only the local journal is certain: it lists backups in the order they were `made`.
+and the cluster may keep its id. Only the local journal is certain: it lists backups in the order they were made.
 
 If the journal does not have both backups, and one has the later date and the other the higher revision, either may be
 newer. So there are two orders, and code that deletes or restores checks both.
@@ -21,18 +21,18 @@ _NEXT = timedelta(microseconds=1)
 def newest_first(
     manifests: Iterable[Manifest],
     doubted: Collection[str] = (),
-    made: Sequence[str] = (),
+    journal_order: Sequence[str] = (),
     *,
     by_revision: bool = False,
 ) -> list[Manifest]:
     """Sort backups by date. With `by_revision`, assume a wrong clock wherever revisions contradict the dates.
 
-    `made` names the backups whose order is known, oldest first. `doubted` backups are placed by date, and never move
-    another backup.
+    `journal_order` names the backups whose order is known, oldest first. `doubted` backups are placed by date, and
+    never move another backup.
     """
     backups = list(manifests)
     proven = {backup.name: backup for backup in backups if backup.name not in doubted}
-    dates = _dates_in_order([proven[name] for name in dict.fromkeys(made) if name in proven])
+    dates = _dates_in_order([proven[name] for name in dict.fromkeys(journal_order) if name in proven])
     if by_revision:
         dates = _dates_by_revision(proven.values(), dates)
 

@@ -24,11 +24,11 @@ class Provenance:
     """The signing key and the journal entries by which this computer recognizes its own backups."""
 
     signer: Signer = field(default_factory=Signer)
-    noted: frozenset[str] = frozenset()
+    journal_checksums: frozenset[str] = frozenset()
     """The checksums of the manifests in the journal."""
-    made: tuple[str, ...] = ()
+    journal_order: tuple[str, ...] = ()
     """The names of the backups that were made here, in their order."""
-    lack: str = f"this computer has no {backup_key.FILE} to check the signature"
+    why_no_key: str = f"this computer has no {backup_key.FILE} to check the signature"
     """Why no signature can be checked, where there is no key."""
 
     @property
@@ -42,14 +42,16 @@ class Provenance:
 
     def doubt(self, manifest: Manifest) -> str:
         """Say why the origin of a backup is not proven; empty if it is."""
-        if manifest.sum in self.noted:
+        if manifest.sum in self.journal_checksums:
             return ""
         if not manifest.signature:
             return "it is not signed"
         if self.signer.signed(manifest.text, manifest.signature):
             return ""
         return (
-            "it is not signed with this cluster's key" if self.has_key else f"it is signed, but {self.lack}"
+            "it is not signed with this cluster's key"
+            if self.has_key
+            else f"it is signed, but {self.why_no_key}"
         )
 
 
@@ -58,11 +60,11 @@ def read_provenance(cluster: ClusterSpec) -> Provenance:
     from_journal = Provenance()
     with suppress(UsageError):
         backup_names, checksums = recorded_backups(read_lines(beside(cluster.source)))
-        from_journal = Provenance(noted=checksums, made=backup_names)
+        from_journal = Provenance(journal_checksums=checksums, journal_order=backup_names)
     try:
         return replace(from_journal, signer=backup_key.read(root_of(cluster)))
     except UsageError as problem:
-        return replace(from_journal, lack=problem.message)
+        return replace(from_journal, why_no_key=problem.message)
 
 
 def signed(manifest: Manifest, signer: Signer) -> Manifest:

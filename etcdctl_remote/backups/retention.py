@@ -45,7 +45,7 @@ class Decision:
     """What becomes of one backup."""
 
     manifest: Manifest
-    why: tuple[str, ...]
+    reasons: tuple[str, ...]
     """Why it is kept; empty if it is deleted."""
     ahead: str = ""
     """Why its age is unknown; empty if it is known."""
@@ -56,12 +56,12 @@ def judge(
     keep: KeepSpec,
     now: datetime,
     unproven: Collection[str] = (),
-    made: Sequence[str] = (),
+    journal_order: Sequence[str] = (),
     version: Version | None = None,
 ) -> tuple[Decision, ...]:
     """Decide which backups of one cluster in one store stay. The decisions come newest first.
 
-    `unproven` names the backups of unknown origin, and `made` those in the local journal, oldest first. If dates and
+    `unproven` names the backups of unknown origin, and `journal_order` those in the local journal, oldest first. If dates and
     revisions disagree and the journal does not settle it, a backup stays if either order keeps it.
 
     Three backups stay whatever the policy says: the newest, the newest that counts, and the newest with certificates
@@ -70,8 +70,8 @@ def judge(
     everything = sorted(manifests, key=lambda backup: (backup.taken_at, backup.name), reverse=True)
     in_future = [backup for backup in everything if backup.ahead(now)]
     in_past = everything[len(in_future) :]
-    by_date = newest_first(in_past, unproven, made)
-    by_revision = newest_first(in_past, unproven, made, by_revision=True)
+    by_date = newest_first(in_past, unproven, journal_order)
+    by_revision = newest_first(in_past, unproven, journal_order, by_revision=True)
     passes = list(_policy_passes(by_date, keep, unproven))
     if by_revision != by_date:
         passes += _policy_passes(by_revision, keep, unproven)

@@ -52,7 +52,7 @@ class SftpFolder:
     ask: Callable[[str], Secret] | None = None
     """Asks for the passphrase of a key."""
     pauses: tuple[float, ...] = PAUSES
-    made: bool = field(default=False, init=False)
+    newly_created: bool = field(default=False, init=False)
     _link: Link | None = None
     _keyring: SshKeys | None = None
     _lock: threading.Lock = field(default_factory=threading.Lock)
@@ -112,7 +112,7 @@ class SftpFolder:
         """Create the folder, and remove partial files that killed runs left in it."""
         if server.size(self.folder) is None:
             server.make(self.folder)
-            self.made = True
+            self.newly_created = True
         for name, file in server.files(self.folder).items():
             if is_abandoned(name, file.changed):
                 with suppress(OSError):

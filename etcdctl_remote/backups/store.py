@@ -50,7 +50,7 @@ class BackupStore(Protocol):
         ...
 
     @property
-    def made(self) -> bool:
+    def newly_created(self) -> bool:
         """Whether this run had to create the folder. That can mean that a disk is not mounted."""
         ...
 

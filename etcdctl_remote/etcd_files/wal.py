@@ -72,7 +72,7 @@ class Tail:
         return replace(self, index=index, term=term)
 
     @property
-    def committing(self) -> bytes:
+    def commit_records(self) -> bytes:
         """The records to write at `end`. They make this member a voter, commit all entries, and end the log."""
         term = max(self.term, self.state.term)
         index = self.index + 1

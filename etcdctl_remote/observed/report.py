@@ -81,7 +81,7 @@ def status(
     members = rows(cluster, state, cert_days)
     return Status(
         cluster=cluster.name,
-        cluster_id=state.own or next(iter(state.cluster_ids), None),
+        cluster_id=state.inventory_cluster_id or next(iter(state.cluster_ids), None),
         version=_lowest(state),
         leader=_leader(state),
         split=bool(describe_split(state)),

@@ -97,7 +97,7 @@ class HostState:
     """Missing binaries and certificates of the installed etcd. It keeps running, but would not start again."""
     wrong_dir: WrongDataDir | None = None
     """Set if the unit or a drop-in points etcd away from its data. `installed` and `data` then describe the real data."""
-    former: tuple[str, ...] = ()
+    former_directories: tuple[str, ...] = ()
     """Directories with an older state of this member, from before it continued in another directory."""
     emptied: tuple[ClearedKey, ...] = ()
     """The keys cleared by drop-ins, among those that mark a member, guard its data, or configure its first start."""
@@ -180,7 +180,7 @@ class HostState:
         return self.endpoint.member_id if self.endpoint else self.listed_by and self.listed_by[1]
 
     @property
-    def holds(self) -> int | None:
+    def data_member_id(self) -> int | None:
         """The id of the member whose data is on the host; None if there is no data or the id is unknown."""
         if self.data is not Data.MEMBER:
             return None
@@ -200,9 +200,9 @@ class ClusterState:
     """When we *began* to ask the members, by `clock`."""
     hints: Mapping[str, str] = field(default_factory=dict)
     """Advice for unreachable hosts, where there is any."""
-    theirs: frozenset[str] = frozenset()
+    foreign_hosts: frozenset[str] = frozenset()
     """The unreachable hosts that belong to another cluster or installation. No task observes them."""
-    own: int | None = None
+    inventory_cluster_id: int | None = None
     """Which of several clusters that answer is the inventory's; None if that cannot be told, or one answers."""
 
     @property

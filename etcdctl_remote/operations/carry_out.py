@@ -45,7 +45,7 @@ def carry_out(
         return False
     if plan or plan.dangers:
         refuse_unreachable_peers(session, state, plan)
-        consent.given(plan)
+        consent.obtain(plan)
     with ExitStack() as stack:
         # The canary starts with the first change, so that it does not run while a passphrase is typed.
         begin = cache(lambda: stack.enter_context(with_canary(session, plan, on=canary and state.has_quorum)))
@@ -90,7 +90,7 @@ class Sequel:
         If the task's own plan needed no confirmation, the operator is asked now.
         """
         if not self.asked:
-            self.consent.given(own_plan)
+            self.consent.obtain(own_plan)
         return confirmed_session(session, self.part(own_plan))
 
 

@@ -52,7 +52,7 @@ class ToRevoke:
     revoked: Revoked
     credential: Credential | None
     """None: its key is not here."""
-    accounted: bool = True
+    in_register: bool = True
     """Whether it is in the register of applications, which means that no node uses it."""
     known: bool = True
     """Whether this serial is known, from the certificate store or from a revocation list."""

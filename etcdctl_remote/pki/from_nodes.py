@@ -52,7 +52,7 @@ def with_keys_of(old: Generation, on_nodes: Generation) -> Generation | None:
     """Return the nodes' files as the next state of an outdated store; None if the nodes have other CAs."""
     if old.rotation or (old.ca_bundle, old.peer_ca_bundle) != (on_nodes.ca_bundle, on_nodes.peer_ca_bundle):
         return None
-    return replace(on_nodes, authorities=old.authorities, seen=old.seen)
+    return replace(on_nodes, authorities=old.authorities, state_when_read=old.state_when_read)
 
 
 def refuse_unreadable(node: str, files: Files) -> None:
@@ -106,7 +106,7 @@ def _generation(cluster: ClusterSpec, token: str, nodes: Mapping[str, Files]) ->
         leaves=leaves,
         issued=("what the nodes hold",),
         revocations=_revocations(nodes.values()),
-        seen=("-",),
+        state_when_read=("-",),
         shared=_shared(nodes),
     )
 

@@ -125,7 +125,7 @@ class Generation:
     formed: Formed | None = None
     """The cluster with this token; None if it was never seen running."""
     revocations: Revocations = field(default_factory=Revocations)
-    seen: tuple[str, ...] = ()
+    state_when_read: tuple[str, ...] = ()
     """The store's state when this was read; `save` refuses if it has changed since."""
     pending: Mapping[Slot, Request] = field(default_factory=dict)
     """Leaves that are placeholders. `Store.sign_pending` replaces them before anything is saved."""

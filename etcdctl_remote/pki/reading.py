@@ -57,7 +57,7 @@ def load(root: Path, opener: Opener) -> Generation | None:
             generation = from_cas(authorities(root / "ca" / _require_single(ca_sets, root / "ca"), opener))
         else:
             generation = _read_generation(root, directory, opener)
-        return replace(generation, seen=change_marker(root))
+        return replace(generation, state_when_read=change_marker(root))
 
 
 @contextmanager
@@ -82,7 +82,7 @@ def former(root: Path, opener: Opener) -> tuple[str, Generation] | None:
         if int(name) < int(directory.name):
             earlier = _read_generation(root, root / "generations" / name, opener)
             if _content(earlier) != _content(present):
-                return name, replace(earlier, seen=change_marker(root))
+                return name, replace(earlier, state_when_read=change_marker(root))
     return None
 
 
@@ -91,7 +91,7 @@ def generations_with_leaves(root: Path, opener: Opener) -> list[tuple[str, Gener
     names = reversed(numbered(root / "generations"))
     generations = ((name, _read_generation(root, root / "generations" / name, opener)) for name in names)
     return [
-        (name, replace(generation, seen=change_marker(root)))
+        (name, replace(generation, state_when_read=change_marker(root)))
         for name, generation in generations
         if generation.leaves
     ]

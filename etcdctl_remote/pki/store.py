@@ -90,7 +90,9 @@ class Store:
         """
         current = self.load()
         if current is None:
-            current = replace(first_generation(cluster, now), seen=reading.change_marker(self.root))
+            current = replace(
+                first_generation(cluster, now), state_when_read=reading.change_marker(self.root)
+            )
         if not replacing:
             refuse_other_signer(current, cluster)
         prepared = renew_leaves(current, cluster, now, due, moving=moving)
@@ -194,7 +196,7 @@ class Store:
             elif not (self.root / "current").is_symlink():
                 self._restore_link()
 
-    def remember(self, token: str, formed: Formed) -> None:
+    def record_formed(self, token: str, formed: Formed) -> None:
         """Record, once and durably, that the cluster with this token was seen running."""
         place = reading.formed_at(self.root, token)
         content = {"cluster_id": f"{formed.cluster_id:x}", "seen": formed.seen.isoformat()}
@@ -212,7 +214,7 @@ class Store:
             self._remove_leftovers()
             return self._add_numbered(folder, dict(files))
 
-    def signer(self, *, needs_certificates: bool = True) -> backup_key.Signer:
+    def ensure_backup_signer(self, *, needs_certificates: bool = True) -> backup_key.Signer:
         """Return the signer of backups; create its key if there is none yet.
 
         With `needs_certificates`, an empty store is refused: restoring its certificates also restores its key.
@@ -242,7 +244,7 @@ class Store:
         files = _files(generation)
         disk.make_directory(self.root)
         with hold_lock(self.root / ".lock"):
-            if reading.change_marker(self.root) != generation.seen:
+            if reading.change_marker(self.root) != generation.state_when_read:
                 raise Refused(
                     f"{self.root} was changed by another run in the meantime",
                     "run the task again: it starts from the current certificates",

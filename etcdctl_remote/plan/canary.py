@@ -76,29 +76,29 @@ class Tally:
         self.acknowledged = 0
         self.stale = 0
 
-    def asked(self) -> None:
+    def start_clock(self) -> None:
         """Start the clock when a member can first be asked: the first write may have to wait, too."""
         with self._lock:
             if self._writes.last is None:
                 self._writes.last = self._clock()
 
-    def acked(self) -> None:
+    def count_write(self) -> None:
         """Count a write that was acknowledged."""
         with self._lock:
             self.acknowledged += 1
             self._writes.answered(self._clock(), always=True)
 
-    def refused(self) -> None:
+    def record_failed_write(self) -> None:
         """Record that no member accepted a write. The gap continues, and counts even if the run ends in it."""
         with self._lock:
             self._writes.missed = True
 
-    def missed_read(self) -> None:
+    def count_stale_read(self) -> None:
         """Count a read that missed an acknowledged write."""
         with self._lock:
             self.stale += 1
 
-    def answered(self, node: str, term: int, leader: int) -> None:
+    def record_answer(self, node: str, term: int, leader: int) -> None:
         """Count a node's answer, which names the leader of a term. `leader` is 0 if the node knows none."""
         with self._lock:
             self._nodes[node] = self._stopped.pop(node, self._nodes[node])
@@ -111,12 +111,12 @@ class Tally:
         with self._lock:
             return self._nodes[node].last is not None
 
-    def silent(self, node: str) -> None:
+    def record_silence(self, node: str) -> None:
         """Note that a node did not answer."""
         with self._lock:
             self._nodes[node].missed = True
 
-    def unseen(self, node: str) -> None:
+    def record_lost_connection(self, node: str) -> None:
         """Record that the connection to a node is lost, so it is unknown whether the node responds."""
         with self._lock:
             if self._nodes[node].missed:

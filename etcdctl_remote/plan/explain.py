@@ -23,10 +23,10 @@ def explain(cluster: ClusterSpec, state: ClusterState, reason: str) -> Problem:
         if host.health.serves_reads:
             continue
         if cause := find_cause(cluster, state, name):
-            reasons[name] = cause.seen
+            reasons[name] = cause.symptom
             fixes.append(cause.fix)
         elif host.failure:
-            reasons[name] = host.failure.seen
+            reasons[name] = host.failure.symptom
             if host.failure.fix:
                 fallback_fixes.append(host.failure.fix)
         else:

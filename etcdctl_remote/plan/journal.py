@@ -96,7 +96,7 @@ class Journal:
         ]
         self._write("plan", title=plan.title, changes=plan.changes, stages=stages)
 
-    def saw(self, runs: Iterable[str]) -> None:
+    def record_included_runs(self, runs: Iterable[str]) -> None:
         """Record that this inventory includes the changes of these runs from other folders.
 
         `team/inventory_check.py` explains why.

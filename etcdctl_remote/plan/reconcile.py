@@ -75,8 +75,8 @@ def unit_step(node: str, unit: FileSpec, host: HostState) -> InstallUnit:
 def _dir_differs(desired: DirSpec, present: PathState | None) -> bool:
     if present is None:
         return True
-    usable_shared = desired.shared and present.others and _can_stay(desired, present)
-    if not present.orphan and (desired.kept or usable_shared):
+    usable_shared = desired.shared and present.foreign_entries and _can_stay(desired, present)
+    if not present.orphan and (desired.keeps_permissions or usable_shared):
         return False
     wanted = ("directory", desired.mode, desired.owner, desired.group)
     return (present.kind, present.mode, present.owner, present.group) != wanted

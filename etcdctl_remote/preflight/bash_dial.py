@@ -72,7 +72,7 @@ def judge(trial: Trial, result: str | None) -> Trial:
     if result is None or "not found" in result:
         return trial
     if result == "open":
-        return Trial(trial.conn, "tcp", trial.seen)
+        return Trial(trial.conn, "tcp", trial.reason)
     if result == "":
         return Trial(trial.conn, "lost", f"no response in {DIAL_SECONDS:g} s")
     return Trial(trial.conn, "refused", result)
@@ -81,4 +81,4 @@ def judge(trial: Trial, result: str | None) -> Trial:
 def trial_from_bash(conn: Connection, result: str | None) -> Trial:
     """Use bash's result alone, for a connection that is not tested with TLS."""
     trial = judge(Trial(conn, "unknown", "the host has no bash that can open connections"), result)
-    return replace(trial, outcome="connected", seen="") if trial.outcome == "tcp" else trial
+    return replace(trial, outcome="connected", reason="") if trial.outcome == "tcp" else trial

@@ -51,7 +51,7 @@ class Trial:
     - `broken`: TCP works, but the handshake got no response or was cut off.
     - `unknown`: the connection could not be tested.
     """
-    seen: str = ""
+    reason: str = ""
     """The reason for a failure, for the operator."""
     tunnel: Tunnel | None = field(default=None, repr=False, compare=False)
 

@@ -68,7 +68,7 @@ class OccupiedDirectory:
         """Return it as a `PathState`."""
         mode, _, whose = self.rights.partition(" ")
         owner, _, group = whose.partition(":")
-        return PathState("directory", int(mode, 8), owner, group, others=self.names)
+        return PathState("directory", int(mode, 8), owner, group, foreign_entries=self.names)
 
 
 @dataclass(frozen=True)
@@ -97,7 +97,7 @@ class Facts:
     systemd: int | None = None
     missing: tuple[str, ...] = ()
     """The required commands that are not installed."""
-    have: frozenset[str] = frozenset()
+    optional_commands: frozenset[str] = frozenset()
     """The optional commands that are installed."""
     unit: UnitState = field(default_factory=UnitState)
     installed: bool = False
@@ -233,7 +233,7 @@ def _read(cluster: ClusterSpec, node: str, raw: Mapping[str, list[str]]) -> Fact
         init=init[0] if init else "",
         systemd=_number(version_words[1]) if len(version_words) > 1 else None,
         missing=tuple(lines("missing", [])),
-        have=frozenset(lines("have", [])),
+        optional_commands=frozenset(lines("have", [])),
         unit=state.unit,
         installed=str(cluster.version) in state.releases,
         foreign=tuple(lines("foreign", [])),

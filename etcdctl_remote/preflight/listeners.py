@@ -32,7 +32,7 @@ class Listeners:
     open: dict[str, str] = field(default_factory=dict)
     """By port kind: `tls` (ends at our TLS server), `plain` (TCP only), `etcd` (our running etcd), `http` (the
     same without TLS), or `former` (our running etcd, whose certificates do not have its new names yet)."""
-    why: dict[str, str] = field(default_factory=dict)
+    unprobed_reasons: dict[str, str] = field(default_factory=dict)
     """By port kind: why a port that is not in `open` cannot be probed."""
     _resources: list[HeldCommand | Listener | Tunnel] = field(default_factory=list)
     _closed: threading.Event = field(default_factory=threading.Event)
@@ -61,9 +61,11 @@ def open_listeners(
         elif facts.serves(port, bind):
             listeners.open[kind] = "former" if facts.etcd_on_other_ports else "etcd"
         elif facts.other_listeners(port):
-            listeners.why[kind] = "the port is in use"
+            listeners.unprobed_reasons[kind] = "the port is in use"
     free_ports = {
-        kind: port for kind, port in ports.items() if kind not in listeners.open and kind not in listeners.why
+        kind: port
+        for kind, port in ports.items()
+        if kind not in listeners.open and kind not in listeners.unprobed_reasons
     }
     if free_ports and facts.etcd_needs_ports:
         why = "etcd is installed and not listening now, but may start at any moment"
@@ -71,17 +73,17 @@ def open_listeners(
             why = "etcd is running but not listening on it: it is still starting, or uses other ports than the inventory"
         if any(facts.serves(port) for port in free_ports.values()):
             why = f"etcd is running but not listening at {bind}: `readdress` moves it to the address in the inventory"
-        listeners.why |= dict.fromkeys(free_ports, why)
+        listeners.unprobed_reasons |= dict.fromkeys(free_ports, why)
         return listeners
-    if "systemd-socket-activate" not in facts.have:
-        listeners.why |= dict.fromkeys(
+    if "systemd-socket-activate" not in facts.optional_commands:
+        listeners.unprobed_reasons |= dict.fromkeys(
             free_ports, "the test needs systemd-socket-activate, which is not installed"
         )
         return listeners
     try:
         _listen(listeners, host, bind, free_ports=free_ports, facts=facts, contexts=contexts)
     except Problem as problem:
-        listeners.why |= dict.fromkeys(free_ports, problem.message)
+        listeners.unprobed_reasons |= dict.fromkeys(free_ports, problem.message)
     return listeners
 
 
@@ -94,7 +96,7 @@ def _listen(
     contexts: Contexts | None,
 ) -> None:
     targets = dict.fromkeys(free_ports, "-")
-    if contexts and "systemd-socket-proxyd" in facts.have:
+    if contexts and "systemd-socket-proxyd" in facts.optional_commands:
         with suppress(PermissionError):  # sshd forbids forwarding: TCP only
             for kind in free_ports:
                 listener = host.listen_back()
@@ -115,7 +117,7 @@ def _listen(
         if why is None:
             listeners.open[kind] = "plain" if targets[kind] == "-" else "tls"
         else:
-            listeners.why[kind] = f"cannot listen on {why}"
+            listeners.unprobed_reasons[kind] = f"cannot listen on {why}"
 
 
 def _serve(listeners: Listeners, listener: Listener, contexts: Contexts, kind: str) -> None:

@@ -42,7 +42,7 @@ def network_findings(
 def _awaits_signature(generation: Generation, trial: Trial) -> bool:
     """Whether a member rejected the placeholder that a new node has until its certificate is signed."""
     slot = trial.conn.source, Kind.PEER if trial.conn.kind == "peer" else Kind.CLIENT
-    return slot in generation.pending and slot not in generation.present and trial.seen.endswith(_REJECTED)
+    return slot in generation.pending and slot not in generation.present and trial.reason.endswith(_REJECTED)
 
 
 def _tried(node: str, probe: Probe) -> bool:
@@ -83,7 +83,7 @@ def blocked_findings(
     unexplained = [trial for trial, name_finding in failed.items() if not name_finding]
     commands = _commands(cluster, facts, [trial.conn for trial in unexplained])
     for trial in unexplained:
-        key = (trial.conn.target, trial.conn.port, trial.outcome, trial.seen)
+        key = (trial.conn.target, trial.conn.port, trial.outcome, trial.reason)
         groups.setdefault(key, []).append(trial.conn)
     for (target, port, outcome, error), conns in groups.items():
         sources = [cluster.node(conn.source) for conn in conns]
@@ -168,7 +168,7 @@ def open_port(target: Facts | None, sources: Iterable[NodeSpec], port: int) -> s
 def handshake_findings(trials: Iterable[Trial]) -> Iterator[Finding]:
     """Find connections that reach another process, or an etcd whose certificates are rejected."""
     for trial in trials:
-        if trial.outcome == "certificate" and UNREADABLE_CERTIFICATE in trial.seen.upper():
+        if trial.outcome == "certificate" and UNREADABLE_CERTIFICATE in trial.reason.upper():
             text = (
                 f"{trial.conn}: etcd responds without a certificate: its certificate files on {trial.conn.target} are "
                 "missing or unreadable. Do not restart it. Run `deploy` to restore them"
@@ -176,13 +176,13 @@ def handshake_findings(trials: Iterable[Trial]) -> Iterator[Finding]:
             yield Finding(trial.conn.source, CHECK, Grade.FAIL, text)
         elif trial.outcome == "certificate":
             text = (
-                f"{trial.conn}: TLS failed: {trial.seen}. Another machine, another process or an etcd with other "
+                f"{trial.conn}: TLS failed: {trial.reason}. Another machine, another process or an etcd with other "
                 f"certificates responds there: check nodes.{trial.conn.target} in the inventory, and `ss -ltnp` on that host"
             )
             yield Finding(trial.conn.source, CHECK, Grade.FAIL, text, tls=True)
         elif trial.outcome == "broken":
             text = (
-                f"{trial.conn}: connected, but {trial.seen}: something between the hosts accepts connections "
+                f"{trial.conn}: connected, but {trial.reason}: something between the hosts accepts connections "
                 "but does not forward the data (a proxy, a load balancer, or an MTU problem)"
             )
             yield Finding(trial.conn.source, CHECK, Grade.FAIL, text)
@@ -249,7 +249,7 @@ def _unprobed(cluster: ClusterSpec, facts: Mapping[str, Facts], probe: Probe) ->
     for trial in probe.trials:
         if trial.outcome == "unknown":
             yield Finding(
-                trial.conn.source, CHECK, Grade.WARN, f"{trial.conn} cannot be tested: {trial.seen}"
+                trial.conn.source, CHECK, Grade.WARN, f"{trial.conn} cannot be tested: {trial.reason}"
             )
 
 

@@ -132,7 +132,7 @@ class _Network:
         unprobed = {
             (name, kind): why
             for name, node_listeners in listeners.items()
-            for kind, why in node_listeners.why.items()
+            for kind, why in node_listeners.unprobed_reasons.items()
         }
         return replace(result, trials=tuple(trials), unprobed=unprobed)
 
@@ -147,7 +147,7 @@ class _Network:
         listeners: dict[str, Listeners] = {}
         for name, answer in answers.items():
             if isinstance(answer, Exception):
-                listeners[name] = Listeners(name, why=dict.fromkeys(ports, reason(answer)))
+                listeners[name] = Listeners(name, unprobed_reasons=dict.fromkeys(ports, reason(answer)))
             else:
                 listeners[name] = answer
         stack.callback(

@@ -44,7 +44,7 @@ class Link:
     server: Server
     patience: Timeouts
     transport: paramiko.Transport
-    pulse: CountingSocket
+    counting_socket: CountingSocket
     client: object = None
     """A reference that must stay alive: paramiko closes a transport whose client is gone."""
     lost: str = ""
@@ -60,7 +60,7 @@ class Link:
     @property
     def alive(self) -> bool:
         """Whether the connection works. The socket is asked too: paramiko marks a transport only after calls have failed."""
-        return not self.lost and not self.pulse.ended and self.transport.is_active()
+        return not self.lost and not self.counting_socket.ended and self.transport.is_active()
 
     @property
     def by_ssh(self) -> bool:
@@ -83,12 +83,12 @@ class Link:
         """
         tick = min(1.0, self.patience.ask_after / 3)
         silent_seconds = 0.0
-        bytes_received = self.pulse.received_bytes
+        bytes_received = self.counting_socket.received_bytes
         keepalive_thread: threading.Thread | None = None
         while not self._over.wait(tick) and self.transport.is_active():
-            heard = self.pulse.received_bytes != bytes_received
+            heard = self.counting_socket.received_bytes != bytes_received
             silent_seconds = 0.0 if heard else silent_seconds + tick
-            bytes_received = self.pulse.received_bytes
+            bytes_received = self.counting_socket.received_bytes
             if silent_seconds >= self.patience.lost_after:
                 self.give_up(f"no response for {self.patience.lost_after:g} s")
             elif self.unread > UNREAD:
@@ -281,7 +281,7 @@ class Link:
         with suppress(Exception):  # an error while closing loses nothing
             self.transport.close()
         with suppress(Exception):
-            self.pulse.close()
+            self.counting_socket.close()
 
 
 def pause(seconds: float) -> None:

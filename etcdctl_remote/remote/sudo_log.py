@@ -28,7 +28,7 @@ class Recording:
 
     records_input: bool = False
     """Whether sudo records the input, which includes keys."""
-    printed: bool = False
+    records_output: bool = False
     """Whether sudo records the output, which includes all data of a backup."""
     rule: str = ""
     """The sudoers line that stops recording for us only. The last matching rule wins, and its tags override `Defaults`."""

@@ -14,7 +14,7 @@ from ..errors import Failed, UsageError
 from ..operations.session.cache import work_folder
 from ..operations.session.duties import Duties
 from .certificate_store import passphrase_from
-from .runner.flags import command, helps, inventory_path
+from .runner.flags import choose_inventory, command, helps
 from .runner.inventory_choice import DEFAULT
 from .runner.printed_commands import naming
 from .runner.running import ChangeFlags, change, changing, screen, user_interface
@@ -151,7 +151,7 @@ def adopt(
         _look(flags, LookRequest(cluster, host, SshFlags(user, key, known_hosts=known_hosts), password))
     elif undo or finish:
         _undo_or_finish(flags, undo=undo)
-    elif not (loaded := load(inventory_path(flags.inventory))).managed:
+    elif not (loaded := load(choose_inventory(flags.inventory))).managed:
         _look_attached(flags, loaded, password)
     else:
         _take_over(flags, Imports(import_, import_peer, passphrase_from(passphrase, ask)), password)

@@ -11,7 +11,7 @@ from invoke.exceptions import Exit
 
 from ..operations.session.cache import work_folder
 from ..operations.session.duties import looking
-from .runner.flags import command, helps, inventory_path
+from .runner.flags import choose_inventory, command, helps
 from .runner.running import changing_without_question, screen, user_interface
 from .schedule import backup_schedule
 
@@ -54,7 +54,7 @@ def backup_save(
     from .runner.open_session import catch_up, open_session
 
     out = screen(output)
-    path = inventory_path(inventory)
+    path = choose_inventory(inventory)
     arguments.refuse_unknown_names(path, node)
     cluster = load(path)
     refuse_locked_out(cluster)
@@ -99,7 +99,7 @@ def backup_verify(
     from .runner.open_session import open_session
 
     out = screen(output)
-    path = inventory_path(inventory)
+    path = choose_inventory(inventory)
     journal_flags = {"name": name, "all": all_}
     with progress(out) as listen, work_folder() as folder:
         ui = user_interface(out, listen)
@@ -144,7 +144,7 @@ def backup_list(
     metrics_file = Path(metrics).expanduser() if metrics else None
     if metrics_file:
         require_writable(metrics_file)
-    cluster = load(inventory_path(inventory))
+    cluster = load(choose_inventory(inventory))
     report = read_listings(
         cluster, open_backup_stores(cluster, user_interface(out).password), datetime.now(UTC)
     )
@@ -179,7 +179,7 @@ def backup_prune(
     out = screen(output)
     ui = user_interface(out)
     journal_flags = {"yes": yes, "dry_run": dry_run}
-    with open_journal(inventory_path(inventory), "backup.prune", journal_flags, ui) as (cluster, journal):
+    with open_journal(choose_inventory(inventory), "backup.prune", journal_flags, ui) as (cluster, journal):
         stores = open_backup_stores(cluster, ui.password)
         report = read_listings(cluster, stores, datetime.now(UTC))
         for line in describe_unknown_files(report):

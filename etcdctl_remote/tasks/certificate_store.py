@@ -13,7 +13,7 @@ from ..errors import UsageError
 from ..operations.session.duties import StoreUse, looking
 from ..operations.session.user_interface import UserInterface
 from ..values.quantities import counted
-from .runner.flags import helps, inventory_path
+from .runner.flags import choose_inventory, helps
 from .runner.running import changing_without_question, exit_if_undone, screen, user_interface
 
 if TYPE_CHECKING:
@@ -57,7 +57,7 @@ def certs_init(
     ui = user_interface(out)
     imports = Imports(import_, import_peer, passphrase_from(passphrase, ui.password))
     journal_flags = {"import": bool(import_), "import_peer": bool(import_peer), "dry_run": dry_run}
-    path = inventory_path(inventory)
+    path = choose_inventory(inventory)
     with changing_store(path, "certs.init", journal_flags, ui) as (cluster, keys):
         store = Store.beside(cluster, keys)
         if store.load() is None and deployed(cluster):
@@ -66,7 +66,7 @@ def certs_init(
         result = operation(cluster, store, imports, dry_run=dry_run)
     for warning in result.warnings:
         out.warn(warning)
-    lines = [f"{'dry run: ' if dry_run else ''}{line}" for line in result.done] or ["nothing to do"]
+    lines = [f"{'dry run: ' if dry_run else ''}{line}" for line in result.changes] or ["nothing to do"]
     out.result("\n".join(lines), result.document())
     exit_if_undone(ui)
 
@@ -102,7 +102,7 @@ def certs_backup(
     terminal = screen(output)
     ui = user_interface(terminal)
     phrase = passphrase_from(passphrase or "ask", ui.password)
-    with open_offline(inventory_path(inventory), "certs.backup", {"out": bool(out)}, ui) as (cluster, _):
+    with open_offline(choose_inventory(inventory), "certs.backup", {"out": bool(out)}, ui) as (cluster, _):
         store = Store.beside(cluster)
         stamp = f"{datetime.now(UTC):%Y%m%dT%H%M%SZ}"
         path = Path(out).expanduser() if out else store.root.with_name(f"{cluster.name}-{stamp}.tar.age")
@@ -163,7 +163,7 @@ def certs_restore(
         _restore_from_shared(inventory, out, ui)
         return
     phrase = passphrase_from(passphrase or "ask", ui.password)
-    with open_offline(inventory_path(inventory), "certs.restore", {}, ui) as (cluster, keys):
+    with open_offline(choose_inventory(inventory), "certs.restore", {}, ui) as (cluster, keys):
         default_identity = cluster.backup.identity if from_.endswith(PKI) else cluster.pki.ca_key.identity
         if not default_identity and cluster.pki.shared:
             default_identity = cluster.pki.shared.identity
@@ -181,21 +181,25 @@ def _restore_from_hosts(inventory: str, out: Output, ui: UserInterface) -> None:
     from ..operations.certificates.from_hosts import restore_from_hosts
     from .runner.open_session import open_session
 
-    path = inventory_path(inventory)
+    path = choose_inventory(inventory)
     journal_flags = {"from_hosts": True}
     with open_session(path, RESTORE, ui=ui, arguments=journal_flags) as session:
         result = restore_from_hosts(session, datetime.now(UTC))
     for note in result.notes:
         out.warn(note)
-    outcome = result.done or "nothing to do: this computer already has the cluster's certificates"
-    out.result(outcome, {"restored": bool(result.done), "what": result.done, "notes": list(result.notes)})
+    outcome = result.summary or "nothing to do: this computer already has the cluster's certificates"
+    out.result(
+        outcome, {"restored": bool(result.summary), "what": result.summary, "notes": list(result.notes)}
+    )
 
 
 def _restore_from_shared(inventory: str, out: Output, ui: UserInterface) -> None:
     from ..operations.team.shared_store import restore_from_shared
     from .runner.open_session import open_session
 
-    with open_session(inventory_path(inventory), RESTORE, ui=ui, arguments={"from_shared": True}) as session:
+    with open_session(
+        choose_inventory(inventory), RESTORE, ui=ui, arguments={"from_shared": True}
+    ) as session:
         outcome = restore_from_shared(session, RESTORE)
     out.result(outcome, {"restored": True, "what": outcome})
 

@@ -16,7 +16,7 @@ from ..errors import UsageError, collecting, refuse_mistakes
 from ..operations.session.duties import Duties, StoreUse, looking, refuse_attached
 from ..operations.session.user_interface import UserInterface
 from .certificate_store import certs_backup, certs_init, certs_restore
-from .runner.flags import command, helps, inventory_path
+from .runner.flags import choose_inventory, command, helps
 from .runner.running import (
     ChangeFlags,
     change,
@@ -139,7 +139,7 @@ def certs_issue(
     terminal = screen(output)
     options = IssueOptions(name=name, kind=kind, usage=usage, names=names, days=days, out=out, csr=csr)
     journal_flags = {"name": name, "kind": kind, "usage": usage, "out": bool(out), "csr": bool(csr)}
-    path = inventory_path(inventory)
+    path = choose_inventory(inventory)
     ui = user_interface(terminal)
     with changing_store(path, "certs.issue", journal_flags, ui) as (cluster, keys):
         issuance = operation(cluster, options, datetime.now(UTC), keys)
@@ -175,7 +175,7 @@ def certs_export(
     from .runner.open_session import changing_store, fill_in_addresses
 
     terminal = screen(output)
-    path = inventory_path(inventory)
+    path = choose_inventory(inventory)
     ui = user_interface(terminal)
     with changing_store(path, "certs.export", {"name": name}, ui) as (cluster, keys):
         with_addresses = fill_in_addresses(cluster, path, ui)
@@ -218,10 +218,10 @@ def certs_revoke(
     from ..operations.certificates.revoke import revoke as operation
     from .runner.open_session import catch_up
 
-    refuse_attached(load(inventory_path(flags.inventory)), "certs.revoke")
+    refuse_attached(load(choose_inventory(flags.inventory)), "certs.revoke")
     options = RevokeOptions(name, serial, crl)
-    catch_up(inventory_path(flags.inventory), user_interface(screen(flags.output)))
-    refuse_bad_input(inventory_path(flags.inventory), options)
+    catch_up(choose_inventory(flags.inventory), user_interface(screen(flags.output)))
+    refuse_bad_input(choose_inventory(flags.inventory), options)
     run = functools.partial(operation, wanted=options)
     journal_flags = {"name": name, "serial": serial, "crl": bool(crl)}
     on_success = "on new connections, every member rejects the revoked certificate and accepts a valid one"

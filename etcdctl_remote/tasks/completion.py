@@ -12,7 +12,7 @@ from invoke.context import Context
 from ..errors import Problem, UsageError
 from . import all_tasks
 from .help import topics
-from .runner.flags import command, helps, inventory_path
+from .runner.flags import choose_inventory, command, helps
 
 FILES = "<files>"
 """Tells the script to offer file names."""
@@ -106,7 +106,7 @@ def _values(task: str, flag: str, inventory: str, last: str) -> Iterable[str]:
     takes_backup = (task, flag) in (("restore", "from"), ("backup.verify", "name"))
     if flag in _PATHS and not (takes_backup and "/" not in last):
         return [FILES]
-    cluster = load(inventory_path(inventory))
+    cluster = load(choose_inventory(inventory))
     if takes_backup:
         from ..backups.folder import local_names
 

@@ -13,7 +13,7 @@ from ..desired.inventory.durations import parse_duration
 from ..errors import UsageError
 from ..operations.session.duties import Duties, Job, StoreUse, looking, rebuilding, upkeep
 from .runner.deferred import Deferred
-from .runner.flags import command, helps, inventory_path
+from .runner.flags import choose_inventory, command, helps
 from .runner.printed_commands import naming
 from .runner.running import ChangeFlags, change, changing, consent_on, screen, show_plan, user_interface
 
@@ -89,7 +89,7 @@ def check(context: Context, inventory: str = "", output: str = "text") -> None:
     out = screen(output)
     with progress(out) as listen:
         ui = user_interface(out, listen)
-        with open_session(inventory_path(inventory), looking("check", "command"), ui=ui) as session:
+        with open_session(choose_inventory(inventory), looking("check", "command"), ui=ui) as session:
             findings = operation(session)
             failing = any(finding.result is Grade.FAIL for finding in findings)
             if failing and session.journal:
@@ -117,7 +117,7 @@ def plan(context: Context, inventory: str = "", output: str = "text") -> None:
 
     out = screen(output)
     duties = replace(DEPLOY, task="plan", mode="read", needs_users=False)
-    with open_session(inventory_path(inventory), duties, ui=user_interface(out)) as session:
+    with open_session(choose_inventory(inventory), duties, ui=user_interface(out)) as session:
         deploy_plan = perform(session, consent_on(out, yes=False, dry_run=True), duties, operation)
     show_plan(out, deploy_plan)
     if deploy_plan:
@@ -222,7 +222,7 @@ def restart(
 
         return functools.partial(restart, nodes=node)
 
-    refuse_unknown(node, load(inventory_path(flags.inventory)))
+    refuse_unknown(node, load(choose_inventory(flags.inventory)))
     on_success = "every restarted member is healthy"
     change(upkeep("restart"), run, flags, on_success, journal_flags={"node": node, "again": again})
 
@@ -255,7 +255,7 @@ def reboot(
     from ..operations.upkeep.reboot import RebootRequest
     from ..operations.upkeep.reboot import reboot as operation
 
-    refuse_unknown(node, load(inventory_path(flags.inventory)))
+    refuse_unknown(node, load(choose_inventory(flags.inventory)))
     if run is not None and not run.strip():
         raise UsageError("--run was given no command", "leave it out to reboot without one")
     request = RebootRequest(node, run or "", if_needed, parse_duration(within, "--within").total_seconds())

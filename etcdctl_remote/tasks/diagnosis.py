@@ -13,7 +13,7 @@ from ..errors import Problem, UsageError
 from ..operations.session.cache import work_folder
 from ..operations.session.duties import looking
 from .recovery import fetch_backup
-from .runner.flags import command, helps, inventory_path
+from .runner.flags import choose_inventory, command, helps
 from .runner.running import look, screen, user_interface
 
 if TYPE_CHECKING:
@@ -86,9 +86,9 @@ def usage(
             path = backup.path
             wal = None
         else:
-            title, path, wal = _take_snapshot(inventory_path(inventory), out, node, folder)
+            title, path, wal = _take_snapshot(choose_inventory(inventory), out, node, folder)
         report = replace(operation(path, typed_key(prefix), min(depth, MAX_DEPTH)), wal=wal)
-    wording = OURS if from_ else wording_of(load(inventory_path(inventory)))
+    wording = OURS if from_ else wording_of(load(choose_inventory(inventory)))
     out.result(UsageView(title, report, not from_, wording), {"source": title, **document(report)})
 
 
@@ -131,7 +131,7 @@ def compare(context: Context, inventory: str = "", output: str = "text") -> None
 
     out = screen(output)
     with open_session(
-        inventory_path(inventory), looking("compare", "command"), ui=user_interface(out)
+        choose_inventory(inventory), looking("compare", "command"), ui=user_interface(out)
     ) as session:
         session.require_a_host()
         comparison = operation(session, observe_stable(session))

@@ -9,7 +9,7 @@ from invoke.context import Context
 from invoke.exceptions import Exit
 
 from ..operations.session.duties import Duties, Job, upkeep
-from .runner.flags import command, helps, inventory_path
+from .runner.flags import choose_inventory, command, helps
 from .runner.running import ChangeFlags, change, changing, look, screen
 
 if TYPE_CHECKING:
@@ -48,7 +48,7 @@ def move_leader(context: Context, flags: ChangeFlags, to: str = "") -> None:
     from ..operations.members import arguments
     from ..operations.members.move_leader import move_leader as operation
 
-    arguments.refuse_unknown_names(inventory_path(flags.inventory), to)
+    arguments.refuse_unknown_names(choose_inventory(flags.inventory), to)
     run = functools.partial(operation, to=to)
     on_success = f"{to or 'another member'} is the leader"
     change(upkeep("move-leader"), run, flags, on_success, journal_flags={"to": to})
@@ -72,7 +72,7 @@ def add_node(
     from ..operations.members import arguments
     from ..operations.members.add import add_node as operation
 
-    arguments.refuse_unknown_names(inventory_path(flags.inventory), *name)
+    arguments.refuse_unknown_names(choose_inventory(flags.inventory), *name)
     run = functools.partial(operation, named=tuple(dict.fromkeys(name)))
     on_success = "every new member is a healthy voter, confirmed by a majority. Next: `members`"
     change(Duties("add-node", needs_all_hosts=False), run, flags, on_success, journal_flags={"name": name})
@@ -92,7 +92,7 @@ def promote(context: Context, flags: ChangeFlags, name: str = "") -> None:
     from ..operations.members import arguments
     from ..operations.members.promote import promote as operation
 
-    arguments.refuse_unknown_names(inventory_path(flags.inventory), name)
+    arguments.refuse_unknown_names(choose_inventory(flags.inventory), name)
     run = functools.partial(operation, name=name)
     duties = Duties("promote", needs_all_hosts=False, writes_units=False)
     change(duties, run, flags, "the member is a voter", journal_flags={"name": name})
@@ -113,7 +113,7 @@ def remove_node(context: Context, flags: ChangeFlags, name: str = "") -> None:
     from ..operations.members import arguments
     from ..operations.members.remove import remove_node as operation
 
-    arguments.remove_node(inventory_path(flags.inventory), name)
+    arguments.remove_node(choose_inventory(flags.inventory), name)
     run = functools.partial(operation, name=name)
     journal_flags = {"name": name}
     on_success = "the member is removed from the cluster, confirmed by a majority"
@@ -139,7 +139,7 @@ def replace_node(context: Context, flags: ChangeFlags, name: str = "", with_: st
     from ..operations.members import arguments
     from ..operations.members.replace import replace_node as operation
 
-    arguments.replace_node(inventory_path(flags.inventory), name, with_)
+    arguments.replace_node(choose_inventory(flags.inventory), name, with_)
     run = functools.partial(operation, old=name, new=with_ or name)
     journal_flags = {"name": name, "with": with_}
     on_success = "the new member is a healthy voter, confirmed by a majority"
@@ -169,7 +169,7 @@ def readdress(context: Context, flags: ChangeFlags, name: str = "", address: str
     from ..operations.members import arguments
     from ..operations.recovery.hints import hint_on_lost_host
 
-    arguments.readdress(inventory_path(flags.inventory), name, address)
+    arguments.readdress(choose_inventory(flags.inventory), name, address)
 
     def run(session: Session, consent: Consent) -> Plan:
         from ..operations.members.readdress import readdress
@@ -181,7 +181,7 @@ def readdress(context: Context, flags: ChangeFlags, name: str = "", address: str
         "every moved member is healthy at its new address and connected to the others. "
         "Next: give the new endpoints to applications that are not under `clients`"
     )
-    with hint_on_lost_host("readdress", inventory_path(flags.inventory)):
+    with hint_on_lost_host("readdress", choose_inventory(flags.inventory)):
         change(Duties("readdress"), run, flags, on_success, journal_flags=journal_flags)
 
 

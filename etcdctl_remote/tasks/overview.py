@@ -11,7 +11,7 @@ from invoke.exceptions import Exit
 
 from ..errors import Problem, UsageError
 from ..operations.session.duties import looking, refuse_attached
-from .runner.flags import command, helps, inventory_path
+from .runner.flags import choose_inventory, command, helps
 from .runner.printed_commands import commands, naming
 from .runner.running import screen, user_interface
 
@@ -40,7 +40,7 @@ def overview(context: Context, file: list[str] = [], output: str = "text") -> No
 
     def show_cluster(path: Path) -> Summary:
         try:
-            with open_session(inventory_path(str(path)), looking("overview")) as session:
+            with open_session(choose_inventory(str(path)), looking("overview")) as session:
                 result = summary(session, path)
         except Problem as problem:
             result = Summary(path, problem=problem)
@@ -77,7 +77,7 @@ def monitoring(context: Context, out: str = "", inventory: str = "", output: str
     if not out:
         raise UsageError("--out is required", "name a folder, for example `monitoring --out monitoring`")
     terminal = screen(output)
-    path = inventory_path(inventory)
+    path = choose_inventory(inventory)
     cluster = load(path)
     refuse_attached(cluster, "monitoring")
     written = write(fill_in_addresses(cluster, path, user_interface(terminal)), Path(out).expanduser())

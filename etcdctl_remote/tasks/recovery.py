@@ -12,7 +12,7 @@ from invoke.context import Context
 from ..errors import UsageError
 from ..operations.session.cache import work_folder
 from ..operations.session.duties import rebuilding, upkeep
-from .runner.flags import helps, inventory_path
+from .runner.flags import choose_inventory, helps
 from .runner.running import ChangeFlags, change, changing, consent_on, screen, user_interface
 
 if TYPE_CHECKING:
@@ -95,7 +95,7 @@ def _restore(flags: ChangeFlags, source: str, *, foreign: bool, outdated: bool, 
         run = functools.partial(operation, backup=backup, folder=folder)
         duties = replace(rebuilding("restore", outdated=outdated, backup=backup.record), unshared=unshared)
         on_success = "every member is healthy and has the data of the backup. Next: `health`, `backup`"
-        with hint_on_lost_host("restore", inventory_path(flags.inventory)):
+        with hint_on_lost_host("restore", choose_inventory(flags.inventory)):
             change(duties, run, flags, on_success, journal_flags={"from": backup.name, "foreign": foreign})
 
 
@@ -136,7 +136,7 @@ def fetch_backup(
     from ..desired.inventory.reader import load
     from ..operations.backups.fetch import Fetcher, locate_backup
 
-    cluster = load(inventory_path(inventory))
+    cluster = load(choose_inventory(inventory))
     stores, name = locate_backup(cluster, source, user_interface(out).password)
     with transfer_progress(out, "fetch the backup") as count_bytes:
         return Fetcher(cluster, stores, folder, count_bytes, foreign=foreign).take(name, with_pki=with_pki)
@@ -150,7 +150,7 @@ def _fetch_and_accept(flags: ChangeFlags, source: str, folder: Path, *, foreign:
     from ..pki.store import Store
     from .runner.open_session import catch_up
 
-    cluster = load(inventory_path(flags.inventory))
+    cluster = load(choose_inventory(flags.inventory))
     out = screen(flags.output)
     if not has_store(cluster):
         return fetch_backup(flags.inventory, out, source, folder, foreign=foreign)
@@ -172,7 +172,7 @@ def _undo(flags: ChangeFlags, *, outdated: bool) -> None:
     from ..operations.recovery.undo import undo as operation
 
     on_success = "the cluster runs with the data from before the restore. Next: `health`, `backup`"
-    with work_folder() as folder, hint_on_lost_host("restore --undo", inventory_path(flags.inventory)):
+    with work_folder() as folder, hint_on_lost_host("restore --undo", choose_inventory(flags.inventory)):
         run = functools.partial(operation, folder=folder)
         change(rebuilding("restore", outdated=outdated), run, flags, on_success, journal_flags={"undo": True})
 
@@ -208,7 +208,7 @@ def recover(
     from ..operations.recovery.hints import hint_on_lost_host
     from ..operations.recovery.recover import recover as operation
 
-    path = inventory_path(flags.inventory)
+    path = choose_inventory(flags.inventory)
     arguments.refuse_unknown_names(path, node)
     with work_folder() as folder, hint_on_lost_host("recover", path):
         run = functools.partial(operation, folder=folder, node=node, salvage=salvage, partial=partial)

@@ -9,7 +9,7 @@ from invoke.context import Context
 
 from ..errors import UsageError
 from ..operations.session.duties import Duties
-from .runner.flags import command, helps, inventory_path
+from .runner.flags import choose_inventory, command, helps
 from .runner.running import ChangeFlags, change, changing, look, screen
 
 if TYPE_CHECKING:
@@ -71,7 +71,7 @@ def upgrade(context: Context, flags: ChangeFlags, to: str = "", pause: bool = Fa
             "give --to X.Y.Z; `versions` lists the newest patch of each minor version",
         )
     target = parse_upgrade_target(to)
-    load(inventory_path(flags.inventory))  # refuses an invalid inventory
+    load(choose_inventory(flags.inventory))  # refuses an invalid inventory
     run = functools.partial(operation, request=UpgradeRequest(target, pause))
     change(Duties("upgrade", clients=None), run, flags, "done", journal_flags={"to": to, "pause": pause})
 

@@ -13,7 +13,7 @@ from ..desired.inventory.durations import parse_duration
 from ..errors import UsageError, collecting, refuse_mistakes
 from ..operations.session.duties import Duties, Job
 from .runner.deferred import Deferred
-from .runner.flags import helps, inventory_path
+from .runner.flags import choose_inventory, helps
 from .runner.running import ChangeFlags, change, changing
 
 if TYPE_CHECKING:
@@ -180,7 +180,7 @@ def _unknown_values(inventory: str, nodes: list[str], ca_only: str) -> list[Usag
 
     mistakes: list[UsageError] = []
     with collecting(mistakes):
-        cluster = load(inventory_path(inventory))
+        cluster = load(choose_inventory(inventory))
         with collecting(mistakes):
             refuse_unknown(nodes, cluster)
         if ca_only in CA_NAMES:

@@ -10,7 +10,7 @@ from invoke.context import Context
 from invoke.exceptions import Exit
 
 from ..operations.session.duties import upkeep
-from .runner.flags import command, helps, inventory_path
+from .runner.flags import choose_inventory, command, helps
 from .runner.running import ChangeFlags, change, look, screen
 
 if TYPE_CHECKING:
@@ -73,7 +73,7 @@ def backup_schedule(
     flags = ChangeFlags(inventory, output, yes, dry_run)
     change(upkeep("backup.schedule"), run, flags, on_success, journal_flags=journal_flags)
     if not remove:
-        cron_line = operation.cron(load(inventory_path(inventory)), _program())
+        cron_line = operation.cron(load(choose_inventory(inventory)), _program())
         screen(output).note(
             f"to also take drilled backups from this computer, add this line to its crontab:\n{cron_line}"
         )

@@ -14,7 +14,7 @@ from ..desired.inventory.durations import parse_duration
 from ..errors import UsageError
 from ..operations.session.duties import StoreUse, looking
 from .runner.deferred import Deferred
-from .runner.flags import command, helps, inventory_path
+from .runner.flags import choose_inventory, command, helps
 from .runner.last_lines import leave_out
 from .runner.running import look, screen, user_interface
 
@@ -90,7 +90,7 @@ def _watch(inventory: str, output: str) -> None:
     passwords = Passwords(ui.password)
     ui = replace(ui, password=passwords.ask if ui.password else None)
     with (
-        open_session(inventory_path(inventory), looking("status"), ui=ui) as session,
+        open_session(choose_inventory(inventory), looking("status"), ui=ui) as session,
         watch_members(session, passwords.repeat) as watch,
     ):
         show(out, watch)
@@ -121,7 +121,7 @@ def may(
     from ..operations.status.may import may as operation
     from ..operations.status.may import refuse_bad_arguments
 
-    refuse_bad_arguments(inventory_path(inventory), act, node)
+    refuse_bad_arguments(choose_inventory(inventory), act, node)
     answer = look("may", lambda session: operation(session, act, node), inventory, output)
     screen(output).result(verdict_table(answer), verdict_document(answer))
     if not answer.free:
@@ -150,7 +150,7 @@ def etcdctl(context: Context, command: str = "", inventory: str = "", node: str 
 
     words = split(command)
     out = screen("text")
-    path = inventory_path(inventory)
+    path = choose_inventory(inventory)
     arguments = {"node": node, "command": verb(command)}
     has_no_input = sys.stdin is None or sys.stdin.isatty()
     stdin = None if has_no_input else open(0, "rb", buffering=0, closefd=False)  # noqa: SIM115
@@ -210,7 +210,7 @@ def logs(
         lines = SEARCHED_LINES if since else 100
     log_filter = LogFilter(lines, follow, level, seconds)
     with open_session(
-        inventory_path(inventory), looking("logs", store=StoreUse.UNCHECKED), ui=user_interface(out)
+        choose_inventory(inventory), looking("logs", store=StoreUse.UNCHECKED), ui=user_interface(out)
     ) as session:
         from ..console.views import logs as view
 
@@ -267,7 +267,7 @@ def audit(context: Context, inventory: str = "", output: str = "text", run: str 
     if last and run:
         raise UsageError("--last cannot be used with --run", "use --last to list runs, or --run to show one")
     out = screen(output)
-    lines = read_backwards(beside(inventory_path(inventory)))
+    lines = read_backwards(beside(choose_inventory(inventory)))
     if run:
         chosen = history.find_run(lines, run)
         out.result(history.run_table(chosen), history.run_document(chosen))

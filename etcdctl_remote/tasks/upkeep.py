@@ -11,7 +11,7 @@ from invoke.exceptions import Exit
 from ..desired.inventory.durations import parse_duration
 from ..errors import UsageError
 from ..operations.session.duties import upkeep
-from .runner.flags import command, helps, inventory_path
+from .runner.flags import choose_inventory, command, helps
 from .runner.running import ChangeFlags, change, changing, look, screen
 
 
@@ -47,7 +47,7 @@ def defrag(
         raise UsageError(
             f"--free {free}: must be at most 100 per cent", "give a lower value; the default is 45"
         )
-    arguments.refuse_unknown_names(inventory_path(flags.inventory), *node)
+    arguments.refuse_unknown_names(choose_inventory(flags.inventory), *node)
     run = functools.partial(operation, worth=Thresholds(free, size), budget=budget, nodes=node)
     journal_flags = {"node": node, "free": free, "size": size, "budget": budget}
     change(upkeep("defrag"), run, flags, "every member has caught up", journal_flags=journal_flags)

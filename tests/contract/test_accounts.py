@@ -34,8 +34,8 @@ def app(access, *prefixes):
 def test_accounts_are_created_narrowed_and_removed(programs, tmp_path, version):
     with running_member(programs(version), tmp_path, version) as etcd:
         session = etcd.session([])
-        own = session.certs.held().credentials["n1", Kind.CLIENT]
-        no_user = session.certs.held().credentials["n1", Kind.SERVER]
+        own = session.certs.load().credentials["n1", Kind.CLIENT]
+        no_user = session.certs.load().credentials["n1", Kind.SERVER]
 
         def connect():
             return admin.connect(session, "n1", admin.Caller(own))

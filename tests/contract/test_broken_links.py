@@ -143,7 +143,7 @@ def test_a_cut_link_is_lost_before_paramiko_has_marked_it(host, first, request):
     host.link.spares.give_up()
     channel = host.link.session("cat")
     channel._unlink = preempt
-    host.link.pulse.sock.shutdown(socket.SHUT_RDWR)
+    host.link.counting_socket.sock.shutdown(socket.SHUT_RDWR)
     assert preempted.wait(PATIENCE)
 
     with pytest.raises(ConnectionLost):

@@ -113,14 +113,14 @@ def test_damage_after_a_compaction_is_found_although_etcd_saved_a_hash(members):
     assert compared(members).ok
     members[2].overwrite(b"GOOD", b"EVIL")
     found = compared(members)
-    assert (found.odd, found.keys) == (("n3",), {"n3": (Difference(b"a", 3),)})
+    assert (found.differing, found.keys) == (("n3",), {"n3": (Difference(b"a", 3),)})
 
 
 def test_member_that_lost_its_last_write_differs(members):
     write(members, "put a 1")
     write(members[1:], "put b 2")
     found = compared(members)
-    assert (found.odd, found.keys) == (("n1",), {"n1": (Difference(b"b", 3, "n1"),)})
+    assert (found.differing, found.keys) == (("n1",), {"n1": (Difference(b"b", 3, "n1"),)})
 
 
 def test_large_databases_are_compared_by_snapshots_of_different_moments(members, monkeypatch):
@@ -130,11 +130,11 @@ def test_large_databases_are_compared_by_snapshots_of_different_moments(members,
     write(members[1:2], "compact --physical 6")
     later = ("put a 3", "compact --physical 7")
     found = compared(members, lambda: write(members[2:], *later))
-    assert (found.ok, found.seen["n3"]) == (True, "snapshot at revision 7")
+    assert (found.ok, found.evidence["n3"]) == (True, "snapshot at revision 7")
     write(members[:2], later[0])
     members[0].overwrite(b"GOOD", b"EVIL")
     found = compared(members)
-    assert (found.odd, found.keys) == (("n1",), {"n1": (Difference(b"kept", 2),)})
+    assert (found.differing, found.keys) == (("n1",), {"n1": (Difference(b"kept", 2),)})
 
 
 def compared_for_backup(members, spared):
@@ -152,7 +152,7 @@ def compared_for_backup(members, spared):
     assert saved.exists()
     return (
         comparison.majority,
-        comparison.odd,
+        comparison.differing,
         re.findall(r"downloading the database of (\w+)", "\n".join(messages)),
     )
 
@@ -190,7 +190,7 @@ def test_stopped_member_decides_a_tie_only_if_it_has_the_revision(members, key, 
         member.stop()
     members[1].overwrite(key, b"WRONG")
     found = compared(members)
-    assert (found.differs, found.odd) == (True, odd)
+    assert (found.differs, found.differing) == (True, odd)
 
 
 def test_database_with_a_damaged_structure_differs(members):
@@ -198,7 +198,10 @@ def test_database_with_a_damaged_structure_differs(members):
     members[0].stop()
     members[0].overwrite((3).to_bytes(8) + b"_", (1).to_bytes(8) + b"_")
     found = compared(members)
-    assert (found.odd, found.seen["n1"]) == (("n1",), "its database is damaged: a revision is out of order")
+    assert (found.differing, found.evidence["n1"]) == (
+        ("n1",),
+        "its database is damaged: a revision is out of order",
+    )
     assert list(keep_agreeing_logs(*observed(members), logs(n1=1, n2=2, n3=3))) == ["n2", "n3"]
     with pytest.raises(Refused):  # n2 has a copy of n3's directory
         keep_agreeing_logs(*observed(members), logs(n1=1, n2=3, n3=3))

@@ -100,7 +100,7 @@ def read_database(path):
 def read_log(path):
     reading = wal.Reading()
     reading.take(path.read_bytes())
-    return reading.tail.committing, wal.read_ids(path.read_bytes())
+    return reading.tail.commit_records, wal.read_ids(path.read_bytes())
 
 
 @contextmanager

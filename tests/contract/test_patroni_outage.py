@@ -79,7 +79,7 @@ class Cluster:
 
     def run(self, plan=RESTART, *, error=None, dry_run=False, revives=False):
         def operation(session, consent):
-            if consent.given(plan):
+            if consent.obtain(plan):
                 for stage in plan.stages:
                     session.guards.before_stage(stage)
             self.in_outage = self.scope

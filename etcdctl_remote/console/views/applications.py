@@ -24,7 +24,7 @@ def document(cluster: ClusterSpec, issuance: Issuance) -> dict[str, object]:
         "not_before": certificate.leaf.not_before.isoformat(),
         "not_after": certificate.leaf.not_after.isoformat(),
         "certificate": certificate.certificate_pem.decode(),
-        "store": str(issuance.kept),
+        "store": str(issuance.store_entry),
         "files": [str(path) for path in issuance.bundle.paths] if issuance.bundle else [],
         "notes": list(issuance.notes),
     }
@@ -55,7 +55,7 @@ def _describe_issued(issuance: Issuance) -> str:
 def _describe_stored(issuance: Issuance) -> str:
     """Say where the certificate is stored, and how the application gets it."""
     return (
-        f"{issuance.kept}\n`certs.export --name {issuance.certificate.name} --out FOLDER` writes the files for the "
+        f"{issuance.store_entry}\n`certs.export --name {issuance.certificate.name} --out FOLDER` writes the files for the "
         "application, including the CA certificate"
     )
 

@@ -41,7 +41,7 @@ class BackupsView:
         after: tuple[Cell, ...]
         optional: tuple[str, ...] = ()
         if self.only_to_delete:
-            rows = [(*_facts(decision, listed_at), "") for decision in place.verdicts if not decision.why]
+            rows = [(*_facts(decision, listed_at), "") for decision in place.verdicts if not decision.reasons]
             after = (Cell(VERSIONED, "yellow"),) if place.versioned else ()
         else:
             rows = [(*_facts(decision, listed_at), _kept_for(decision)) for decision in place.verdicts]
@@ -64,10 +64,10 @@ def _facts(decision: Decision, now: datetime) -> tuple[Cell | str, ...]:
 
 def _kept_for(decision: Decision) -> Cell:
     """Name the rules that keep a backup. The `ALWAYS` rules are named only if no other applies."""
-    policy = [rule for rule in decision.why if rule not in ALWAYS]
-    if not decision.why:
+    policy = [rule for rule in decision.reasons if rule not in ALWAYS]
+    if not decision.reasons:
         return Cell("nothing: `backup.prune` deletes it", "yellow")
-    return Cell(", ".join(policy or decision.why))
+    return Cell(", ".join(policy or decision.reasons))
 
 
 def _drilled(manifest: Manifest) -> Cell:
@@ -182,7 +182,7 @@ def _backup_document(decision: Decision, place: StoreListing) -> dict[str, objec
         "drilled": manifest.drilled if manifest.drills else None,
         "agreement": manifest.agreement and manifest.agreement.document(),
         "fell_from": manifest.fell_from or None,
-        "kept_for": list(decision.why),
+        "kept_for": list(decision.reasons),
         "ahead": decision.ahead or None,
         "doubt": place.listing.doubts.get(manifest.name),
     }

@@ -39,7 +39,7 @@ def saved(backup: SavedBackup) -> str:
     places = [f"stored in {place}" for place in backup.stored] or ["not stored: there is no new backup"]
     new_folders = [
         f"created the folder {place}; if you expected a disk or share there, it is not mounted"
-        for place in backup.made
+        for place in backup.created_folders
     ]
     return "\n".join([*lines, *places, *new_folders])
 
@@ -57,7 +57,7 @@ def saved_document(backup: SavedBackup) -> dict[str, object]:
     return {
         **manifest_document(backup.manifest),
         "stored": list(backup.stored),
-        "new_folders": list(backup.made),
+        "new_folders": list(backup.created_folders),
         "problems": list(backup.problems),
         "problem_codes": [problem.code for problem in backup.problems],
         "warnings": list(backup.warnings),

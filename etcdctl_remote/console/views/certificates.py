@@ -156,16 +156,16 @@ def _describe_faults(row: Row) -> str:
     if not row.faults:
         return ""
     first, *others = (_VERDICT_WORDS.get(fault.verdict, str(fault.verdict)) for fault in row.faults)
-    return "; ".join([f"{first}: {row.faults[0].seen}", *others])
+    return "; ".join([f"{first}: {row.faults[0].symptom}", *others])
 
 
 def _fixes(rows: Iterable[Row]) -> Iterable[Cell]:
     """List each fix once, with the certificates it concerns; the most serious first."""
-    faults: list[tuple[Flaw, Row]] = [(fault, row) for row in rows for fault in row.faults if fault.do]
+    faults: list[tuple[Flaw, Row]] = [(fault, row) for row in rows for fault in row.faults if fault.fix]
     order = {fault: number for number, fault in enumerate(worst_first(fault for fault, _ in faults))}
     concerned: dict[str, list[Row]] = {}
     for fault, row in sorted(faults, key=lambda pair: order[pair[0]]):
-        concerned.setdefault(fault.do, []).append(row)
+        concerned.setdefault(fault.fix, []).append(row)
     for fix, fixed_rows in concerned.items():
         yield Cell(f"→ {_names(fixed_rows)}: {fix}", "yellow")
 
@@ -246,7 +246,7 @@ def _record(row: Row, limit: timedelta | None) -> Mapping[str, object]:
         "place": row.place,
         "verdict": str(row.verdict),
         "faults": [
-            {"verdict": str(fault.verdict), "seen": fault.seen, "do": fault.do} for fault in row.faults
+            {"verdict": str(fault.verdict), "seen": fault.symptom, "do": fault.fix} for fault in row.faults
         ],
         "failing": failing,
         "days_left": row.days,

@@ -11,7 +11,7 @@ from ..terminal.tables import Cell, Table
 
 def table(comparison: Comparison) -> Table:
     """Show one row for each member, then the verdict."""
-    details = {**comparison.seen, **comparison.skipped}
+    details = {**comparison.evidence, **comparison.skipped}
     rows = tuple((name, _verdict(comparison, name), details[name]) for name in sorted(details))
     return Table(("NODE", "DATA", "SEEN"), rows, after=tuple(_conclusion(comparison)))
 
@@ -63,7 +63,7 @@ def document(comparison: Comparison) -> dict[str, object]:
         "revision": comparison.revision or None,
         "groups": [sorted(group) for group in comparison.groups],
         "majority": sorted(comparison.majority),
-        "odd": list(comparison.odd),
+        "odd": list(comparison.differing),
         "not_compared": dict(comparison.skipped),
         "differences": [
             {

@@ -16,7 +16,7 @@ MAX_NAMED_MANIFESTS = 3
 
 def schedule_table(report: ScheduleReport) -> Table:
     """Show one row for each node, and whether the newest backup is recent enough."""
-    rows = tuple(_row(node) for node in report.kept.values())
+    rows = tuple(_row(node) for node in report.reports.values())
     before = (
         Cell(f"scheduled backups of {report.cluster}: {describe(report.schedule)}", "bold")
         if report.schedule
@@ -32,13 +32,13 @@ def schedule_table(report: ScheduleReport) -> Table:
 
 def _ignored_manifests(report: ScheduleReport) -> Iterator[Cell]:
     """Name the newest ignored manifests on each node."""
-    for node in report.kept.values():
-        for manifest in sorted(node.passed)[-MAX_NAMED_MANIFESTS:]:
+    for node in report.reports.values():
+        for manifest in sorted(node.skipped_manifests)[-MAX_NAMED_MANIFESTS:]:
             yield Cell(f"{node.node}: ignored: {manifest}", "yellow")
 
 
 def _outdated_scripts(report: ScheduleReport) -> Iterator[Cell]:
-    if old := [node.node for node in report.kept.values() if not node.current]:
+    if old := [node.node for node in report.reports.values() if not node.current]:
         yield Cell(
             f"{', '.join(old)}: the backup script is not from this version of etcdctl-remote, so some backups may be "
             "skipped; run `backup.schedule` to update it",
@@ -94,7 +94,7 @@ def schedule_document(report: ScheduleReport) -> dict[str, object]:
         },
         "newest": report.newest and report.newest.isoformat(),
         "late": report.late,
-        "nodes": [_document(node) for node in report.kept.values()],
+        "nodes": [_document(node) for node in report.reports.values()],
         "unreachable": dict(report.unreachable),
         "cron": report.cron,
     }
@@ -121,5 +121,5 @@ def _document(node: OnNode) -> dict[str, object]:
             for backup in node.backups
         ],
         "strange": node.invalid,
-        "passed_over": list(node.passed),
+        "passed_over": list(node.skipped_manifests),
     }

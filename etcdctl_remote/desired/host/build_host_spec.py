@@ -208,7 +208,7 @@ def _dirs(cluster: ClusterSpec, pki_generation: str) -> tuple[DirSpec, ...]:
 def log_dirs(cluster: ClusterSpec, flags: Mapping[str, str]) -> tuple[DirSpec, ...]:
     """List the directories that etcd logs to. Missing ones are created, readable for the group."""
     user = cluster.user
-    return tuple(DirSpec(path, 0o750, user, user, kept=True) for path in logs.directories(flags))
+    return tuple(DirSpec(path, 0o750, user, user, keeps_permissions=True) for path in logs.directories(flags))
 
 
 def _links(cluster: ClusterSpec, pki_generation: str) -> tuple[LinkSpec, ...]:

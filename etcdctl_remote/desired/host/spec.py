@@ -56,7 +56,7 @@ class DirSpec:
     mode: int
     owner: str = "root"
     group: str = "root"
-    kept: bool = False
+    keeps_permissions: bool = False
     """Whether an existing directory keeps its owner and mode: its creator may want others to read it."""
     shared: bool = False
     """Whether the directory keeps its owner and mode if it holds files that are not ours."""

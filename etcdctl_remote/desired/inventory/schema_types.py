@@ -84,8 +84,8 @@ def switch(value: object) -> object:
 def _require_own_address_first(entries: list[str]) -> list[str]:
     if entries and entries[0] not in (value_checks.OWN_ADDRESS, *value_checks.EVERYWHERE):
         raise ValueError(
-            f"the first entry is {entries[0]!r}; expected `{value_checks.OWN_ADDRESS}`, {' or '.join(value_checks.EVERYWHERE)}, "
-            "without scheme and port"
+            f"the first entry is {entries[0]!r}; expected `{value_checks.OWN_ADDRESS}`, "
+            f"{' or '.join(value_checks.EVERYWHERE)}, without scheme and port"
         )
     return entries
 

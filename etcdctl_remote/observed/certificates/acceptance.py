@@ -36,7 +36,7 @@ class Acceptance:
 
     accepted: bool | None
     """None: the result is inconclusive."""
-    seen: str
+    detail: str
 
 
 def probe(host: Host, address: str, port: int, own: Credential, protocol: Protocol) -> Acceptance:

@@ -35,7 +35,7 @@ def advice(survey: Survey) -> Iterator[Coded]:
         by_path = {file.path: file for file in (*on_node.owners, *on_node.other_clients)}
         for file in by_path.values():
             for flaw in _flaws(survey, node, file):
-                text = f"{node}: {file.path}: {flaw.seen}; {flaw.do}"
+                text = f"{node}: {file.path}: {flaw.symptom}; {flaw.fix}"
                 if flaw.verdict is Validity.EXPIRED:
                     yield Coded("certificate-expired", text)
                 elif flaw.verdict is Validity.EXPIRING:

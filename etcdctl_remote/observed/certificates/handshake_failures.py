@@ -24,10 +24,10 @@ _EFFECT = "so new connections fail. Do not restart any member"
 def certificate_causes(survey: Survey) -> dict[str, Coded]:
     """Return the advice for each affected node. Nodes with the same cause share one sentence."""
     nodes = {name: on_node for name, on_node in survey.nodes.items() if on_node.files}
-    if not survey.held or not any(_kinds_in_use(survey)):
+    if not survey.generation or not any(_kinds_in_use(survey)):
         return {}
-    if rotation.expired(survey.held.authorities, survey.now):
-        end = min(ca.not_after for ca in survey.held.authorities.by_port.values())
+    if rotation.expired(survey.generation.authorities, survey.now):
+        end = min(ca.not_after for ca in survey.generation.authorities.by_port.values())
         text = (
             f"the CA has expired ({end:%Y-%m-%d %H:%M} UTC), {_EFFECT}: run "
             f"`rotate-certs --confirm {survey.cluster.name}`, which creates a new CA and restarts all members together"

@@ -39,17 +39,21 @@ def intermediates(survey: Survey) -> Iterator[Row]:
 
 
 def _row(survey: Survey, node: str, kind: Kind, place: str, leaf: Leaf) -> Row:
-    outside = survey.held.authorities.signer(kind).outside if survey.held else survey.cluster.pki.external
+    outside = (
+        survey.generation.authorities.signer(kind).outside
+        if survey.generation
+        else survey.cluster.pki.external
+    )
     role = PEER_INTERMEDIATE if kind is Kind.PEER else CLIENT_INTERMEDIATE
     return Row(node, role, place, leaf, renew_by=_RENEW if outside else "")
 
 
 def _on_laptop(survey: Survey, kinds: Sequence[Kind]) -> Iterable[Leaf]:
     """Return the store's intermediates: those of the signing CA, and those of its leaves."""
-    if survey.held is None:
+    if survey.generation is None:
         return ()
-    cas = [*parse_bundle(survey.held.authorities.signer(kinds[0]).intermediates)]
-    for (_, kind), credential in survey.held.credentials.items():
+    cas = [*parse_bundle(survey.generation.authorities.signer(kinds[0]).intermediates)]
+    for (_, kind), credential in survey.generation.credentials.items():
         if kind in kinds:
             cas += _carried(credential.certificate_pem)
     return dict.fromkeys(cas)
@@ -90,7 +94,7 @@ def _carried(pem: bytes | None) -> tuple[Leaf, ...]:
 
 def _stored_intermediates(survey: Survey, node: str, kind: Kind, pem: bytes | None) -> tuple[Leaf, ...]:
     """Return the intermediates of the store's copy of this leaf; none if the store has another leaf."""
-    credential = survey.held.credentials.get((node, kind)) if survey.held else None
+    credential = survey.generation.credentials.get((node, kind)) if survey.generation else None
     stored = parse_bundle(credential.certificate_pem if credential else None)
     certificates = parse_bundle(pem)
     is_same_leaf = stored and certificates and stored[0].fingerprint == certificates[0].fingerprint

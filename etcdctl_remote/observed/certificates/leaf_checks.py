@@ -44,9 +44,11 @@ DEPLOY = Advice.DEPLOY
 
 def stored_cas(survey: Survey, role: str) -> tuple[Leaf, ...]:
     """List the CAs that the store trusts in this role."""
-    if survey.held is None:
+    if survey.generation is None:
         return ()
-    return parse_bundle(survey.held.ca_bundle if role == CLIENT_CA else survey.held.peer_ca_bundle)
+    return parse_bundle(
+        survey.generation.ca_bundle if role == CLIENT_CA else survey.generation.peer_ca_bundle
+    )
 
 
 def signer_fingerprint(survey: Survey, role: str) -> str:
@@ -54,9 +56,9 @@ def signer_fingerprint(survey: Survey, role: str) -> str:
 
     For an external CA this is the root, because only its owner knows which intermediate signs next.
     """
-    if survey.held is None:
+    if survey.generation is None:
         return ""
-    authorities = survey.held.authorities
+    authorities = survey.generation.authorities
     signer = authorities.client if role in (CLIENT_CA, CLIENT_INTERMEDIATE) else authorities.peer
     root = signer.chain[-1]
     certificate = root if signer.outside else signer.parsed
@@ -76,7 +78,7 @@ def leaf_flaws(
     survey: Survey, node: str, kind: Kind, leaf: Leaf, fix: str, ahead: timedelta | None = None
 ) -> Iterator[Flaw]:
     """Judge what a leaf says, wherever it is: dates, issuer, names, usages."""
-    signer = survey.held.authorities.signer(kind) if survey.held else None
+    signer = survey.generation.authorities.signer(kind) if survey.generation else None
     renew = ROTATE_CA if fix == ROTATE and signer and leaf.not_after >= signer.not_after else fix
     if renew == ROTATE and survey.within and survey.within > leaf.last_third:
         renew = f"`rotate-certs --within {duration(survey.within)}`"
@@ -134,14 +136,16 @@ def _issuer_flaws(survey: Survey, node: str, kind: Kind, leaf: Leaf, fix: str) -
     ]
     if without_issuer:
         yield Flaw(Validity.WRONG_ISSUER, f"{leaf.issuer} is not in {' or in '.join(without_issuer)}", fix)
-    elif survey.held and not survey.held.authorities.signer(kind).signed(leaf.certificate, intermediates):
-        current_ca = survey.held.authorities.signer(kind).common_name
+    elif survey.generation and not survey.generation.authorities.signer(kind).signed(
+        leaf.certificate, intermediates
+    ):
+        current_ca = survey.generation.authorities.signer(kind).common_name
         yield Flaw(Validity.WRONG_ISSUER, f"signed by {leaf.issuer}, but the current CA is {current_ca}", fix)
 
 
 def _intermediates(survey: Survey, node: str, kind: Kind) -> tuple[Leaf, ...]:
     """Return the intermediates in this leaf's files. A leaf read from the wire comes without them."""
-    stored = survey.held.credentials.get((node, kind)) if survey.held else None
+    stored = survey.generation.credentials.get((node, kind)) if survey.generation else None
     on_node = survey.nodes.get(node)
     files = (stored.certificate_pem if stored else None, on_node.pem(f"{kind.stem}.crt") if on_node else None)
     return tuple(ca for pem in files for ca in parse_bundle(pem)[1:])
@@ -163,7 +167,7 @@ def remedy(survey: Survey, node: str, kind: Kind, leaf: Leaf | None) -> str:
 
 def stored_leaf(survey: Survey, node: str, kind: Kind) -> Leaf | None:
     """Return a node's leaf from the certificate store."""
-    return survey.held.leaves.get((node, kind)) if survey.held else None
+    return survey.generation.leaves.get((node, kind)) if survey.generation else None
 
 
 def advise_newer_store(survey: Survey) -> str:

@@ -65,8 +65,8 @@ class Flaw:
     """One thing that is not as it should be: what was seen, and what to do."""
 
     verdict: Validity
-    seen: str
-    do: str
+    symptom: str
+    fix: str
 
 
 @dataclass(frozen=True)
@@ -120,7 +120,7 @@ class Survey:
     """All that was seen of a cluster's certificates."""
 
     cluster: ClusterSpec
-    held: Generation | None
+    generation: Generation | None
     """The certificate store's content; None if it is empty, and then nothing is compared with it."""
     nodes: Mapping[str, NodeCertificates]
     unreachable: Mapping[str, str]

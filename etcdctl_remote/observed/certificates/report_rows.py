@@ -46,11 +46,11 @@ def judge(survey: Survey) -> tuple[Row, ...]:
 def _without_deploy_advice(survey: Survey, rows: list[Row]) -> list[Row]:
     """If any node has something newer than the store, never advise a plain deploy: it would overwrite that."""
     newer_store_advice = leaf_checks.advise_newer_store(survey)
-    if not any(fault.do == newer_store_advice for row in rows for fault in row.faults):
+    if not any(fault.fix == newer_store_advice for row in rows for fault in row.faults):
         return rows
 
     def corrected(flaw: Flaw) -> Flaw:
-        return replace(flaw, do=newer_store_advice) if flaw.do is DEPLOY else flaw
+        return replace(flaw, fix=newer_store_advice) if flaw.fix is DEPLOY else flaw
 
     return [replace(row, faults=tuple(map(corrected, row.faults))) for row in rows]
 
@@ -121,7 +121,7 @@ def _authority(survey: Survey, row: Row, *other_flaws: Flaw) -> Row:
 
 def _trust_flaws(survey: Survey, on_node: NodeCertificates, role: str, leaf: Leaf) -> Iterator[Flaw]:
     """Compare a CA on a node with the store's bundle, and with what the running process may have read."""
-    if survey.held and leaf.fingerprint not in {ca.fingerprint for ca in stored_cas(survey, role)}:
+    if survey.generation and leaf.fingerprint not in {ca.fingerprint for ca in stored_cas(survey, role)}:
         problem = "the certificate store does not trust this CA"
         yield Flaw(Validity.DIFFERS_FROM_LAPTOP, problem, leaf_checks.advise_newer_store(survey))
     if on_node.running and on_node.stale:
@@ -136,7 +136,7 @@ def _trust_flaws(survey: Survey, on_node: NodeCertificates, role: str, leaf: Lea
 
 def _leaves(survey: Survey, node: str, kind: Kind) -> Iterator[Row]:
     """Yield one leaf at its places: on the laptop, on the node's disk, on the wire."""
-    if survey.held:
+    if survey.generation:
         yield _on_laptop(survey, node, kind)
     yield _on_disk(survey, node, kind)
     on_node = survey.nodes.get(node)
@@ -201,8 +201,8 @@ def _key_flaws(survey: Survey, node: str, kind: Kind, leaf: Leaf, key: File | No
         yield Flaw(Validity.MISSING, f"{name} does not exist", leaf_checks.remedy(survey, node, kind, None))
         return
     stored = leaf_checks.stored_leaf(survey, node, kind)
-    if survey.held and stored and stored.fingerprint == leaf.fingerprint:
-        secret = survey.held.credential(node, kind).key_pem
+    if survey.generation and stored and stored.fingerprint == leaf.fingerprint:
+        secret = survey.generation.credential(node, kind).key_pem
         if hashlib.sha256(secret.reveal).hexdigest() != key.sha256:
             yield Flaw(Validity.WRONG_KEY, f"{name} is not the key of this certificate", DEPLOY)
     if key.mode & _OPEN_TO_OTHERS:
@@ -256,7 +256,7 @@ def _unseen(on_node: NodeCertificates, served: Served, disk: Row) -> Flaw:
         return Flaw(Validity.NOT_SEEN, "etcd is not running", f"`logs --node {on_node.node}`, then `start`")
     error = served.error or "etcd sent no certificate"
     return Flaw(
-        Validity.NOT_SEEN, error, disk.faults[0].do if disk.faults else f"`logs --node {on_node.node}`"
+        Validity.NOT_SEEN, error, disk.faults[0].fix if disk.faults else f"`logs --node {on_node.node}`"
     )
 
 
@@ -267,7 +267,7 @@ def _absent(survey: Survey, node: str, name: str) -> Flaw:
         return _unreached(survey, node)
     if not on_node.files and not on_node.running:
         return Flaw(Validity.MISSING, f"etcd is not installed on {node}", "`deploy`")
-    return Flaw(Validity.MISSING, f"{name} does not exist", DEPLOY if survey.held else "`deploy`")
+    return Flaw(Validity.MISSING, f"{name} does not exist", DEPLOY if survey.generation else "`deploy`")
 
 
 def _unreached(survey: Survey, node: str) -> Flaw:
@@ -282,10 +282,10 @@ def _application(survey: Survey, entry: Issued) -> Row:
     """Judge a certificate that was issued to an application; only the laptop's copy is known."""
     leaf = entry.leaf
     row = Row(entry.name, APPLICATION, LAPTOP, leaf, renew_by=entry.reissue_command())
-    if survey.held and leaf.serial in survey.held.revocations.serials:
+    if survey.generation and leaf.serial in survey.generation.revocations.serials:
         return _with_flaws(survey, row, (Flaw(Validity.REVOKED, f"issued by {leaf.issuer}", ""),))
     fix = f"`{entry.reissue_command()}`"
-    if survey.held and not leaf.trusted_by(survey.held.ca_bundle):
+    if survey.generation and not leaf.trusted_by(survey.generation.ca_bundle):
         return _with_flaws(survey, row, (Flaw(Validity.RETIRED, f"{leaf.issuer} was replaced", fix),))
     window = survey.within or leaf.last_third
     return _with_flaws(

@@ -88,7 +88,7 @@ def is_link(host: HostState, path: str) -> bool:
 
 def has_other_files(host: HostState, path: str) -> bool:
     """Whether a directory of data or log, observed as `PATH/.`, also holds files that are not etcd's."""
-    return f"{path}/." in host.paths and bool(host.paths[f"{path}/."].others)
+    return f"{path}/." in host.paths and bool(host.paths[f"{path}/."].foreign_entries)
 
 
 def other_data_dir(host: HostState) -> str:

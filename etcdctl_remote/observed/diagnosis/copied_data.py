@@ -39,7 +39,7 @@ def without_copies(cluster: ClusterSpec, state: ClusterState) -> ClusterState:
         )
 
     def corrected(host: HostState) -> HostState:
-        owner = owners.get(host.holds or 0, host.node)
+        owner = owners.get(host.data_member_id or 0, host.node)
         if owner == host.node or not host.unit.running or host.node not in owners_by_marker.values():
             return replace(host, members=host.members and tuple(map(with_own_name, host.members)))
         error = f"it runs a copy of {owner}'s data"

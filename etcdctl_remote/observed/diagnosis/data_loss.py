@@ -140,10 +140,12 @@ def describe_damage(host: HostState) -> str:
     if host.health.serves_reads or host.data is not Data.MEMBER:
         return ""
     if obstacle := damaged_database(host):
-        return obstacle.seen
+        return obstacle.symptom
     if obstacles(host):  # on a full disk, etcd reports sound data as damaged
         return ""
-    return host.failure.seen if host.failure and just_failed(host) and host.failure.kind is Topic.DATA else ""
+    return (
+        host.failure.symptom if host.failure and just_failed(host) and host.failure.kind is Topic.DATA else ""
+    )
 
 
 def with_data(state: ClusterState) -> tuple[str, ...]:
@@ -195,7 +197,9 @@ def _has_no_vote(state: ClusterState, host: HostState) -> bool:
     """Whether a host's data is that of a learner, or of a member that its cluster has removed."""
     voters = _last_voters(state)
     cluster_ids = {other.marker.cluster_id for other in state.hosts.values() if other.marker}
-    return bool(voters and host.holds) and len(cluster_ids) == 1 and host.holds not in voters
+    return (
+        bool(voters and host.data_member_id) and len(cluster_ids) == 1 and host.data_member_id not in voters
+    )
 
 
 def _last_voters(state: ClusterState) -> set[int]:

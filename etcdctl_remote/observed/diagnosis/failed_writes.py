@@ -28,12 +28,12 @@ class WriteFault:
     """A member that takes no writes."""
 
     node: str
-    seen: str
+    symptom: str
     fix: str
 
     @property
     def advice(self) -> Coded:
-        return Coded("no-writes", f"{self.node} takes no writes: {self.seen}. To repair it, {self.fix}")
+        return Coded("no-writes", f"{self.node} takes no writes: {self.symptom}. To repair it, {self.fix}")
 
 
 @dataclass(frozen=True)
@@ -112,10 +112,10 @@ def _unanswered_fault(node: str) -> WriteFault:
 
 def _describe_skipping(cut_log: str) -> str:
     """Give the cause. `cut_log` is the path of a `.wal.broken`, or empty."""
-    seen = "it answers reads, but skips new log entries, because its database is ahead of its log"
+    symptom = "it answers reads, but skips new log entries, because its database is ahead of its log"
     if cut_log:
-        return f"{seen}. {_CUT} {cut_log}"
-    return f"{seen}. That happens when log files are lost, or the database file is replaced"
+        return f"{symptom}. {_CUT} {cut_log}"
+    return f"{symptom}. That happens when log files are lost, or the database file is replaced"
 
 
 def _advise_repair(cluster: ClusterSpec, state: ClusterState, node: str, skipping: Collection[str]) -> str:

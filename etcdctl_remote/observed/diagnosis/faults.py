@@ -154,10 +154,8 @@ def _advise_first_start(cluster: ClusterSpec, state: ClusterState, row: StatusRo
     `deploy` starts one that has data, and a founding member, whose id follows from its URL and the token.
     """
     host = state.hosts[row.node or ""]
-    if host.holds not in (None, row.id):
-        return (
-            f"its host has the data of another member ({host.holds:x}). Run `replace-node --name {row.node}`"
-        )
+    if host.data_member_id not in (None, row.id):
+        return f"its host has the data of another member ({host.data_member_id:x}). Run `replace-node --name {row.node}`"
     url = matching.peer_url(cluster, cluster.node(host.node))
     token = next((other.token for other in state.hosts.values() if other.token), "")
     if host.data is Data.MEMBER or (url and token and row.id == member_id([url], token)):

@@ -53,7 +53,7 @@ class FirstIdentity:
     keys: int | None
 
     @property
-    def seen(self) -> Coded:
+    def symptom(self) -> Coded:
         key_count = "an unknown number of keys" if self.keys is None else counted(self.keys, "key")
         return Coded(
             "first-identity", f"{self.node}: it keeps the identity of its first start, and holds {key_count}"

@@ -233,11 +233,11 @@ KNOWN: tuple[Cause, ...] = (
     *(
         _cause(
             rf"^(?!.*(?:permission denied|already locked|too many open files|cannot allocate memory)).*(?:{pattern})",
-            f"its data directory is damaged: {seen}",
+            f"its data directory is damaged: {symptom}",
             "do not repair or delete it by hand; run {new_data}",
             Topic.DATA,
         )
-        for seen, pattern in _DAMAGE.items()
+        for symptom, pattern in _DAMAGE.items()
     ),
     _cause(
         r"mvcc: database space exceeded|alarm:NOSPACE",

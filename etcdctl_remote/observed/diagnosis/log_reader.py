@@ -42,7 +42,7 @@ class Failure:
     """When the last decisive line was logged, by the host's clock."""
 
     @property
-    def seen(self) -> str:
+    def symptom(self) -> str:
         """The cause, with the decisive lines below it."""
         quoted = "".join(f'\n      "{line}"' for line in self.lines)
         return f"{self.means or 'the cause is not known'}. Its log says:{quoted}"

@@ -47,7 +47,7 @@ def find_cause(cluster: ClusterSpec, state: ClusterState, name: str) -> Obstacle
         )
     if host.failure and host.failure.ended and not host.failure.means:
         start = wording_of(cluster, state).say(Remedy.START, name)
-        return Obstacle(host.failure.seen, f"`logs --node {name}` shows more. Once it is fixed, {start}")
+        return Obstacle(host.failure.symptom, f"`logs --node {name}` shows more. Once it is fixed, {start}")
     return None
 
 
@@ -65,7 +65,7 @@ def describe_cause(cluster: ClusterSpec, state: ClusterState, name: str) -> str:
     if host.unit.running and host.unit.active == "active" and not obstacles(host):
         return f"is running, but {cause}"
     if host.unit.running and host.unit.active == "active":
-        return f"is running but would not start again: {cause.seen}. Do not restart it; {cause.fix}"
+        return f"is running but would not start again: {cause.symptom}. Do not restart it; {cause.fix}"
     if host.unit.active == "activating":
         return f"keeps crashing: {cause}"
     return f"is down{' and cannot start' if obstacles(host) else ''}: {cause}"

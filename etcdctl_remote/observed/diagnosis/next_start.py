@@ -18,13 +18,13 @@ _FACTORS = {"": 1, "K": 1 << 10, "M": 1 << 20, "G": 1 << 30, "T": 1 << 40}
 class Obstacle:
     """One thing in the way of a member."""
 
-    seen: str
+    symptom: str
     fix: str
     by_deploy: bool = False
     """Whether `deploy` removes it, by writing the member's files."""
 
     def __str__(self) -> str:
-        return f"{self.seen}; {self.fix}"
+        return f"{self.symptom}; {self.fix}"
 
 
 @dataclass(frozen=True)

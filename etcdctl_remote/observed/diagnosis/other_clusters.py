@@ -39,7 +39,7 @@ def advise_other_clusters(state: ClusterState) -> dict[str, str]:
     """Give advice for each host of another cluster; for all hosts if the inventory's cluster is unknown."""
     if len(state.cluster_ids) < 2:
         return {}
-    if state.own is None:
+    if state.inventory_cluster_id is None:
         return {
             name: f"is a member of cluster {id:x}, which may or may not be the inventory's cluster. Check which "
             f"cluster has your keys: {_command_to_show_keys(state, name)}. Then run `sudo systemctl stop etcd` on "
@@ -47,18 +47,18 @@ def advise_other_clusters(state: ClusterState) -> dict[str, str]:
             for id, names in state.cluster_ids.items()
             for name in names
         }
-    ours_serves = any(host.cluster_id == state.own for host in state.serving.values())
+    ours_serves = any(host.cluster_id == state.inventory_cluster_id for host in state.serving.values())
     fix = (
         "`replace-node --name {}` to move its data aside and add it to the cluster"
         if ours_serves
         else "`status` for the next step"
     )
     return {
-        name: f"is a member of cluster {id:x}, but the inventory's cluster is {state.own:x} (on "
-        f"{' '.join(state.cluster_ids[state.own])}): "
+        name: f"is a member of cluster {id:x}, but the inventory's cluster is {state.inventory_cluster_id:x} (on "
+        f"{' '.join(state.cluster_ids[state.inventory_cluster_id])}): "
         f"run `sudo systemctl stop etcd` on {name}, then {fix.format(name)}"
         for id, names in state.cluster_ids.items()
-        if id != state.own
+        if id != state.inventory_cluster_id
         for name in names
     }
 
@@ -71,7 +71,7 @@ def describe_clone(state: ClusterState, name: str) -> str:
     host = state.hosts.get(name)
     if not (host and host.installed and (marker := host.marker)) or marker.name == name:
         return ""
-    if host.holds not in (None, marker.member_id):  # only the marker was copied: the data is its own
+    if host.data_member_id not in (None, marker.member_id):  # only the marker was copied: the data is its own
         return ""
     original = state.serving.get(marker.name)
     if not (original and original.marker == marker and original.data is Data.MEMBER):
@@ -131,7 +131,7 @@ def _owner(state: ClusterState, host: HostState, id: int) -> str:
         return ""
     for other in state.hosts.values():
         marked_id = other.marker.member_id if other.marker else None
-        if other.node != host.node and id in (other.holds, marked_id):
+        if other.node != host.node and id in (other.data_member_id, marked_id):
             return other.node
     return ""
 

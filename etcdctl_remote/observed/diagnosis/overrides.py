@@ -169,7 +169,7 @@ def _override(host: HostState, change: _Change, expected: Mapping[str, str]) -> 
     """Name the source, and the command that takes the setting out of it."""
     source = change.origin.source
     variable = shlex.quote(change.origin.variable)
-    seen = f"{source.file} {change.effect}"
+    symptom = f"{source.file} {change.effect}"
     file = shlex.quote(source.file)
     node = host.node
     edit = "sudo sed -i --follow-symlinks"
@@ -185,15 +185,15 @@ def _override(host: HostState, change: _Change, expected: Mapping[str, str]) -> 
             fix = "run `deploy` to fix the unit"
         case SourceKind.LOADED:
             files = [Layout.UNIT, *(untrusted.line(line.value) for line in option([source], "DropInPaths"))]
-            seen = f"what systemd loaded earlier from {' '.join(files)} {change.effect}"
+            symptom = f"what systemd loaded earlier from {' '.join(files)} {change.effect}"
             # A deploy also ends a start that is under way.
             down = host.unit.needs_reload and host.unit.active != "active"
             fix = "run `deploy` to load the files" if down else f"run `{_RELOAD}` on {node}"
         case SourceKind.MANAGER:
-            seen = f"systemd's environment for all services {change.effect}"
+            symptom = f"systemd's environment for all services {change.effect}"
             fix = f"run `sudo systemctl unset-environment {variable} && {_RELOAD}` on {node}"
         case SourceKind.VARIABLES | SourceKind.DEFAULTS:
             fix = f"remove it there, or rename it with `{edit} 's/{variable} *=/OFF_&/g' {file} && {_RELOAD}` on {node}"
         case _:
             fix = f"correct that file, or disable it with `sudo mv {file} {file}.off && {_RELOAD}` on {node}"
-    return Obstacle(seen, fix, by_deploy=source.kind in (SourceKind.UNIT, SourceKind.LOADED))
+    return Obstacle(symptom, fix, by_deploy=source.kind in (SourceKind.UNIT, SourceKind.LOADED))

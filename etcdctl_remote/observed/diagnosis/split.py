@@ -20,7 +20,7 @@ _ALONE = "serves-alone"
 
 def several_serve_alone(state: ClusterState) -> bool:
     """Whether two hosts each serve a cluster of one, and their IDs do not tell which is the inventory's."""
-    if any(host.cluster_id == state.own for host in state.serving.values()):
+    if any(host.cluster_id == state.inventory_cluster_id for host in state.serving.values()):
         return False
     alone = [host for host in state.serving.values() if len(host.members or ()) == 1]
     # Two nodes with one marker lead to one machine.

@@ -68,20 +68,22 @@ def current_obstacle(host: HostState) -> Obstacle | None:
         return None
     if failure.kind is Topic.DATA and not just_failed(host):
         return Obstacle(
-            f"at an earlier start, {failure.seen}",
+            f"at an earlier start, {failure.symptom}",
             f"{say(Remedy.START)}, which shows whether that still holds",
         )
     if host.unit.needs_reload:
         return Obstacle(
-            failure.seen, "its unit or a drop-in has changed since: run `deploy` to load it", by_deploy=True
+            failure.symptom,
+            "its unit or a drop-in has changed since: run `deploy` to load it",
+            by_deploy=True,
         )
     if failure.kind is Topic.MEMORY and limit:
         return Obstacle(
-            f"{limit.file} sets {limit.setting}, and {failure.seen}", _advise_raising_limit(host, limit)
+            f"{limit.file} sets {limit.setting}, and {failure.symptom}", _advise_raising_limit(host, limit)
         )
     if failure.kind is Topic.SETTINGS:
-        return Obstacle(failure.seen, say(Remedy.FIX_SETTING, fix=failure.fix))
-    return Obstacle(failure.seen, failure.fix)
+        return Obstacle(failure.symptom, say(Remedy.FIX_SETTING, fix=failure.fix))
+    return Obstacle(failure.symptom, failure.fix)
 
 
 def just_failed(host: HostState) -> bool:
@@ -119,8 +121,8 @@ def _unit(host: HostState) -> Iterator[Obstacle]:
     for path, drop_in in host.next_start.needs:
         by_inventory = "take it out of `service` in the inventory and run `deploy`"
         alternative = _advise_disabling(host, drop_in) if drop_in else by_inventory
-        seen = f"{drop_in or 'its unit'} requires {path}, which does not exist"
-        yield Obstacle(seen, f"put back what it requires, or {alternative}", by_deploy=not drop_in)
+        symptom = f"{drop_in or 'its unit'} requires {path}, which does not exist"
+        yield Obstacle(symptom, f"put back what it requires, or {alternative}", by_deploy=not drop_in)
 
 
 def _flags(host: HostState) -> Iterator[Obstacle]:
@@ -129,8 +131,8 @@ def _flags(host: HostState) -> Iterator[Obstacle]:
         return
     valid_flags = {flag.partition("=")[0].lstrip("-") for flag in host.unit.flags} | settings.flags().keys()
     if unknown := [f"--{name}" for name in host.next_start.flags if name not in valid_flags]:
-        seen = f"{Layout.UNIT} has {', '.join(unknown)}, which etcd does not know"
-        yield Obstacle(seen, "run `deploy` to fix the unit", by_deploy=True)
+        symptom = f"{Layout.UNIT} has {', '.join(unknown)}, which etcd does not know"
+        yield Obstacle(symptom, "run `deploy` to fix the unit", by_deploy=True)
 
 
 def _disk(host: HostState) -> Iterator[Obstacle]:
@@ -192,16 +194,16 @@ def _permissions(host: HostState) -> Iterator[Obstacle]:
     user = host.next_start.user.name
     if not (path and config) or host.next_start.read_only:
         return
-    seen = f"the user {user} has no access to {path}"
+    symptom = f"the user {user} has no access to {path}"
     if _below(path, config.config) or path == Layout.RELEASES:
-        yield Obstacle(seen, "run `deploy` to correct its owner and mode", by_deploy=True)
+        yield Obstacle(symptom, "run `deploy` to correct its owner and mode", by_deploy=True)
     elif _below(path, Layout.RELEASES):
-        yield Obstacle(seen, f"run `sudo chmod -R a+rX {Layout.RELEASES}` on {host.node}")
+        yield Obstacle(symptom, f"run `sudo chmod -R a+rX {Layout.RELEASES}` on {host.node}")
     elif host.next_start.in_data:
         fix = f"run `{_access_command(user, path, config.paths)}` on {host.node}"
-        yield Obstacle(seen, fix, by_deploy=path in config.paths.directories)
+        yield Obstacle(symptom, fix, by_deploy=path in config.paths.directories)
     else:
-        yield Obstacle(seen, f"run `sudo chmod a+x {shlex.quote(path)}` on {host.node}")
+        yield Obstacle(symptom, f"run `sudo chmod a+x {shlex.quote(path)}` on {host.node}")
 
 
 def _access_command(user: str, denied: str, paths: Layout) -> str:
@@ -232,8 +234,8 @@ def _below(path: str, directory: str) -> bool:
 def _limits(host: HostState) -> Iterator[Obstacle]:
     for name, (least, resource) in LEAST.items():
         if (limit := host.next_start.limits.get(name)) and limit.size < least:
-            seen = f"{limit.file} sets {limit.setting}, and etcd needs more {resource}"
-            yield Obstacle(seen, _advise_raising_limit(host, limit), by_deploy=limit.file == Layout.UNIT)
+            symptom = f"{limit.file} sets {limit.setting}, and etcd needs more {resource}"
+            yield Obstacle(symptom, _advise_raising_limit(host, limit), by_deploy=limit.file == Layout.UNIT)
 
 
 def _advise_raising_limit(host: HostState, limit: Limit) -> str:
@@ -265,24 +267,26 @@ def missing_files(host: HostState) -> Obstacle:
     config = host.installed
     if wrong_dir and config:
         place = " and ".join(config.paths.directories)
-        seen = f"{wrong_dir.by or 'etcd.service'} points etcd to {wrong_dir.sent}, but its data is in {place}"
+        symptom = (
+            f"{wrong_dir.by or 'etcd.service'} points etcd to {wrong_dir.sent}, but its data is in {place}"
+        )
         if wrong_dir.by:
             return Obstacle(
-                seen, f"correct the directories in that file, or {_advise_disabling(host, wrong_dir.by)}"
+                symptom, f"correct the directories in that file, or {_advise_disabling(host, wrong_dir.by)}"
             )
-        return Obstacle(seen, "run `deploy` to fix the unit", by_deploy=True)
+        return Obstacle(symptom, "run `deploy` to fix the unit", by_deploy=True)
     more = f" and {len(host.missing) - 2} more" if len(host.missing) > 2 else ""
     verb = "is" if len(host.missing) == 1 else "are"
-    seen = f"{', '.join(host.missing[:2])}{more} {verb} missing"
-    return Obstacle(seen, "run `deploy` to put back what is missing", by_deploy=True)
+    symptom = f"{', '.join(host.missing[:2])}{more} {verb} missing"
+    return Obstacle(symptom, "run `deploy` to put back what is missing", by_deploy=True)
 
 
 def damaged_database(host: HostState) -> Obstacle | None:
     """Find an overwritten database. On a host without a marker, etcd may still be creating the file."""
     if not (host.next_start.damaged and host.installed and host.marker):
         return None
-    seen = f"its database {host.installed.data}/member/snap/db is damaged: the header is overwritten"
-    return Obstacle(seen, f"give the member new data with {command_for_lost_data(host)}")
+    symptom = f"its database {host.installed.data}/member/snap/db is damaged: the header is overwritten"
+    return Obstacle(symptom, f"give the member new data with {command_for_lost_data(host)}")
 
 
 _CHECKS = (_unit, _disk, missing_account, _files, _permissions, _limits)

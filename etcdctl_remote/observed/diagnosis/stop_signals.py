@@ -41,19 +41,19 @@ class StopEvidence:
     host: HostState
     runner: Runner
     log: Log
-    ours_until: float = 0.0
+    excused_until: float = 0.0
     """The time before which a stop may come from a task of ours, or from a reboot."""
     kubelet: Kubelet = Kubelet()
 
     def times(self, *kinds: EventKind) -> list[float]:
-        return [event.at for event in self.log.of(*kinds) if event.at > self.ours_until]
+        return [event.at for event in self.log.of(*kinds) if event.at > self.excused_until]
 
 
 @dataclass(frozen=True)
 class ToldToStop:
-    """The finding that something keeps stopping a member. `seen` is worded to follow the member's name."""
+    """The finding that something keeps stopping a member. `symptom` is worded to follow the member's name."""
 
-    seen: str
+    symptom: str
     fix: str
 
 

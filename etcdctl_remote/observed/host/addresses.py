@@ -54,12 +54,12 @@ class Addresses:
         entries = (entry.rpartition("=")[2] for entry in self.flags.get(flag, "").split(","))
         return [url for entry in entries if (url := untrusted.url(entry.strip().rstrip("/")))]
 
-    def given(self, *flags: str) -> set[str]:
+    def in_settings(self, *flags: str) -> set[str]:
         """Collect the addresses in these settings."""
         return addresses_in(url for flag in flags for url in self.urls(flag))
 
     def settings_with(self, address: str) -> list[str]:
-        return [flag for flag in _SETTINGS if address in self.given(flag)]
+        return [flag for flag in _SETTINGS if address in self.in_settings(flag)]
 
     def absent(self, names: Iterable[str]) -> set[str]:
         """Select the addresses that the host does not have."""
@@ -70,11 +70,11 @@ class Addresses:
     @property
     def unbindable(self) -> set[str]:
         """The addresses that etcd is told to listen on, but cannot."""
-        return set() if self.network.binds_any else self.absent(self.given(*_LISTENERS))
+        return set() if self.network.binds_any else self.absent(self.in_settings(*_LISTENERS))
 
     def doubtful(self, known_by: Iterable[str]) -> set[str]:
         """Find absent peer addresses that NAT hardly explains: in the host's own subnet, or replaced in the settings."""
-        advertised = self.given(PEER_URLS)
+        advertised = self.in_settings(PEER_URLS)
         absent = self.absent({*known_by, *advertised})
         if advertised and not self.absent(advertised):
             return absent

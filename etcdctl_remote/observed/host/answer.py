@@ -70,7 +70,7 @@ def _with_installation(state: HostState, answer: Mapping[str, list[str]]) -> Hos
         missing=tuple(missing),
         wrong_dir=wrong_dir,
         scheduled="scheduled" in answer,
-        former=former_directories(locations, marked),
+        former_directories=former_directories(locations, marked),
     )
 
 
@@ -262,7 +262,7 @@ def _paths(answer: Mapping[str, list[str]]) -> dict[str, PathState]:
             text=_text(texts.get(path)),
             target=untrusted.clean(links[path]) if path in links else None,
             content=untrusted.decoded(lists.get(path)),
-            others=(untrusted.clean(others[path]),) if path in others else (),
+            foreign_entries=(untrusted.clean(others[path]),) if path in others else (),
         )
     return paths
 

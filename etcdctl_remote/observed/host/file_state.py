@@ -20,7 +20,7 @@ class PathState:
     target: str | None = None
     content: bytes | None = None
     """Filled only for the revocation lists in use."""
-    others: tuple[str, ...] = ()
+    foreign_entries: tuple[str, ...] = ()
     """For a directory: some of its entries that none of our tasks creates."""
 
     @property

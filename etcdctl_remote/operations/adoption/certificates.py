@@ -37,7 +37,7 @@ def build_generation(
 ) -> Generation:
     """Build the store in memory. Once all hosts have our files, it is read from them, so any computer can continue."""
     cluster = session.cluster
-    current = session.certs.held()
+    current = session.certs.load()
     now = datetime.now(UTC)
     formed = current.formed if current else None
     if formed and state.cluster_ids and formed.cluster_id not in state.cluster_ids:
@@ -118,7 +118,7 @@ def _build_from_installations(
         credentials=credentials,
         leaves=leaves,
     )
-    return renew_leaves(replace(adopted, issued=TAKEN, seen=("-",)), cluster, now)
+    return renew_leaves(replace(adopted, issued=TAKEN, state_when_read=("-",)), cluster, now)
 
 
 def _read_credentials(host: Host, etcd: RunningEtcd) -> dict[Kind, Credential]:
@@ -152,7 +152,7 @@ def _with_key(
 def save(session: Session, generation: Generation) -> None:
     """Save this generation as the certificate store. A store with another token is moved aside."""
     store = session.certs.store()
-    current = session.certs.held()
+    current = session.certs.load()
     if current and current.token == generation.token:
         session.certs.save(generation)
         return

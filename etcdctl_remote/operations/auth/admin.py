@@ -116,7 +116,7 @@ def find_root_access(
 
     `root` is root's login, if the operator gave it. NoRootAccess if every caller is denied.
     """
-    if session.certs.held() is None:
+    if session.certs.load() is None:
         return None
     errors = {}
     for node in answering(state):

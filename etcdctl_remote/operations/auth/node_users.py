@@ -78,7 +78,7 @@ def create_before_task(session: Session, consent: Consent) -> None:
 
 def create_after_rebuild(session: Session, state: ClusterState) -> ClusterState:
     """Create the users that restored data lacks, if possible; return an observation with them."""
-    generation = session.certs.held()
+    generation = session.certs.load()
     try:
         plan = generation and plan_missing(session, state, generation, members(generation, session.cluster))
     except admin.NoRootAccess:

@@ -45,7 +45,7 @@ class Copy:
     """Why its origin is not proven; empty if it is."""
 
     @property
-    def proven(self) -> tuple[bool, bool, bool]:
+    def rank(self) -> tuple[bool, bool, bool]:
         """Its rank: origin proven, drill passed, manifest present."""
         return not self.doubt, bool(self.manifest and self.manifest.drilled), self.manifest is not None
 
@@ -55,10 +55,10 @@ class Copies:
     """All copies of one backup. There is at least one."""
 
     best_first: Sequence[Copy]
-    """The copies, sorted by their rank in `Copy.proven`."""
+    """The copies, sorted by `Copy.rank`."""
     silent: Mapping[str, Problem]
     """The stores that did not respond, and why."""
-    passed: tuple[str, ...] = ()
+    notes: tuple[str, ...] = ()
     """Notes on the copies, and the possibly newer backups, that were skipped, each with the reason."""
 
 
@@ -80,7 +80,7 @@ def find_named(stores: Sequence[BackupStore], name: str, provenance: Provenance)
         skipped = tuple(
             f"{copy.store.url}: its copy of {name} was skipped: {copy.doubt}" for copy in unproven
         )
-        return Copies(sorted(proven or copies, key=lambda copy: copy.proven, reverse=True), silent, skipped)
+        return Copies(sorted(proven or copies, key=lambda copy: copy.rank, reverse=True), silent, skipped)
     _refuse_deleted([store for store in stores if store.url not in silent], name)
     if silent:
         raise next(iter(silent.values()))
@@ -113,13 +113,13 @@ def _deleted_backups_hint(stores: Sequence[BackupStore]) -> str:
 class Catalog:
     """The backups in all stores, by name. A name includes the date."""
 
-    made: Sequence[str] = ()
+    journal_order: Sequence[str] = ()
     """The backups recorded in the local journal, in order."""
-    known: dict[str, Manifest] = field(default_factory=dict)
+    manifests: dict[str, Manifest] = field(default_factory=dict)
     """All backups with a manifest. Of several manifests for one name, a proven one."""
     drilled: dict[str, Manifest] = field(default_factory=dict)
     """The backups that passed their drill and count, by name."""
-    ours: set[str] = field(default_factory=set)
+    proven_names: set[str] = field(default_factory=set)
     """The names of the proven backups, drilled or not."""
     silent: dict[str, Problem] = field(default_factory=dict)
     """The stores that did not respond."""
@@ -136,30 +136,34 @@ class Catalog:
     @property
     def highest(self) -> str:
         """The backup that is newest by revision, if that is not the newest by date; otherwise empty."""
-        by_revision = newest_first(self.known.values(), self._doubted, self.made, by_revision=True)
+        by_revision = newest_first(
+            self.manifests.values(), self._doubted, self.journal_order, by_revision=True
+        )
         name = next(backup.name for backup in by_revision if backup.name in self.drilled)
         return name if name != self.newest else ""
 
     @property
-    def last(self) -> str:
+    def newest_proven(self) -> str:
         """The newest proven backup that passed its drill; empty if there is none."""
-        return next((name for name in self.order if name in self.ours and name in self.drilled), "")
+        return next((name for name in self.order if name in self.proven_names and name in self.drilled), "")
 
     @cached_property
     def order(self) -> tuple[str, ...]:
         """The names of the known backups, newest first. An unproven backup does not reorder proven ones."""
-        return tuple(backup.name for backup in newest_first(self.known.values(), self._doubted, self.made))
+        return tuple(
+            backup.name for backup in newest_first(self.manifests.values(), self._doubted, self.journal_order)
+        )
 
     @property
     def _doubted(self) -> Collection[str]:
-        return self.known.keys() - self.ours if self.ours else ()
+        return self.manifests.keys() - self.proven_names if self.proven_names else ()
 
     def newer(self, name: str) -> dict[str, str]:
         """Return the untested backups that may be newer than `name`, and why they do not count."""
         older = self.order[self.order.index(name) :]
 
         def may_be_newer(other: str) -> bool:
-            if other in self.known:
+            if other in self.manifests:
                 return other not in older
             return other > name  # without a manifest, only the date in the name is known
 
@@ -169,7 +173,7 @@ class Catalog:
 def _read_catalog(
     stores: Sequence[BackupStore], cluster: str, now: datetime, provenance: Provenance
 ) -> Catalog:
-    catalog = Catalog(provenance.made)
+    catalog = Catalog(provenance.journal_order)
     for store in stores:
         try:
             listing = read_listing(store, cluster, provenance)
@@ -181,9 +185,9 @@ def _read_catalog(
             if why := backup.ahead(now):
                 catalog.ahead[backup.name] = why
             if backup.name not in listing.doubts:
-                catalog.ours.add(backup.name)
-                catalog.known[backup.name] = backup
-            catalog.known.setdefault(backup.name, backup)
+                catalog.proven_names.add(backup.name)
+                catalog.manifests[backup.name] = backup
+            catalog.manifests.setdefault(backup.name, backup)
             if backup.counts:
                 catalog.drilled[backup.name] = backup
             else:
@@ -192,7 +196,7 @@ def _read_catalog(
         if store.url in catalog.silent:
             continue
         for hidden in hidden_backups(store, cluster)[:1]:
-            if hidden.name not in catalog.known:
+            if hidden.name not in catalog.manifests:
                 catalog.untried[hidden.name] = f"its copy in {store.url} {MARKED}; {hidden.advice}"
     return catalog
 
@@ -208,31 +212,33 @@ def find_latest(stores: Sequence[BackupStore], cluster: str, now: datetime, prov
     if not catalog.drilled:
         raise _none_drilled(catalog, cluster, stores)
     newest = catalog.newest
-    proven_are_gone = not catalog.ours and (provenance.has_key or provenance.noted)
-    if newest not in catalog.ours and (catalog.last or proven_are_gone):
+    proven_are_gone = not catalog.proven_names and (provenance.has_key or provenance.journal_checksums)
+    if newest not in catalog.proven_names and (catalog.newest_proven or proven_are_gone):
         raise _unproven_newest(catalog)
     if catalog.highest:
         raise _ambiguous_order(catalog)
-    all_in_journal = catalog.drilled.keys() <= set(provenance.made)
+    all_in_journal = catalog.drilled.keys() <= set(provenance.journal_order)
     if newest in catalog.ahead and not all_in_journal:
         raise _dated_in_future(catalog)
     copies = find_named([store for store in stores if store.url not in catalog.silent], newest, provenance)
     # A store may answer differently the second time.
-    if newest in catalog.ours and copies.best_first[0].doubt:
+    if newest in catalog.proven_names and copies.best_first[0].doubt:
         raise Refused(
             f"{newest} changed while it was being read; {NOTHING_WAS_CHANGED}",
             "run `backup.list`, and check what else writes to that backup location",
         )
-    notes = (*_note_backup_before_loss(catalog, newest, now), *_passed_over(catalog, newest), *copies.passed)
-    return replace(copies, silent={**catalog.silent, **copies.silent}, passed=notes)
+    notes = (*_note_backup_before_loss(catalog, newest, now), *_passed_over(catalog, newest), *copies.notes)
+    return replace(copies, silent={**catalog.silent, **copies.silent}, notes=notes)
 
 
 def _note_backup_before_loss(catalog: Catalog, newest: str, now: datetime) -> Iterator[str]:
     """Name the last backup from before a recent loss, if the one that is taken still lacks most of its keys."""
     names = catalog.order[catalog.order.index(newest) :]
-    trusted = [catalog.known[name] for name in names if name in catalog.ours or not catalog.ours]
+    trusted = [
+        catalog.manifests[name] for name in names if name in catalog.proven_names or not catalog.proven_names
+    ]
     for loss in recent_losses(trusted, now):
-        if fewer := describe_fewer_keys(loss.before, catalog.known[newest]):
+        if fewer := describe_fewer_keys(loss.before, catalog.manifests[newest]):
             yield f"{fewer}. To restore that one instead, use `--from {loss.before.name}`"
             return
 
@@ -253,7 +259,7 @@ def _none_drilled(catalog: Catalog, cluster: str, stores: Sequence[BackupStore])
     fixes = list(dict.fromkeys(problem.hint for problem in catalog.silent.values() if problem.hint))
     if untried or not fixes:
         fixes.append("`backup.list` shows the available backups; `--from NAME` also accepts an untested one")
-    kind = "confirmed backup" if any(backup.objection for backup in catalog.known.values()) else "backup"
+    kind = "confirmed backup" if any(backup.objection for backup in catalog.manifests.values()) else "backup"
     hint = "; ".join(fixes)
     if not (untried or catalog.silent):
         hint += _deleted_backups_hint(stores)
@@ -267,13 +273,16 @@ def _none_drilled(catalog: Catalog, cluster: str, stores: Sequence[BackupStore])
 
 def _unproven_newest(catalog: Catalog) -> Refused:
     """Say which backups there are to choose from, when the origin of the newest is not proven."""
-    if catalog.last:
-        why = f"it is newer than {catalog.last}, the last drilled backup of verified origin"
-        fix = f"run `restore --from {catalog.last}`; or, if you trust the newer backup, `restore --from {catalog.newest}`"
+    if catalog.newest_proven:
+        why = f"it is newer than {catalog.newest_proven}, the last drilled backup of verified origin"
+        fix = (
+            f"run `restore --from {catalog.newest_proven}`; or, if you trust the newer backup, "
+            f"`restore --from {catalog.newest}`"
+        )
     else:
         why = "no backup location has any backup that was signed on this computer"
         fix = f"find out why the signed backups are missing; if you trust this backup, run `restore --from {catalog.newest}`"
-    untried = sorted(catalog.newer(catalog.last or catalog.newest).items())[-SHOWN:]
+    untried = sorted(catalog.newer(catalog.newest_proven or catalog.newest).items())[-SHOWN:]
     return Refused(
         f"the origin of {catalog.newest} is not verified, and {why}; {NOTHING_WAS_CHANGED}",
         fix,
@@ -283,8 +292,8 @@ def _unproven_newest(catalog: Catalog) -> Refused:
 
 def _ambiguous_order(catalog: Catalog) -> Refused:
     """Say which two backups may be the newest, and what decides it."""
-    by_date = catalog.known[catalog.newest]
-    by_revision = catalog.known[catalog.highest]
+    by_date = catalog.manifests[catalog.newest]
+    by_revision = catalog.manifests[catalog.highest]
     return Refused(
         f"{by_date.name} has the later date, but {by_revision.name} has the higher revision: either the cluster was "
         f"restored by hand between the two backups, or a clock was wrong; {NOTHING_WAS_CHANGED}",

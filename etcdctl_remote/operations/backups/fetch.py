@@ -49,11 +49,11 @@ class FetchedBackup:
     manifest: Manifest | None = None
     pki: Path | None = None
     """The encrypted certificates stored next to the backup, if they were asked for."""
-    elsewhere: Certificates | None = None
+    other_certificates: Certificates | None = None
     """Where the cluster's newest certificates are, if they were asked for and this backup has none."""
     members: Mapping[str, str] = field(default_factory=dict)
     """The members that the backup lists, with their peer URLs. Only read if there is no manifest."""
-    passed: tuple[str, ...] = ()
+    notes: tuple[str, ...] = ()
     """Notes on skipped copies and on skipped backups that may be newer, and any objection to this backup."""
     doubt: str = ""
     """Why the origin of the backup and its certificates is not proven; empty if it is."""
@@ -151,11 +151,11 @@ class Fetcher:
                 if with_pki and not backup.pki:
                     elsewhere = find_certificates(self._all_stores(), self.cluster.name)
                 notes = (
-                    *copies.passed,
+                    *copies.notes,
                     *_skipped_notes(copy.name, failures),
                     *_objection_notes(copy.manifest),
                 )
-                return replace(backup, elsewhere=elsewhere, passed=notes, foreign=self.foreign)
+                return replace(backup, other_certificates=elsewhere, notes=notes, foreign=self.foreign)
         raise _none_sound(copies.best_first[0].name, {**failures, **copies.silent})
 
     def _fetch_copy(self, copy: Copy, *, with_pki: bool) -> FetchedBackup:

@@ -80,7 +80,7 @@ class StoreListing:
     @property
     def to_delete(self) -> tuple[Manifest, ...]:
         """What the policy does not keep, the oldest first."""
-        return tuple(decision.manifest for decision in reversed(self.verdicts) if not decision.why)
+        return tuple(decision.manifest for decision in reversed(self.verdicts) if not decision.reasons)
 
 
 @dataclass(frozen=True)
@@ -127,7 +127,7 @@ def read_listings(cluster: ClusterSpec, stores: Iterable[BackupStore], now: date
             cluster.backup.keep,
             now,
             unproven=unproven,
-            made=provenance.made,
+            journal_order=provenance.journal_order,
             version=cluster.version,
         )
         place = StoreListing(

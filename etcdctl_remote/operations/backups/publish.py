@@ -37,7 +37,7 @@ class SavedBackup:
     """The addresses of the stores that took the backup."""
     problems: tuple[Coded, ...] = ()
     """What is wrong with the backup or with a store: it is not tested, or not stored everywhere."""
-    made: tuple[str, ...] = ()
+    created_folders: tuple[str, ...] = ()
     """Newly created folders, except those beside the inventory. A disk that should be mounted there may be missing."""
     warnings: tuple[Coded, ...] = ()
     """Warnings that do not make the backup wrong, such as a large drop in the number of keys."""
@@ -119,7 +119,9 @@ def publish(
     stored, store_errors = _store(reporter, stores, files, manifest.stored_sha256)
     problems += coded("backup-not-stored", store_errors)
     home = cluster.source.parent.absolute()
-    new_folders = [store.url for store in stores if store.made and not Path(store.url).is_relative_to(home)]
+    new_folders = [
+        store.url for store in stores if store.newly_created and not Path(store.url).is_relative_to(home)
+    ]
     return SavedBackup(manifest, stored, tuple(problems), tuple(new_folders))
 
 

@@ -82,7 +82,7 @@ class ScheduleState:
     """The nodes, and what their schedule has done."""
 
     state: ClusterState
-    kept: Mapping[str, OnNode]
+    reports: Mapping[str, OnNode]
     at: datetime
     token: str | None = None
     """The token of the cluster whose certificates are on this computer."""
@@ -125,7 +125,7 @@ def paths(cluster: ClusterSpec) -> tuple[str, ...]:
 def observe(session: Session) -> ScheduleState:
     """Observe the members, the schedule's files and the backups."""
     cluster = session.cluster
-    certificates = session.certs.held()
+    certificates = session.certs.load()
     state = observe_stable(session, {node.name: paths(cluster) for node in cluster.nodes})
     refuse_other_store(cluster, certificates, state)
     return ScheduleState(
@@ -152,14 +152,14 @@ def plan(cluster: ClusterSpec, observed: ScheduleState, request: ScheduleRequest
     install_steps = tuple(
         step
         for name, host in member_hosts.items()
-        for step in _install_steps(cluster, desired, host, observed.kept[name])
+        for step in _install_steps(cluster, desired, host, observed.reports[name])
     )
     # An unreachable node may have the newest backup, and it may be its turn. A removed node's backups do not count.
-    member_reports = {name: observed.kept[name] for name in member_hosts}
+    member_reports = {name: observed.reports[name] for name in member_hosts}
     all_reachable = observed.state.unreachable.keys().isdisjoint(desired.nodes)
     late = is_late(member_reports, desired, observed.at) and all_reachable
     serving = [name for name, host in member_hosts.items() if host.health.serves_reads]
-    due = late or any(observed.kept[name].failed for name in serving)
+    due = late or any(observed.reports[name].failed for name in serving)
     backup_steps = tuple(TakeBackup(name) for name in serving) if due else ()
     stages = (
         Stage("Install the schedule", install_steps),
@@ -197,7 +197,7 @@ def _installed_schedule(observed: ScheduleState, member_hosts: Mapping[str, Host
     A node that was unreachable for a while may have an old schedule. A node that is unreachable now keeps its turns if it
     had a schedule and is still a member; without a schedule it would miss them.
     """
-    installed = most_common_schedule(observed.kept)
+    installed = most_common_schedule(observed.reports)
     unreachable = observed.state.unreachable.keys() & set(installed.nodes if installed else ())
     if observed.state.voters:
         unreachable &= {member.name for member in observed.state.voters}
@@ -269,7 +269,7 @@ class ScheduleReport:
     """The state of the schedule."""
 
     cluster: str
-    kept: Mapping[str, OnNode]
+    reports: Mapping[str, OnNode]
     unreachable: Mapping[str, str]
     at: datetime
     cron: str
@@ -278,17 +278,17 @@ class ScheduleReport:
     @property
     def schedule(self) -> Schedule | None:
         """The installed schedule; None where there is none."""
-        return most_common_schedule(self.kept)
+        return most_common_schedule(self.reports)
 
     @property
     def newest(self) -> datetime | None:
         """When the newest backup on any node was taken."""
-        return newest(self.kept)
+        return newest(self.reports)
 
     @property
     def late(self) -> bool:
         """Whether there is no schedule, or its last backup is too old."""
-        return self.schedule is None or is_late(self.kept, self.schedule, self.at)
+        return self.schedule is None or is_late(self.reports, self.schedule, self.at)
 
 
 def show(session: Session, program: Path) -> ScheduleReport:

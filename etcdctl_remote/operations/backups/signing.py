@@ -22,7 +22,7 @@ def sign_and_record(session: Session, manifest: Manifest) -> Manifest:
         store = session.certs.store()
         key = store.root / FILE
         key_is_new = not key.exists()
-        manifest = signed(manifest, store.signer(needs_certificates=has_store(session.cluster)))
+        manifest = signed(manifest, store.ensure_backup_signer(needs_certificates=has_store(session.cluster)))
         if key_is_new and not has_store(session.cluster):
             session.ui.tell(
                 f"created {key}, which signs backups. Keep a copy, and give it to colleagues who take backups"

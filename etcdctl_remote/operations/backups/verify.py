@@ -113,7 +113,7 @@ class _Run:
         dated = newest_first(
             (backup for backup in backups if not backup.ahead(datetime.now(UTC))),
             self.provenance.unproven(listing.doubts),
-            self.provenance.made,
+            self.provenance.journal_order,
         )
         proven = [backup for backup in dated if backup.name not in listing.doubts]
         candidates = proven or dated or backups

@@ -89,7 +89,7 @@ def save_from_best_member(
 
     def rank(name: str) -> tuple[bool, tuple[int, int]]:
         log_rank = logs[name].rank if name in logs else (0, 0)
-        return name not in comparison.odd, log_rank
+        return name not in comparison.differing, log_rank
 
     damaged = set()
     for name in sorted(state.hosts, key=rank, reverse=True):

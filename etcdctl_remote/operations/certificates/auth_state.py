@@ -43,7 +43,7 @@ def with_auth_state(
 
 def _ask_auth_enabled(session: Session) -> bool | None:
     """Ask the JSON gateway, which Patroni uses. With auth it refuses a node's certificate, even without a quorum."""
-    generation = session.certs.held()
+    generation = session.certs.load()
     cluster = session.cluster
     for name, host in session.fleet.hosts.items():
         credential = credential_to_present(generation, (name, Kind.CLIENT))

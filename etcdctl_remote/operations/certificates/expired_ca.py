@@ -69,7 +69,7 @@ def replace_expired_ca(session: Session, consent: Consent, generation: Generatio
         raise Failed(
             "the CA was replaced, but some steps are still left", "run the task again", remaining.by_host
         )
-    saved = session.certs.held()
+    saved = session.certs.load()
     if saved and saved.rotation and not state.unreachable:
         session.certs.save(rotation.next_ca_state(saved))
     return planned

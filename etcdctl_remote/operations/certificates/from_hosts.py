@@ -46,7 +46,7 @@ UNKNOWN_CERTIFICATES = (
 class RecoveredStore:
     """The result of a restore from the hosts."""
 
-    done: str = ""
+    summary: str = ""
     """A sentence on what was done; empty if there was nothing to do."""
     notes: tuple[str, ...] = ()
 
@@ -140,7 +140,7 @@ def read_generation(session: Session, hosts: Mapping[str, HostState]) -> Generat
 def refuse_logged_output(host: Host) -> None:
     """Refuse to read private keys on a host where sudo logs what commands print."""
     sudo_log = recording(host.run(DETECT_RECORDING).text.splitlines())
-    if sudo_log and sudo_log.printed:
+    if sudo_log and sudo_log.records_output:
         problem = "sudo logs the output of commands on this host, so the private keys would end up in its log"
         raise Refused(f"{host.name}: {problem}", sudo_log.fix)
 

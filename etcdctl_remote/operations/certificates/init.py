@@ -44,7 +44,7 @@ class Imports:
 class InitResult:
     """What was done, or would be."""
 
-    done: tuple[str, ...]
+    changes: tuple[str, ...]
     warnings: tuple[str, ...]
     authorities: Authorities
 
@@ -54,7 +54,7 @@ class InitResult:
             name: {"subject": ca.common_name, "not_after": ca.not_after.isoformat()}
             for name, ca in self.authorities.distinct.items()
         }
-        return {"done": list(self.done), "warnings": list(self.warnings), "authorities": shown}
+        return {"done": list(self.changes), "warnings": list(self.warnings), "authorities": shown}
 
 
 def refuse_second_ca(session: Session) -> None:
@@ -92,7 +92,10 @@ def certs_init(cluster: ClusterSpec, store: Store, imports: Imports, *, dry_run:
     )
     if not dry_run:
         first = replace(
-            from_cas(authorities), issued=descriptions, new_authorities=True, seen=change_marker(store.root)
+            from_cas(authorities),
+            issued=descriptions,
+            new_authorities=True,
+            state_when_read=change_marker(store.root),
         )
         store.save(first)
     return InitResult(descriptions, warnings, authorities)

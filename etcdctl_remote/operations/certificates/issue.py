@@ -39,7 +39,7 @@ class Issuance:
     """The certificate that was issued or exported, and notes for the operator."""
 
     certificate: Issued
-    kept: Path
+    store_entry: Path
     """The folder of its entry in the store."""
     bundle: Bundle | None
     """The files that were written; None without `--out`."""

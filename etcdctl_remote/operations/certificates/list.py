@@ -68,7 +68,12 @@ def _report_attached(session: Session, within: timedelta | None) -> CertReport:
         for name, problem in {**session.unreachable, **failed}.items()
     }
     survey = Survey(
-        session.cluster, held=None, nodes=nodes, unreachable=unreachable, now=datetime.now(UTC), within=within
+        session.cluster,
+        generation=None,
+        nodes=nodes,
+        unreachable=unreachable,
+        now=datetime.now(UTC),
+        within=within,
     )
     rows = tuple(attached.rows(survey))
     notes = _former_addresses(session, nodes)
@@ -95,7 +100,7 @@ def _read_register(session: Session, generation: Generation | None) -> tuple[tup
 def _read_store(session: Session) -> tuple[Generation | None, str]:
     """Return the store's generation, or why it cannot be read. A damaged store must not hide the nodes' rows."""
     try:
-        return session.certs.held(), ""
+        return session.certs.load(), ""
     except Problem as problem:
         return None, f"{problem.message}: {problem.hint}" if problem.hint else problem.message
 

@@ -73,7 +73,7 @@ def _test_port(
         if with_revoked.accepted is not False:
             failures.append(f"{where} {_describe_acceptance(with_revoked)}")
         if with_valid.accepted is not True:
-            failures.append(f"{where} does not accept a valid certificate: {with_valid.seen}")
+            failures.append(f"{where} does not accept a valid certificate: {with_valid.detail}")
     return failures
 
 
@@ -89,7 +89,7 @@ def _probe_until_sure(
 def _describe_acceptance(with_revoked: Acceptance) -> str:
     if with_revoked.accepted:
         return "accepts the revoked certificate"
-    return f"may still accept the revoked certificate: {with_revoked.seen}"
+    return f"may still accept the revoked certificate: {with_revoked.detail}"
 
 
 def _choose_credentials(session: Session, generation: Generation, target: ToRevoke) -> dict[Port, Credential]:

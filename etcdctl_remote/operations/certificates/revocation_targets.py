@@ -159,11 +159,11 @@ def _find_by_serial(
     former = former_leaf(root, serial)
     if former is None:
         unknown = Revoked(serial, name="", when=now, until=None, ports=("client", "peer"))
-        return ToRevoke(unknown, credential=None, accounted=False, known=False)
+        return ToRevoke(unknown, credential=None, in_register=False, known=False)
     (node, kind), credential, leaf = former
     name = f"the former {kind.value} certificate of {node}"
     return ToRevoke(
-        Revoked(serial, name, now, leaf.not_after, _ports(kind, generation)), credential, accounted=False
+        Revoked(serial, name, now, leaf.not_after, _ports(kind, generation)), credential, in_register=False
     )
 
 

@@ -96,7 +96,7 @@ def revoke(session: Session, consent: Consent, wanted: RevokeOptions) -> Plan:
         carry_out(session, consent, planned, state, run)
     elif wanted.crl:
         session.certs.save(after)
-    verify_revocation(session, session.certs.held() or after, targets)
+    verify_revocation(session, session.certs.load() or after, targets)
     if planned and coverage:  # the notes of an empty plan are shown with its result
         session.ui.warn(coverage[0])
     return planned.with_notes(coverage)
@@ -119,7 +119,7 @@ def plan(desired: DesiredState, state: ClusterState, before: Generation, targets
     if not state.has_quorum:
         raise lost_quorum(desired, state)
     drift = planner.plan(replace(desired, generation=before), state)
-    unregistered = [target.revoked.serial for target in targets if not target.accounted]
+    unregistered = [target.revoked.serial for target in targets if not target.in_register]
     if drift and any(_newly_refused(desired, state, serial) for serial in unregistered):
         switch_certificates.refuse_lost_revocations(replace(desired, generation=before), state)
         raise Refused(

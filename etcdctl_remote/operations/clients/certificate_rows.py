@@ -22,7 +22,7 @@ RENEW = "`rotate-certs`"
 def rows(session: Session, survey: Survey) -> Iterator[Row]:
     """Judge the certificate at every place of every client."""
     delivered, problems = observe_directories(session)
-    revoked = survey.held.revocations.serials if survey.held else ()
+    revoked = survey.generation.revocations.serials if survey.generation else ()
     stored = {
         entry.name: entry
         for entry in survey.applications
@@ -45,7 +45,7 @@ def rows(session: Session, survey: Survey) -> Iterator[Row]:
 def _flaws(
     survey: Survey, client: ClientSpec, delivered: Delivered, leaf: Leaf, stored: Issued | None
 ) -> Iterator[Flaw]:
-    generation = survey.held
+    generation = survey.generation
     key = delivered.files.get(KEY)
     window = survey.within or leaf.last_third
     yield from leaf_checks.date_flaws(survey, client.name, leaf, ahead=None, window=window, fix=RENEW)

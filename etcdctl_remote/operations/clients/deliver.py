@@ -132,7 +132,7 @@ def deliver(session: Session, job: Job) -> dict[Place, str]:
 def departed(session: Session) -> tuple[str, ...]:
     """Report the clients that have left the inventory. A damaged register is ignored here: `certs` reports it."""
     try:
-        generation = session.certs.held()
+        generation = session.certs.load()
         register = read_register(session.certs.store().root)
     except UsageError:
         return ()

@@ -31,7 +31,7 @@ class DesiredClients:
     """All that the clients' part of a plan is computed from, besides the observation."""
 
     cluster: ClusterSpec
-    held: Generation | None
+    generation: Generation | None
     """The certificate store's generation; None before the first deploy."""
     auth: bool | None
     """Whether this task turns etcd's auth on or off; None if it stays as it is."""
@@ -55,7 +55,7 @@ class DesiredClients:
         entry = None if client.name in self.due else self.certificates[client.name]
         certificate = entry.certificate_pem if entry else b""
         key = entry.key_pem if entry else None
-        bundle = self.held.ca_bundle if self.held else b""
+        bundle = self.generation.ca_bundle if self.generation else b""
         secrets = ClientSecrets(bundle, certificate, key or Secret(b""), self.logins.get(client.name))
         return client_files(self.cluster, client, secrets, self.endpoints)
 
@@ -81,7 +81,7 @@ class DesiredClients:
     @property
     def node_accounts(self) -> list[Account]:
         """The users of the nodes."""
-        return node_users.accounts(self.held, self.nodes)
+        return node_users.accounts(self.generation, self.nodes)
 
     @property
     def accounts(self) -> list[Account]:
@@ -101,7 +101,7 @@ def _uses_keys(client: ClientSpec) -> bool:
 def read_desired_clients(session: Session, job: Job) -> DesiredClients:
     """Read what the certificate store has for the clients, and work out which certificates are due."""
     cluster = session.cluster
-    generation = session.certs.held()
+    generation = session.certs.load()
     store = session.certs.store()
     newest = client_certificates.newest(store) if cluster.clients or cluster.auth else {}
     due = client_certificates.due(cluster, generation, newest, datetime.now(UTC), job.due or EXPIRED)
@@ -169,7 +169,7 @@ def _number(user: str) -> int:
 def issue_and_save(session: Session, desired: DesiredClients) -> DesiredClients:
     """Issue the certificates that are due, and save them and the passwords: no host gets what the store lacks."""
     store = session.certs.store()
-    generation = desired.held
+    generation = desired.generation
     all_logins = {**desired.logins, **{name + RETIRED: login for name, login in desired.retired.items()}}
     if desired.auth is not None and all_logins != passwords.read(store):
         passwords.write(store, all_logins)

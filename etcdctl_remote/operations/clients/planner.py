@@ -104,7 +104,7 @@ def _obsolete_users(desired: DesiredClients, observed: ClientState, waiting: Col
 
 def _logins_in_use(desired: DesiredClients, observed: ClientState) -> Iterator[str]:
     """Name the users that tasks log in as, earlier ones too, as long as a host may still have an earlier login."""
-    generation = desired.held
+    generation = desired.generation
     has_login = generation and generation.login
     replacing_login = generation and generation.rotation and generation.rotation.state is State.TRUST_BOTH
     if not has_login or replacing_login:
@@ -115,7 +115,7 @@ def _would_lock_out(
     desired: DesiredClients, observed: ClientState, client: ClientSpec, delivered: Delivered
 ) -> str:
     """Say why the files from this certificate store would not work; empty if they will."""
-    key_lost = desired.held and signers(desired.held).client.key_lost and not desired.new_ca
+    key_lost = desired.generation and signers(desired.generation).client.key_lost and not desired.new_ca
     if client.name in desired.due and key_lost:
         return "it needs a certificate, but the CA's key is not on this computer; run `rotate-certs --ca` to get a new CA"
     if desired.auth is not None or not needs_password(desired.cluster, client):

@@ -99,7 +99,7 @@ def _voters(state: ClusterState) -> list[str]:
         return sorted(state.installed)
     # Of two hosts with the same member, the one that serves comes last, and so wins.
     hosts = sorted((state.hosts[name] for name in state.installed), key=lambda host: host.health.serves_reads)
-    by_id = {host.member_id or host.holds: host.node for host in hosts}
+    by_id = {host.member_id or host.data_member_id: host.node for host in hosts}
     return sorted(by_id[voter.id] for voter in state.voters if voter.id in by_id)
 
 

@@ -28,7 +28,7 @@ class Comparison:
     """The groups of members that agree, the largest first."""
     revision: int = 0
     """All members in `groups` were compared at least up to this revision."""
-    seen: Mapping[str, str] = field(default_factory=dict)
+    evidence: Mapping[str, str] = field(default_factory=dict)
     """What each compared member was judged by, such as its hash."""
     skipped: Mapping[str, str] = field(default_factory=dict)
     """The members that were not compared, and why."""
@@ -58,7 +58,7 @@ class Comparison:
         return next((tuple(sorted(group)) for group in self.groups if len(group) >= quorum(self.voters)), ())
 
     @property
-    def odd(self) -> Group:
+    def differing(self) -> Group:
         """The members that differ from the majority, the leader first. Without a majority, no member is blamed."""
         others = (name for name in self.compared if self.majority and name not in self.majority)
         return tuple(sorted(others, key=lambda name: name != self.leader))
@@ -69,8 +69,8 @@ class Comparison:
 
     @property
     def summary(self) -> str:
-        if self.odd:
-            return f"the data of {', '.join(self.odd)} differs from that of the majority ({', '.join(self.majority)})"
+        if self.differing:
+            return f"the data of {', '.join(self.differing)} differs from that of the majority ({', '.join(self.majority)})"
         if self.differs:
             sides = " against ".join(" and ".join(group) for group in self.groups)
             tie = "one against one: " if len(self.compared) == 2 else ""
@@ -93,17 +93,17 @@ def advise(comparison: Comparison) -> str:
         tie = "the running members are one against one. " if is_tie else ""
         stop_all = comparison.wording.say(Remedy.STOP_ALL, confirm=comparison.cluster)
         return (
-            f"{tie}{', '.join(comparison.odd)} cannot be replaced, because the others have no quorum, and etcd may "
+            f"{tie}{', '.join(comparison.differing)} cannot be replaced, because the others have no quorum, and etcd may "
             "not start beside a member that differs. To give every member "
             f"the data of {source}, with an outage, {stop_all}, then {_recover_command(comparison, source)}"
         )
-    return advise_replacement(comparison, comparison.odd)
+    return advise_replacement(comparison, comparison.differing)
 
 
 def advise_replacement(comparison: Comparison, names: Group) -> str:
     """Say how these odd members get the data of a majority that serves."""
     commands = [comparison.wording.say(Remedy.REPLACE, name, comparison.cluster) for name in names]
-    if len(comparison.odd) > 1 and comparison.leader in comparison.odd:
+    if len(comparison.differing) > 1 and comparison.leader in comparison.differing:
         # A new member copies the leader's data.
         commands.insert(0, f"`move-leader --to {min(comparison.serving.intersection(comparison.majority))}`")
     return f"run {', then '.join(commands)} to copy the data from the other members"

@@ -46,7 +46,7 @@ class Databases:
         for group in hashed.groups:
             history = next(self._read(self._in_order(group)), None)
             if history is None:
-                return replace(hashed, seen={**hashed.seen, **self._damaged})
+                return replace(hashed, evidence={**hashed.evidence, **self._damaged})
             self._groups[history] = list(group)
         for history in self._read(self._still_needed(hashed)):
             self._add(history)
@@ -144,7 +144,7 @@ class Databases:
             hashed,
             groups=tuple(groups),
             revision=min(filter(None, (hashed.revision, *last_revisions.values())), default=0),
-            seen={**evidence, **hashed.seen, **self._damaged},
+            evidence={**evidence, **hashed.evidence, **self._damaged},
             skipped={name: why for name, why in skipped.items() if name not in compared},
             keys=keys,
         )

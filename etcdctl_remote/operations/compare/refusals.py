@@ -15,8 +15,8 @@ def refuse_different(
     """Refuse unless the serving members are seen to agree, or the `leaving` member differs from the majority."""
     comparison = compare_hashes(session, state) if dry_run else compare_serving(session, state)
     # A new member copies the leader's data. So the leader must agree with the majority, unless only `leaving` differs.
-    leader_is_safe = comparison.leader in comparison.majority or comparison.odd == (leaving,)
-    if comparison.differs and not (leaving in comparison.odd and leader_is_safe):
+    leader_is_safe = comparison.leader in comparison.majority or comparison.differing == (leaving,)
+    if comparison.differs and not (leaving in comparison.differing and leader_is_safe):
         raise refusal(comparison)
     not_compared = {
         name: why
@@ -39,4 +39,4 @@ def refusal(comparison: Comparison) -> Refused:
         if comparison.majority
         else f"{shown}, and how to decide which data is right"
     )
-    return unchanged(Refused(comparison.summary, hint, comparison.seen))
+    return unchanged(Refused(comparison.summary, hint, comparison.evidence))

@@ -31,7 +31,7 @@ class SecretFolder:
     """A folder on this computer that our tasks write secrets to."""
 
     path: Path
-    ours: Sequence[str]
+    patterns: Sequence[str]
     """Patterns for what we put there."""
     secrets: Sequence[str]
     """Patterns for our files that are not encrypted, at any depth."""
@@ -41,9 +41,9 @@ class SecretFolder:
 def guard(cluster: ClusterSpec, ui: UserInterface) -> None:
     """Add the .gitignore that the folders of an older release lack. Warn if git tracks secret files already."""
     for folder in _folders(cluster):
-        gitignore.ignore(folder.path, folder.ours)
+        gitignore.ignore(folder.path, folder.patterns)
         if files := _tracked(folder):
-            patterns = folder.ours if folder.ours == gitignore.EVERYTHING else folder.secrets
+            patterns = folder.patterns if folder.patterns == gitignore.EVERYTHING else folder.secrets
             untrack = shlex.join(
                 ["git", "-C", str(folder.path), "rm", "-qf", "--cached", "--ignore-unmatch", *patterns]
             )

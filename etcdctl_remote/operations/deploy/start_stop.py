@@ -82,7 +82,7 @@ def stop(session: Session, consent: Consent) -> Plan:
 
 def _observe(session: Session, *, settle: bool = False) -> tuple[ClusterState, Generation | None]:
     """Observe, and load the certificates (None if there are none). Their token identifies this cluster's hosts."""
-    generation = session.certs.held()
+    generation = session.certs.load()
     nodes = session.cluster.nodes
     layout = session.cluster.paths
     paths = {node.name: (layout.identity, layout.restore_note) for node in nodes}
@@ -119,7 +119,9 @@ def plan_start(cluster: ClusterSpec, state: ClusterState, generation: Generation
         [] if down else [why for name, why in unhealthy_notes(cluster, state).items() if name in startable]
     )
     # A host that is merely unreachable does not make the start incomplete: its member may be running.
-    blocked = any(name in unsafe or name in state.theirs or _is_busy(left_out[name]) for name in absent)
+    blocked = any(
+        name in unsafe or name in state.foreign_hosts or _is_busy(left_out[name]) for name in absent
+    )
     incomplete = bool(unhealthy) or blocked
     title = f"start {cluster.name}"
     stages = (stage,) if down else ()
@@ -177,7 +179,7 @@ def _left_out_note(name: str, why: str, state: ClusterState, *, runs: bool) -> s
         return f"{name} is running, but {why}; it will not come back after a restart"
     if _is_busy(why):
         why += "; run `start` again when that has ended"
-    elif name in state.unreachable and name not in state.theirs:
+    elif name in state.unreachable and name not in state.foreign_hosts:
         why += "; it may or may not be running. Make the host reachable, then run `start` again"
     return f"{name} is not started: {why}"
 

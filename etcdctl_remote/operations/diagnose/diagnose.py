@@ -118,7 +118,7 @@ def diagnose(session: Session, since: int) -> Findings:
 def _failed_writes(session: Session, state: ClusterState) -> Iterator[FoundCause]:
     """Test writes through the members. Call this after the samples, which would otherwise measure the test writes."""
     for fault in write_faults(session, state):
-        yield FoundCause(NO_WRITES, fault.node, Sign(fault.seen, fault.fix))
+        yield FoundCause(NO_WRITES, fault.node, Sign(fault.symptom, fault.fix))
 
 
 def _sample_hosts(session: Session, host: Host) -> Samples:

@@ -48,7 +48,7 @@ def with_stop_signals(
     """Put the members that are told to stop first. systemd counts their restarts as it counts those after a crash."""
     return [
         *(
-            FoundCause(TOLD_TO_STOP, node, Sign(f"etcd {finding.seen}", finding.fix))
+            FoundCause(TOLD_TO_STOP, node, Sign(f"etcd {finding.symptom}", finding.fix))
             for node, finding in told_to_stop.items()
         ),
         *(cause for cause in causes if not (cause.node in told_to_stop and cause.rule is CRASHING)),

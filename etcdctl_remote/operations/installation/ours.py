@@ -129,7 +129,7 @@ class OurInstallation(Installation):
 def _certificate_notes(session: Session, desired: DesiredState) -> Iterator[str]:
     """Warn of a new CA, and of a move to hosts that the certificates do not know."""
     name = desired.cluster.name
-    stored = session.certs.held()
+    stored = session.certs.load()
     if desired.generation.new_authorities:
         yield (
             f"there are no certificates of {name} on this computer or next to this backup: a new CA will be created, and "

@@ -39,7 +39,7 @@ class Leaver:
     """A member that leaves, or a node that has only the remains of one."""
 
     cluster: ClusterSpec
-    held: Generation | None
+    generation: Generation | None
     """The certificates in our store; None for a cluster that we do not manage."""
     target: Target
     at: datetime
@@ -56,9 +56,9 @@ class Leaver:
 
     def owns(self, host: HostState) -> bool:
         """Whether a host has our own installation of this cluster, which may be removed."""
-        return self.held is not None and may_change(self.cluster, host, self.held.token)
+        return self.generation is not None and may_change(self.cluster, host, self.generation.token)
 
-    def others(self, members: Sequence[Member]) -> tuple[Member, ...]:
+    def remaining_members(self, members: Sequence[Member]) -> tuple[Member, ...]:
         """Return a member list without the member that leaves."""
         leaving = self.target.member
         return tuple(member for member in members if leaving is None or member.id != leaving.id)
@@ -136,7 +136,7 @@ def remove_from_inventory(session: Session, state: ClusterState, node: NodeSpec)
         state, partial(listed_as, session.cluster, state, node), but=name
     ):
         raise Failed(f"{name} stays in {source.name}: {reason}", "see `members`, then run the task again")
-    generation = session.certs.held()
+    generation = session.certs.load()
     if generation and any(owner == name for owner, _ in generation.credentials):
         credentials = {
             (owner, kind): credential
@@ -199,7 +199,7 @@ def node_notes(leaver: Leaver) -> Iterator[str]:
     if node is None:
         return
     yield f"afterwards, {node.name} is removed from {leaver.cluster.source.name}"
-    issued = leaver.held.leaves if leaver.held else {}
+    issued = leaver.generation.leaves if leaver.generation else {}
     if leaves := [leaf for (owner, _), leaf in issued.items() if owner == node.name]:
         last_expiry = max(leaf.not_after for leaf in leaves)
         serials = ", ".join(leaf.serial for leaf in leaves)

@@ -54,7 +54,7 @@ def lacks_address(session: Session, name: str, address: str) -> bool:
 class Move:
     """The members that move, and the addresses that the inventory and the certificates must name."""
 
-    going: frozenset[str]
+    moving: frozenset[str]
     """The nodes whose members move."""
     after: ClusterSpec
     """The cluster after the move. The other members stay where they run."""
@@ -68,7 +68,7 @@ class Move:
 def prepare_move(session: Session, state: ClusterState, moving: frozenset[str]) -> Move:
     """Work out the move of these members to their addresses in the session's cluster."""
     cluster = session.cluster
-    generation = session.certs.held()
+    generation = session.certs.load()
     for other in sorted(misplaced_members(cluster, state) - moving):
         cluster = keep_running_address(cluster, state, other, generation)
     refuse_taken(cluster, state, moving)
@@ -85,7 +85,7 @@ def move_one_by_one(session: Session, consent: Consent, move: Move) -> Plan:
     for edit in edits:
         editing.refuse_uneditable(editing.set_address, *edit)
     moving_session = replace(session, cluster=move.during)
-    desired = DesiredState(move.during, moving_session.certs.prepare(), {}, move.going)
+    desired = DesiredState(move.during, moving_session.certs.prepare(), {}, move.moving)
     state = apply.observe(moving_session, desired)
     apply.refuse(desired, state)
 
@@ -113,7 +113,7 @@ def _plan(session: Session, desired: DesiredState, state: ClusterState, move: Mo
         plan = membership.with_risks(plan.with_notes(move.notes))
     if plan and move.during != move.after:
         plan = plan.with_notes([Fact("then the moved members get certificates without their old addresses")])
-    moves = ", ".join(f"{name} to {desired.cluster.node(name).advertised}" for name in sorted(move.going))
+    moves = ", ".join(f"{name} to {desired.cluster.node(name).advertised}" for name in sorted(move.moving))
     return with_package_warnings(replace(plan, title=f"move {moves}"), desired.cluster, session.fleet)
 
 
@@ -171,7 +171,7 @@ def read_source_addresses(session: Session, cluster: ClusterSpec) -> Mapping[str
     A host's answer is not trusted: an address that its present certificate does not name never enters a new one.
     """
     nodes = [node for node in cluster.nodes if not node.interface]
-    generation = session.certs.held()
+    generation = session.certs.load()
 
     def ask(host: Host) -> tuple[str, ...]:
         peer_addresses = tuple(node.bind for node in cluster.nodes if node.name != host.name)

@@ -64,7 +64,7 @@ def remove_node(session: Session, consent: Consent, name: str) -> Plan:
     task_plan = membership.with_risks(plan(leaver, state))
     if (member := leaver.target.member) and member.started and not member.learner:
         refuse_different(session, state, name, dry_run=consent.dry_run)
-    agreed = carry_out(session, consent, task_plan, state) if task_plan else consent.given(task_plan)
+    agreed = carry_out(session, consent, task_plan, state) if task_plan else consent.obtain(task_plan)
     if not agreed:
         return task_plan
 
@@ -96,7 +96,7 @@ def plan(leaver: Leaver, state: ClusterState) -> Plan:
     target = leaver.target
     membership.refuse_no_quorum(cluster, state)
     _refuse_only_voter(leaver, state)
-    remaining = leaver.others(state.members)
+    remaining = leaver.remaining_members(state.members)
     stages = (
         *_recording(target, state),
         *leave.removal_stages(leaver, state, planned_permit(leaver.removal, state=state)),
@@ -112,7 +112,7 @@ def plan(leaver: Leaver, state: ClusterState) -> Plan:
 
 
 def _refuse_only_voter(leaver: Leaver, state: ClusterState) -> None:
-    if not leaver.others(state.voters):
+    if not leaver.remaining_members(state.voters):
         raise UsageError(
             f"{leaver.target.name} is the only voter of {leaver.cluster.name}; nothing was changed",
             "to remove the whole cluster, use `destroy`; to move it, first add another node with `add-node`",

@@ -53,12 +53,12 @@ def replace_node(session: Session, consent: Consent, old: str, new: str) -> Plan
     hosts, state = observe_hosts(session, old, new)
     membership.refuse_no_quorum(hosts.cluster, state)
     target = replaced_member.find_old(session, state, old, new)
-    leaver = Leaver(hosts.cluster, hosts.held, target, datetime.now(UTC))
+    leaver = Leaver(hosts.cluster, hosts.generation, target, datetime.now(UTC))
     change = replaced_member.identify(hosts.is_joining, state, leaver, hosts.cluster.node(new))
-    leaving = change.name if change.going else ""
+    leaving = change.name if change.member_to_remove else ""
     comparison = refuse_different(session, state, leaving, dry_run=consent.dry_run)
     unreadable = leaving in comparison.serving and leaving in comparison.skipped and not consent.dry_run
-    change = replace(change, odd=unreadable or leaving in comparison.odd)
+    change = replace(change, odd=unreadable or leaving in comparison.differing)
     refuse(hosts, state, change)
 
     hosts = hosts.with_release(session, new_hosts.with_only_hosts(state, [new]), dry_run=consent.dry_run)
@@ -85,7 +85,7 @@ def replace_node(session: Session, consent: Consent, old: str, new: str) -> Plan
 
 def _joins_first(change: Replacement, state: ClusterState) -> bool:
     """Whether the new member can join before the old one is removed: on another host, while all voters are healthy."""
-    if change.going is None or change.same_host or change.odd:
+    if change.member_to_remove is None or change.same_host or change.odd:
         return False
     return not membership.silent_voters(state)
 
@@ -96,12 +96,12 @@ def _joins_first(change: Replacement, state: ClusterState) -> bool:
 def refuse(hosts: MemberHosts, state: ClusterState, change: Replacement) -> None:
     """Refuse a replacement that is not needed, or would end with one voter fewer."""
     hosts.refuse_unfit(state, change)
-    if change.going is None:
+    if change.member_to_remove is None:
         return
     cluster = hosts.cluster
     old = change.old.target.name
     new = change.new.name
-    if not change.old.others(state.voters):
+    if not change.old.remaining_members(state.voters):
         fix = f"first add another node with `add-node`, then run `remove-node --name {old}`"
         if old in state.hosts and runs_without_data(cluster, state.hosts[old]):
             fix = f"run {rescue_commands(cluster, state, old)}"
@@ -149,7 +149,7 @@ def plan(hosts: MemberHosts, state: ClusterState, change: Replacement) -> Plan:
         removal = leave.removal_stages(old, state, _permit_after_join(change, state))
         stages = [*hosts.joining(state, change, members), *removal, *clearing]
     else:
-        members = old.others(state.members)
+        members = old.remaining_members(state.members)
         removal = leave.removal_stages(old, state, planned_permit(old.removal, state=state))
         stages = [
             *removal,
@@ -159,7 +159,9 @@ def plan(hosts: MemberHosts, state: ClusterState, change: Replacement) -> Plan:
     stages += hosts.afterwards(state, change, members)
     stages = [stage for stage in stages if stage.steps]
     if stages and not change.resumed:
-        note = PendingChange(new.name, Task.REPLACE, change.name, change.going.id if change.going else 0)
+        note = PendingChange(
+            new.name, Task.REPLACE, change.name, change.member_to_remove.id if change.member_to_remove else 0
+        )
         stages.insert(0, pending_change.recording(note, state))
     if not _joins_first(change, state):
         stages = [*hosts.trials(state, change), *_release_first(stages)]
@@ -194,7 +196,7 @@ def _permit_after_join(change: Replacement, state: ClusterState) -> Permit:
 def _notes(change: Replacement, state: ClusterState) -> Iterator[str]:
     if _joins_first(change, state):
         yield "the new member joins before the old one is removed, so the number of voters never drops"
-    elif change.going:
+    elif change.member_to_remove:
         yield "the old member is removed first: the cluster has one voter fewer until the new one is promoted"
     elif (
         change.same_host
@@ -217,7 +219,7 @@ def _dangers(change: Replacement, state: ClusterState) -> Iterator[str]:
         yield f"the majority does not confirm the data of {change.name}, so that data is lost to the cluster"
     elif (
         change.same_host
-        and change.going
+        and change.member_to_remove
         and host.health.serves_reads
         and host.data is Data.MEMBER
         and not other_data_dir(host)
@@ -230,6 +232,6 @@ def _dangers(change: Replacement, state: ClusterState) -> Iterator[str]:
 
 def _verify(change: Replacement, state: ClusterState) -> None:
     """Fail unless the old member is removed from the cluster and the new node is a voter."""
-    still_listed = change.old.others(state.members) != state.members
+    still_listed = change.old.remaining_members(state.members) != state.members
     if still_listed or not replaced_member.is_started_voter(change.old.cluster, state, change.new):
         raise Failed(f"{change.name} is not replaced yet", "run the task again: it continues from here")

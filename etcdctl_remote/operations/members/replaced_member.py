@@ -32,7 +32,7 @@ class Replacement:
     """Whether the old member serves data that the majority does not confirm."""
 
     @property
-    def going(self) -> Member | None:
+    def member_to_remove(self) -> Member | None:
         """The member that is still to be removed."""
         return self.old.target.member
 
@@ -118,7 +118,7 @@ def is_started_voter(cluster: ClusterSpec, state: ClusterState, node: NodeSpec) 
 
 def once_removed(change: Replacement, state: ClusterState) -> ClusterState:
     """Predict the observation once the old member is removed from the cluster."""
-    remaining = change.old.others(state.members)
+    remaining = change.old.remaining_members(state.members)
     hosts = {
         name: replace(host, members=remaining) if host.members else host for name, host in state.hosts.items()
     }

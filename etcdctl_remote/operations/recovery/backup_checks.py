@@ -81,7 +81,7 @@ def notes(cluster: ClusterSpec, state: ClusterState, backup: FetchedBackup) -> I
             f"{backup.unproven}: any user with write access to its location could have created it",
             restates=danger,
         )
-    yield from backup.passed
+    yield from backup.notes
     manifest = backup.manifest
     if manifest is None:
         yield from _notes_without_manifest(cluster, backup)

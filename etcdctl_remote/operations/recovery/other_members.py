@@ -53,7 +53,7 @@ def refuse_running(installation: Installation, state: ClusterState) -> None:
     """Refuse while a member outside the inventory runs: it would keep serving the old data beside the new cluster."""
     session = installation.session
     unlisted = _unlisted(installation, state)
-    if generation := session.certs.held():
+    if generation := session.certs.load():
         running = _in_member_list(session.cluster, state)
         if not running:
             running = _find_in_our_cluster(session, generation, state, unlisted)

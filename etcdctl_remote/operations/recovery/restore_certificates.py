@@ -27,11 +27,12 @@ def restore_certificates(cluster: ClusterSpec, backup: FetchedBackup, consent: C
     store = Store.beside(cluster)
     if store.load() is not None:
         return ""
-    if backup.pki is None and backup.elsewhere:
+    elsewhere = backup.other_certificates
+    if backup.pki is None and elsewhere:
         raise Refused(
             f"there are no certificates of {cluster.name} on this computer or next to {backup.name}. The newest ones are "
-            f"{backup.elsewhere.name} in {backup.elsewhere.url}, but their origin is not verified; nothing was changed",
-            f"if only people you trust can write to that location, run {backup.elsewhere.command}, then run the task again. "
+            f"{elsewhere.name} in {elsewhere.url}, but their origin is not verified; nothing was changed",
+            f"if only people you trust can write to that location, run {elsewhere.command}, then run the task again. "
             "Or create a new CA with `certs.init`: every client will then need a new certificate",
         )
     if backup.pki is None:
@@ -47,6 +48,6 @@ def restore_certificates(cluster: ClusterSpec, backup: FetchedBackup, consent: C
             f"{backup.unproven}, and its certificates will be imported into {store.root}: the creator of this backup has "
             "the keys of the CA that the cluster will trust"
         )
-        consent.given(Plan(cost, dangers=(Coded("unsigned-backup", cost),)))
+        consent.obtain(Plan(cost, dangers=(Coded("unsigned-backup", cost),)))
     keys = Keyring(CaKeySpec(identity=cluster.backup.identity))
     return certs_restore.restore(cluster, store, backup.pki, keys, datetime.now(UTC), moving=True)

@@ -184,7 +184,7 @@ def _notes(request: KeyRequest, differ: Collection[bytes], leased: Collection[by
     if leased:
         yield f"keys with a lease are left out, since their owner must write them: {_list_names(leased)}"
     if isinstance(request.source, FetchedBackup):
-        yield from request.source.passed
+        yield from request.source.notes
 
 
 def _dangers(request: KeyRequest, overwritten: int) -> Iterator[Coded]:

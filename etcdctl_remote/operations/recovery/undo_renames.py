@@ -59,7 +59,7 @@ def _execute(session: Session, undo_plan: Plan, why: str) -> None:
     members = [name for name, host in state.hosts.items() if host.data is Data.MEMBER]
     can_form_quorum = len(members) >= quorum(len(state.hosts))
     if can_form_quorum:
-        start = plan_whole_start(installation, state, session.certs.held())
+        start = plan_whole_start(installation, state, session.certs.load())
         allow_announced(session, StartEtcd, StartApiServer).execute(start)
     session.execute(replace(undo_plan, stages=(delete_note,)))
     if why:

@@ -172,7 +172,7 @@ class Canary:
         began = time.monotonic()
         while not self._plan_ended.is_set():
             if any(member.open("write") for member in self._members):
-                self._tally.asked()
+                self._tally.start_clock()
             try:
                 if not self._lease_renewed_at:
                     self._ask_once("/v3/lease/grant", {"ID": self._lease, "TTL": TTL}, GRANTED)
@@ -186,11 +186,11 @@ class Canary:
                     self._why_unchecked = EXPIRED
                     self._expired = True
                     return
-                self._tally.refused()
+                self._tally.record_failed_write()
                 self._plan_ended.wait(PAUSE / 5)
             else:
                 written += 1
-                self._tally.acked()
+                self._tally.count_write()
                 self._plan_ended.wait(max(PAUSE, (time.monotonic() - began) / SLOW_DOWN_AT_WRITES))
         if self._lease_renewed_at:
             self._finish(written)
@@ -206,7 +206,7 @@ class Canary:
                 reply = self._ask_any_member("read", "/v3/kv/range", {"key": entry["key"]})
                 values = [pair.get("value") for pair in reply.get("kvs", ())]
                 if values != [entry["value"]] and not self._plan_ended.is_set():
-                    self._tally.missed_read()
+                    self._tally.count_stale_read()
                 if clock() - self._lease_renewed_at > TTL / 5:
                     self._renew_lease()
             except ERRORS:
@@ -219,17 +219,19 @@ class Canary:
             try:
                 member.reconnect("look")
                 reply = member.ask("look", STATUS, {})
-                self._tally.answered(member.name, int(reply.get("raftTerm", 0)), int(reply.get("leader", 0)))
+                self._tally.record_answer(
+                    member.name, int(reply.get("raftTerm", 0)), int(reply.get("leader", 0))
+                )
                 member.reconnect("write", "read")
             except (ConnectionLost, PermissionError) as error:
                 member.failed(error)
-                self._tally.unseen(member.name)
+                self._tally.record_lost_connection(member.name)
                 member.close()
                 if isinstance(error, PermissionError) or not self._reconnects:
                     break
             except ERRORS as error:
                 member.failed(error)
-                self._tally.silent(member.name)
+                self._tally.record_silence(member.name)
             self._stopped.wait(pause)
         member.close()
 
@@ -308,7 +310,7 @@ def connect(session: Session, name: str) -> MemberApi:
     `listen.client` is set or the certificate lacks the loopback address, as may be the case after an adoption.
     """
     node = session.cluster.node(name)
-    generation = session.certs.held()
+    generation = session.certs.load()
     leaf = generation.leaves.get((name, Kind.SERVER)) if generation else None
     by_loopback = not session.cluster.listen.client and (leaf is None or loopback(node) in leaf.names)
     connections = session.contact.connections or MemberConnections(session.observer.tls_context)

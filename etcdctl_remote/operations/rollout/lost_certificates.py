@@ -42,7 +42,7 @@ def advise_restore(cluster: ClusterSpec) -> str:
 
 def require_certificates(session: Session) -> Generation:
     """Return the certificates on this computer; raises Refused if there are none."""
-    return require_generation(session.cluster, session.certs.held())
+    return require_generation(session.cluster, session.certs.load())
 
 
 def require_generation(cluster: ClusterSpec, generation: Generation | None) -> Generation:
@@ -58,7 +58,7 @@ def require_generation(cluster: ClusterSpec, generation: Generation | None) -> G
 def ca_key_is_lost(session: Session) -> bool:
     """Whether the certificates are here, but the key of a CA that signs here is lost."""
     with suppress(Problem):
-        generation = session.certs.held()
+        generation = session.certs.load()
         return generation is not None and generation.authorities.client.key_lost
     return False
 

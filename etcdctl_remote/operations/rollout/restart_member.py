@@ -58,7 +58,7 @@ def start_steps(
         StartEtcd(
             name,
             after=tuple(peers[:index]),
-            own=wire.credential_to_present(generation, (name, Kind.PEER)),
+            credential=wire.credential_to_present(generation, (name, Kind.PEER)),
             runner=require_runner(state.hosts[name]),
         )
         for index, name in enumerate(nodes)

@@ -44,7 +44,7 @@ class Consent:
     extend: Callable[[Plan], Plan] = lambda plan: plan
     """Adds what will follow the plan in the same run, so that one question covers both."""
 
-    def given(self, plan: Plan) -> bool:
+    def obtain(self, plan: Plan) -> bool:
         """Whether to carry the plan out: never in a dry run. Declined if the answer is no.
 
         A plan with dangers requires the cluster's name; --yes is never enough. For any other plan, the name

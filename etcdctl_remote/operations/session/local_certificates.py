@@ -71,7 +71,7 @@ class LocalCertificates:
         self._refuse_undated(generation)
         return self.store().sign_pending(generation, self.cluster, datetime.now(UTC))
 
-    def held(self) -> Generation | None:
+    def load(self) -> Generation | None:
         """Read the certificates this laptop holds, as they are; None if there are none."""
         if self.access.ignored:
             return None
@@ -81,7 +81,7 @@ class LocalCertificates:
     def readable(self) -> Generation | None:
         """Read the certificates; None if they are missing or damaged. For tasks that also work without them."""
         with suppress(Problem):
-            return self.held()
+            return self.load()
         return None
 
     def login(self) -> Login | None:
@@ -94,7 +94,7 @@ class LocalCertificates:
         running_tls = self.hosts[node].unit.tls if node in self.hosts else None
         if (running_tls or self.cluster.tls).plain_clients:
             return None
-        generation = self.held()
+        generation = self.load()
         if generation is None:
             raise Failed("there are no certificates on this computer")
         return client(generation, node, speaks)
@@ -120,4 +120,4 @@ class LocalCertificates:
         """Record on the laptop, once, that this cluster has formed, so it is never mistaken for a new one."""
         if generation.formed is None and state.has_quorum and len(state.cluster_ids) == 1:
             formed = Formed(next(iter(state.cluster_ids)), datetime.now(UTC))
-            self.store().remember(generation.token, formed)
+            self.store().record_formed(generation.token, formed)

@@ -75,7 +75,7 @@ class Observer:
         """
         began = clock()
         paths_by_node = paths or {}
-        generation = self.certs.held() if dials else None
+        generation = self.certs.load() if dials else None
 
         def look_at(host: Host) -> HostState:
             question = Question(self.cluster.node(host.name), tuple(paths_by_node.get(host.name, ())))
@@ -98,7 +98,7 @@ class Observer:
 
         hosts, failed = split_answers(self.fleet.spread(self.fleet.hosts, ask), "observe")
         state = self._with_markers(case_matched(self.cluster, self._cluster_state(hosts, failed, began)))
-        return state if generation is None else self._links_tried(generation, state)
+        return state if generation is None else self._test_links(generation, state)
 
     def _cluster_state(
         self, hosts: Mapping[str, HostState], failed: Mapping[str, Problem], began: float
@@ -118,22 +118,22 @@ class Observer:
         """Each host as this task last observed it."""
         return ClusterState(dict(self.contact.listening))
 
-    def refresh(self, seen: ClusterState) -> ClusterState | None:
+    def refresh(self, earlier: ClusterState) -> ClusterState | None:
         """Ask the members again through etcd's API, and keep what was seen of their hosts' files and disks.
 
         None if the hosts must be read again: something happened there, a member has stopped or begun to answer, or it
         cannot be asked in this way.
         """
-        if not self._same_activity(seen):
+        if not self._same_activity(earlier):
             return None
         began = clock()
-        asked, _ = split_answers(self.fleet.spread(seen.hosts, self._ask_again), "observe")
+        asked, _ = split_answers(self.fleet.spread(earlier.hosts, self._ask_again), "observe")
         hosts = {name: host for name, host in asked.items() if host}
-        if hosts.keys() != seen.hosts.keys():
+        if hosts.keys() != earlier.hosts.keys():
             return None
-        state = self._with_markers(case_matched(self.cluster, replace(seen, hosts=hosts, taken_at=began)))
+        state = self._with_markers(case_matched(self.cluster, replace(earlier, hosts=hosts, taken_at=began)))
         generation = self.certs.readable()
-        return state if generation is None else self._links_tried(generation, state)
+        return state if generation is None else self._test_links(generation, state)
 
     def examine(self, state: ClusterState) -> ClusterState:
         """Look deeper at the members that are unhealthy, unless they were stopped in order: see `examine`."""
@@ -200,14 +200,14 @@ class Observer:
         """Correct what only a comparison of the hosts shows: copied data, several clusters, and lost markers."""
         state = without_copies(self.cluster, state)
         if len(state.cluster_ids) > 1:
-            state = replace(state, own=inventory_cluster_id(state, len(self.cluster.nodes)))
+            state = replace(state, inventory_cluster_id=inventory_cluster_id(state, len(self.cluster.nodes)))
         if several_serve_alone(state):
             return without_answers(state)
         if not any(host.written_by for host in state.hosts.values()):
             return state
-        return with_lost_markers(self.cluster, state, self.certs.held())
+        return with_lost_markers(self.cluster, state, self.certs.load())
 
-    def _links_tried(self, generation: Generation | None, state: ClusterState) -> ClusterState:
+    def _test_links(self, generation: Generation | None, state: ClusterState) -> ClusterState:
         """Test the links that metrics report as down, and those whose port may have been closed since."""
         return LinkProbe(self.fleet, self.contact.link_trials).corrected(generation, state)
 

@@ -142,7 +142,7 @@ class Session:
             self.journal(event)
         self.ui.listen(event)
 
-    def past(self) -> Iterator[Entry]:
+    def past_entries(self) -> Iterator[Entry]:
         """Read the journal entries of earlier runs, and report damaged ones."""
         try:
             yield from entries(read_lines(beside(self.cluster.source)), self.ui.tell)

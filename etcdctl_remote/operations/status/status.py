@@ -136,7 +136,7 @@ def _with_stops_and_write_faults(
 ) -> Status:
     """Mark as unhealthy the members that keep being stopped or take no writes, and put their advice first."""
     signals = (
-        Coded("told-to-stop", f"{name} {finding.seen}: {finding.fix}")
+        Coded("told-to-stop", f"{name} {finding.symptom}: {finding.fix}")
         for name, finding in told_to_stop.items()
     )
     no_writes = {fault.node: fault.advice for fault in faults}

@@ -60,7 +60,7 @@ def _examine(session: Session, observed: HostState, log: Log) -> ToldToStop | No
     if told_to_stop(evidence) is None:
         return None
     booted_at = 0.0 if observed.booted is None else observed.clock - observed.booted
-    return told_to_stop(replace(evidence, ours_until=max(booted_at, _last_task(host) + TASK_DELAY)))
+    return told_to_stop(replace(evidence, excused_until=max(booted_at, _last_task(host) + TASK_DELAY)))
 
 
 def _last_task(host: Host) -> float:

@@ -85,7 +85,7 @@ def unseen_changes(session: Session) -> list[Revert]:
     if not reverts:
         return []
     known_runs = set[str]()
-    for past in session.past():
+    for past in session.past_entries():
         known_runs |= {past["run"], *map(str, past.get("runs") or ())}
     return [
         revert

@@ -93,7 +93,9 @@ class Recorder:
         if self._started or self._record != before:
             self._write(self._session.fleet.hosts)
         if self._started or last:
-            self._journal.saw(inventory_check.matched_runs(self._summary, self._record.inventory))
+            self._journal.record_included_runs(
+                inventory_check.matched_runs(self._summary, self._record.inventory)
+            )
         generation = self._session.certs.readable()
         newly_exposed = last is not None and last.exposed != self._record.exposed
         if newly_exposed and generation and ca_keys.trusts_exposed_ca(generation, self._record):

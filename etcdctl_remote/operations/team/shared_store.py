@@ -55,7 +55,7 @@ def publish(session: Session, record: Record, number: int, *, again: bool = Fals
     recipients = _recipients(session, record)
     if not recipients:
         raise Failed("another folder has removed all recipients that this inventory lists")
-    store.signer()  # create the key for backups before sharing, or each folder would create its own
+    store.ensure_backup_signer()  # create the key for backups before sharing, or each folder would create its own
     if recorded and not again and is_shared(session, record) and recorded.name in location.sizes():
         return recorded
 

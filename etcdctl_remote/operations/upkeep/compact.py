@@ -68,7 +68,7 @@ def _choose_revision(session: Session, state: ClusterState, request: CompactRequ
     if not disagreeing_clocks(state):
         session.announce(AtRevision(cluster_id, current))
     if request.older_than is not None:
-        marks = revision_times.read_marks(session.cluster, cluster_id, session.past(), current)
+        marks = revision_times.read_marks(session.cluster, cluster_id, session.past_entries(), current)
         mark = revision_times.choose_mark(marks, request.older_than, datetime.now(UTC))
         return current, mark.revision, f", reached by {mark.at:%Y-%m-%d %H:%M} UTC according to {mark.by}"
     if request.revision > current:

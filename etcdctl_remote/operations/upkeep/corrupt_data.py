@@ -64,7 +64,7 @@ def _report_and_refuse(
     """Raise an alarm for the first member that differs, if needed, and refuse."""
     if not comparison.majority:
         raise refusal(comparison)
-    plan = plan_named_alarm(session, state, comparison.odd[0])
+    plan = plan_named_alarm(session, state, comparison.differing[0])
     dry_run_note = ""
     if plan and not carry_out(session, consent, plan, state):
         dry_run_note = (
@@ -72,8 +72,8 @@ def _report_and_refuse(
         )
     raise Refused(
         "the members hold different data; no alarm was disarmed",
-        dry_run_note + _then_rerun(advise_replacement(comparison, comparison.odd[:1])),
-        comparison.seen,
+        dry_run_note + _then_rerun(advise_replacement(comparison, comparison.differing[:1])),
+        comparison.evidence,
     )
 
 

@@ -48,7 +48,7 @@ class DefragLimits:
     @classmethod
     def of(cls, session: Session, budget: float | None = None) -> DefragLimits:
         """Read the measurements of earlier runs."""
-        return cls(defrag_time.read_measurements(session.past()), budget)
+        return cls(defrag_time.read_measurements(session.past_entries()), budget)
 
 
 @dataclass(frozen=True)

@@ -48,4 +48,4 @@ class UseReceivedData(SwapData):
 
     def __str__(self) -> str:
         data = self.places.data
-        return f"move {data}/member aside to {data}/{ASIDE}.{self.places.kept}, and put the new data in its place"
+        return f"move {data}/member aside to {data}/{ASIDE}.{self.places.old_data_stamp}, and put the new data in its place"

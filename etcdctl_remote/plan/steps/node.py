@@ -113,7 +113,7 @@ class StartEtcd:
     A member with data asks the others for the hash of their data before it responds itself. Members that start at
     the same instant wait for each other until etcd gives up, after seven seconds each (`InitialCorruptCheck`).
     """
-    own: Credential | None = field(default=None, repr=False, compare=False)
+    credential: Credential | None = field(default=None, repr=False, compare=False)
     """The host's peer certificate, to send those members a request. Without it, only the TLS handshake can be tested,
     which succeeds long before they respond."""
     wait: bool = False
@@ -126,7 +126,7 @@ class StartEtcd:
     def run(self, host: Host, progress: Progress) -> None:
         end = time.monotonic() + HEAD_START * len(self.after)
         for url in self.after:
-            while not _responds(host, url, self.own, HEAD_START) and time.monotonic() < end:
+            while not _responds(host, url, self.credential, HEAD_START) and time.monotonic() < end:
                 time.sleep(0.1)
         host.run(self.runner.start_command())
         if self.wait:

@@ -46,7 +46,7 @@ class SnapshotFromData:
 
     def run(self, host: Host, progress: Progress) -> None:
         sent = adding_up(progress, 0)
-        record = base64.b64encode(self.tail.committing).decode()
+        record = base64.b64encode(self.tail.commit_records).decode()
         places = (self.data, self.wal, self.programs, temporary_root())
         self.into.unlink(missing_ok=True)
         values = (*places, self.last, str(self.tail.end), record, self.copy)

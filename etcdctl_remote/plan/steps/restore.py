@@ -90,22 +90,29 @@ class Places:
     wal: str
     config: str
     """Empty for a member that we do not manage, which has no marker."""
-    kept: str
+    old_data_stamp: str
     """The stamp of the data from before the restore. Runs that continue a restore keep it."""
-    made: str
+    discarded_stamp: str
     """The stamp under which data that an earlier run has restored is moved aside."""
 
     @property
     def first(self) -> bool:
         """Whether no earlier run has moved anything, so the present data is the data to keep."""
-        return self.made.startswith(self.kept)
+        return self.discarded_stamp.startswith(self.old_data_stamp)
 
     @property
     def words(self) -> tuple[str, ...]:
         """The arguments for the scripts."""
         paths = Layout(config=self.config)
         marker = paths.marker if self.config else ""
-        return self.data, self.wal, marker, f"{ASIDE}.{self.kept}", f"{ASIDE}.{self.made}", paths.identity
+        return (
+            self.data,
+            self.wal,
+            marker,
+            f"{ASIDE}.{self.old_data_stamp}",
+            f"{ASIDE}.{self.discarded_stamp}",
+            paths.identity,
+        )
 
 
 @dataclass(frozen=True)
@@ -120,7 +127,7 @@ class SwapData:
 
     def __str__(self) -> str:
         data = self.places.data
-        kept = self.places.kept
+        kept = self.places.old_data_stamp
         where = f" to {data}/{ASIDE}.{kept}" if self.places.first else ""
         return f"move {data}/member aside{where}, and put the restored data in its place"
 
@@ -137,7 +144,7 @@ class PutBack:
     diff: str = ""
 
     def __str__(self) -> str:
-        return f"put {self.places.data}/{ASIDE}.{self.places.kept} back in its place"
+        return f"put {self.places.data}/{ASIDE}.{self.places.old_data_stamp} back in its place"
 
     def run(self, host: Host, progress: Progress) -> None:
         _move_data(host, Command(scripts.load("restore/put_back"), self.places.words, str(self)))

@@ -66,7 +66,7 @@ class TrailerCheck:
         return self.size % 512 == TRAILER and self.total.digest() == self.tail
 
     @property
-    def whole(self) -> str:
+    def sha256(self) -> str:
         """The checksum of the whole stream, including the last 32 bytes, in hex."""
         total = self.total.copy()
         total.update(self.tail)
@@ -187,7 +187,7 @@ def _write(source: SnapshotSource, into: Path, sent: Callable[[int], None], limi
             else "the download is incomplete or damaged"
         )
         raise Incomplete(source.host, source.about, why, check.size)
-    return Sums(check.size, check.whole)
+    return Sums(check.size, check.sha256)
 
 
 _MIN_SNAPSHOT_BYTES = 512
@@ -227,7 +227,7 @@ def require_complete(path: Path, check: TrailerCheck) -> Sums:
                 "the file is damaged or truncated; choose another backup from `backup.list`",
             )
         )
-    return Sums(check.size, check.whole)
+    return Sums(check.size, check.sha256)
 
 
 _PREFIX = re.compile(r"^(?:Error: |[-\d]+ [:.\d]+ C \| )")

@@ -18,7 +18,7 @@ from invoke.exceptions import Exit
 from ...operations.session.duties import Duties, StoreUse, looking
 from ...operations.session.user_interface import UserInterface
 from .deferred import Deferred
-from .flags import ShortFlagTask, command, inventory_path
+from .flags import ShortFlagTask, choose_inventory, command
 from .last_lines import remember_unfinished
 from .printed_commands import commands
 
@@ -127,7 +127,7 @@ def look(
 
     ui = user_interface(screen(output))
     with open_session(
-        inventory_path(inventory), looking(task, store=store), ui=ui, needs=[operation]
+        choose_inventory(inventory), looking(task, store=store), ui=ui, needs=[operation]
     ) as session:
         return operation(session)
 
@@ -152,7 +152,7 @@ def change(
     from .open_session import open_session
 
     out = screen(flags.output)
-    path = inventory_path(flags.inventory)
+    path = choose_inventory(flags.inventory)
     with progress(out) as listen, canary_listener(out) as canary:
         numbers = StageNumbers(listen)
         ui = replace(user_interface(out, broadcast(numbers, canary)), canary=flags.canary)

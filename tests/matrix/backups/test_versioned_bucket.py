@@ -130,8 +130,8 @@ def test_latest_warns_of_a_newer_hidden_backup(s3, filled, file, tmp_path):
     store.remove(file)
     copies = find_latest([store], "demo", NOW, Provenance())
     assert copies.best_first[0].name == MIDDLE
-    assert re.search("`aws.*`", said(tmp_path, "backup.list"))[0] in copies.passed[0]
-    obey(s3, copies.passed[0])
+    assert re.search("`aws.*`", said(tmp_path, "backup.list"))[0] in copies.notes[0]
+    obey(s3, copies.notes[0])
     assert find_latest([store], "demo", NOW, Provenance()).best_first[0].name == NEWEST
 
 

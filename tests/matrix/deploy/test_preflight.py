@@ -258,7 +258,7 @@ def test_members_cut_off_from_each_other_are_explained(lab3: labs.Lab) -> None:
         ):
             time.sleep(1)
             if found := read_failure(HostState("n1"), fleet.hosts["n1"]):
-                why = found.seen
+                why = found.symptom
                 fix = found.fix
     assert "are lost or rejected" in why
     assert all(f"{node.address}:2380" in why for node in lab3.nodes[1:])

@@ -81,7 +81,7 @@ def test_hundreds_of_forged_manifests_cost_a_bounded_number_of_reads(folder: Fol
     assert counting.got == MANIFESTS_TRIED + 1
     assert read_listing(counting, "demo").manifests == (manifest(),)
     assert counting.got == MANIFESTS_TRIED + 2
-    noted = Provenance(noted=frozenset({ours.sum}))
+    noted = Provenance(journal_checksums=frozenset({ours.sum}))
     assert read_listing(counting, "demo", noted).doubts == {}
 
 

@@ -22,7 +22,7 @@ ONLY_ONE = KeepSpec(last=1, hourly=0, daily=0, weekly=0, monthly=0)
 
 
 def prune(backups, now=NOW, unproven=()):
-    return [decision.manifest for decision in judge(backups, ONLY_ONE, now, unproven) if decision.why]
+    return [decision.manifest for decision in judge(backups, ONLY_ONE, now, unproven) if decision.reasons]
 
 
 def without_drill(backup):
@@ -78,7 +78,7 @@ def test_latest_names_the_fuller_backup_while_most_of_its_keys_are_missing(tmp_p
         store(folder, backup)
     copies = find_latest([folder], "demo", NOW, Provenance())
     assert copies.best_first[0].name == newest.name
-    assert any(f"`--from {full.name}`" in note for note in copies.passed) is named
+    assert any(f"`--from {full.name}`" in note for note in copies.notes) is named
 
 
 @pytest.mark.parametrize("field", [{"fell_from": 288}, {"counted": KeyCount(7, 4)}])

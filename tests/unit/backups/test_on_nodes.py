@@ -80,7 +80,9 @@ def test_invalid_or_future_manifest_is_counted_and_skipped(odd: str) -> None:
     """One from the future would be the newest for ever, and nobody would hear that there are no more backups."""
     found = parsed(answer(odd, manifest()))
     assert ([each.taken_at for each in found.backups], found.invalid) == ([NOW], 1)
-    assert found.passed[0].startswith((f"{FILE} is not a backup manifest: ", f"{FILE}: it is dated "))
+    assert found.skipped_manifests[0].startswith(
+        (f"{FILE} is not a backup manifest: ", f"{FILE}: it is dated ")
+    )
 
 
 VALUE = st.sampled_from(
@@ -110,7 +112,7 @@ def test_failing_node_does_not_hide_the_other_nodes() -> None:
         CannedHost("n3", {"list its backups": command_result(answer(manifest()))}),
     )
     found: ScheduleReport = show(fake_session(*hosts), Path("etcdctl-remote"))
-    assert found.kept.keys() == {"n3"}
+    assert found.reports.keys() == {"n3"}
     assert found.unreachable == {"n1": "the response was incomplete", "n2": "timed out"}
 
 
@@ -149,7 +151,7 @@ def test_only_regular_manifest_files_with_a_backup_are_read(place: Path) -> None
     (folder / "d.json").write_text(manifest())
     found = looked(place, folder)
     assert (len(found.backups), found.invalid) == (0, 1)
-    assert found.passed[0].startswith("a.json is not a backup manifest")
+    assert found.skipped_manifests[0].startswith("a.json is not a backup manifest")
     (folder / "a.json").write_text(manifest().replace(", ", ",\n"))
     assert len(looked(place, folder).backups) == 1
     assert looked(place, place / "none").backups == ()

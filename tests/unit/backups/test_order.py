@@ -72,4 +72,4 @@ def test_prune_keeps_the_newer_backup_or_both_when_the_order_is_unknown() -> Non
     after = taken(NOW - 2 * HOUR, 300)
     for made, stay in (((ahead.name, after.name), [after]), ((), [ahead, after])):
         kept = judge([ahead, old, after], KeepSpec(1, 0, 0, 0, 0), NOW, (), made)
-        assert [each.manifest for each in kept if each.why] == stay
+        assert [each.manifest for each in kept if each.reasons] == stay

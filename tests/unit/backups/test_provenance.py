@@ -97,8 +97,8 @@ def test_backup_only_verified_here_does_not_count_as_made_here(tmp_path: Path) -
         run.start(task, "demo", {})
         run(BackedUp(name, "", f"sum of {name}"))
     found = read_provenance(spec)
-    assert found.made == ("one", "two")
-    assert found.noted == {"sum of one", "sum of theirs", "sum of two"}
+    assert found.journal_order == ("one", "two")
+    assert found.journal_checksums == {"sum of one", "sum of theirs", "sum of two"}
 
 
 def test_unverified_manifest_is_reported_with_the_reason(tmp_path: Path, signer: Signer) -> None:

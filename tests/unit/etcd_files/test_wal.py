@@ -53,7 +53,7 @@ def test_tail_includes_uncommitted_entries() -> None:
 def test_appended_commit_records_are_read_back_as_valid_records() -> None:
     log = filled()
     found = tail(log.file)
-    changed = log.text + found.committing + b"\xff" * 64
+    changed = log.text + found.commit_records + b"\xff" * 64
     assert changed.startswith(log.promoted(2, 6).state(2, 7, 6).text)
     assert tail(changed) == replace(found, index=6, state=HardState(2, 7, 6), end=len(log.text), crc=log.crc)
 

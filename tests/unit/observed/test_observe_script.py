@@ -237,15 +237,18 @@ def test_the_script_lists_foreign_files_in_our_directories(tmp_path: Path) -> No
     sets.mkdir(parents=True)
     for name in ("identity", "etcdctl.env", "lost+found", ".etcdctl-remote.0123456789ab"):
         (config / name).touch()
-    assert [state.others for state in script(tmp_path, config, config / "pki").paths.values()] == [(), ()]
+    assert [state.foreign_entries for state in script(tmp_path, config, config / "pki").paths.values()] == [
+        (),
+        (),
+    ]
     (config / "0123456789abcdeg").touch()
-    assert script(tmp_path, config).paths[str(config)].others == ("0123456789abcdeg",)
+    assert script(tmp_path, config).paths[str(config)].foreign_entries == ("0123456789abcdeg",)
     (config / "0123456789abcdeg").unlink()
     (config / "pki" / "ca.pem").touch()
     found = script(tmp_path, config, config / "pki", tmp_path).paths
-    assert found[str(config)].others == ("pki",)  # what is in it is reached through it
-    assert found[str(config / "pki")].others == ("ca.pem",)
-    assert found[str(tmp_path)].others == ()
+    assert found[str(config)].foreign_entries == ("pki",)  # what is in it is reached through it
+    assert found[str(config / "pki")].foreign_entries == ("ca.pem",)
+    assert found[str(tmp_path)].foreign_entries == ()
 
 
 @pytest.mark.parametrize(("has", "asked"), [("2: eth0 inet 10.0.0.1/24", "10.0.0.1"), ("", "127.0.0.1")])

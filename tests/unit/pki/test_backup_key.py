@@ -24,11 +24,11 @@ TEXT = b"what is known of a backup"
 def test_signing_key_is_created_with_mode_600_on_first_use(cluster: ClusterSpec, store: Store) -> None:
     assert backup_key.read(store.root).keys == ()
     before = store.load()
-    made = store.signer().sign(TEXT)
+    made = store.ensure_backup_signer().sign(TEXT)
     assert (store.root / backup_key.FILE).stat().st_mode & 0o777 == 0o600
     with hold_lock(store.root / ".lock"):  # another run is at work there: whoever only signs need not wait
-        assert Store.beside(cluster).signer().signed(TEXT, made)
-    assert not store.signer().signed(TEXT + b"!", made)
+        assert Store.beside(cluster).ensure_backup_signer().signed(TEXT, made)
+    assert not store.ensure_backup_signer().signed(TEXT + b"!", made)
     assert store.load() == before
     assert store.prepare(cluster, NOW).issued == ()
     assert backup_key.FILE in tree(store.root), "it goes into a copy of the store"
@@ -37,16 +37,16 @@ def test_signing_key_is_created_with_mode_600_on_first_use(cluster: ClusterSpec,
 def test_signing_key_is_not_created_without_certificates(cluster: ClusterSpec) -> None:
     store = Store.beside(cluster)
     with pytest.raises(Refused, match="contains no certificates and no signing key"):
-        store.signer()
+        store.ensure_backup_signer()
     assert not store.root.exists()
 
 
 def test_killed_key_creation_leaves_a_whole_key_or_none(store: Store) -> None:
     for change in itertools.count():
-        status = killed_at(change, store.signer)
+        status = killed_at(change, store.ensure_backup_signer)
         there = backup_key.read(store.root).keys
-        assert store.signer().signed(TEXT, store.signer().sign(TEXT))
-        assert not there or there[0].sign(TEXT).hex() == store.signer().sign(TEXT)
+        assert store.ensure_backup_signer().signed(TEXT, store.ensure_backup_signer().sign(TEXT))
+        assert not there or there[0].sign(TEXT).hex() == store.ensure_backup_signer().sign(TEXT)
         (store.root / backup_key.FILE).unlink()
         if not os.WIFSIGNALED(status):
             break
@@ -56,13 +56,13 @@ def test_killed_key_creation_leaves_a_whole_key_or_none(store: Store) -> None:
 def test_key_file_with_several_keys_signs_with_the_first(store: Store) -> None:
     place = store.root / backup_key.FILE
     theirs = backup_key.new()
-    ours = store.signer()
+    ours = store.ensure_backup_signer()
     place.write_bytes(theirs)
-    other = store.signer()
+    other = store.ensure_backup_signer()
     assert not ours.signed(TEXT, other.sign(TEXT))
     place.write_bytes(place.read_bytes() + b"\n" + backup_key.new() + theirs)
-    assert len(store.signer().keys) == 3
-    assert store.signer().sign(TEXT) == other.sign(TEXT)
+    assert len(store.ensure_backup_signer().keys) == 3
+    assert store.ensure_backup_signer().sign(TEXT) == other.sign(TEXT)
 
 
 @pytest.mark.parametrize(
@@ -73,7 +73,7 @@ def test_damaged_key_file_is_reported_and_not_replaced(store: Store, content: by
     (store.root / backup_key.FILE).touch(0o600)
     (store.root / backup_key.FILE).write_bytes(content)
     with pytest.raises(UsageError, match=r"backups\.key (cannot be read|does not contain a valid key)"):
-        store.signer()
+        store.ensure_backup_signer()
     assert (store.root / backup_key.FILE).read_bytes() == content
 
 
@@ -82,7 +82,7 @@ def test_key_of_the_wrong_type_is_refused(store: Store) -> None:
     pem = key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption())
     (store.root / backup_key.FILE).write_bytes(pem)
     with pytest.raises(UsageError, match="is accessible to other users"):
-        store.signer()
+        store.ensure_backup_signer()
     (store.root / backup_key.FILE).chmod(0o600)
     with pytest.raises(UsageError, match="does not contain a valid key for signing backups"):
-        store.signer()
+        store.ensure_backup_signer()

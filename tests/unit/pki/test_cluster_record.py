@@ -116,8 +116,8 @@ def test_store_accepts_other_hosts_after_destroy(store: Store, cluster: ClusterS
 
 def test_a_cluster_that_served_is_remembered_once(store: Store, cluster: ClusterSpec) -> None:
     assert held(store).formed is None
-    store.remember(held(store).token, SERVED)
-    store.remember(held(store).token, replace(SERVED, seen=NOW.replace(year=2031)))
+    store.record_formed(held(store).token, SERVED)
+    store.record_formed(held(store).token, replace(SERVED, seen=NOW.replace(year=2031)))
     assert held(store).formed == SERVED
     assert str(SERVED) == "cluster abc123, seen running on 2030-05-17"
     store.save(store.prepare(replace(cluster, pki=PkiSpec(names=("more.example",))), NOW))
@@ -127,7 +127,7 @@ def test_a_cluster_that_served_is_remembered_once(store: Store, cluster: Cluster
 
 def test_relinking_the_old_generation_restores_token_and_cluster_record(store: Store) -> None:
     before = held(store)
-    store.remember(before.token, SERVED)
+    store.record_formed(before.token, SERVED)
     store.save(held(store).with_new_token())
     assert held(store).formed is None
     (store.root / "current").unlink()
@@ -151,9 +151,9 @@ def test_killed_write_of_the_cluster_record_is_all_or_nothing(store: Store, clus
         token = held(store).token
         store.save(held(store).with_new_token())
         token = held(store).token
-        status = killed_at(change, partial(store.remember, token, SERVED))
+        status = killed_at(change, partial(store.record_formed, token, SERVED))
         assert held(store).formed in (None, SERVED)
-        store.remember(token, SERVED)
+        store.record_formed(token, SERVED)
         assert held(store).formed == SERVED
         store.save(store.prepare(cluster, NOW))
         assert not list(store.root.rglob(".partial-*")), change
@@ -166,7 +166,7 @@ def test_killed_write_of_the_cluster_record_is_all_or_nothing(store: Store, clus
 @pytest.mark.parametrize("content", ["", "{}", "[]", '{"cluster_id": "xyz", "seen": "2030-05-17"}'])
 def test_damaged_cluster_record_is_a_usage_error(store: Store, content: str) -> None:
     """It is not taken for none: that would make the cluster a new one."""
-    store.remember(held(store).token, SERVED)
+    store.record_formed(held(store).token, SERVED)
     path = store.root / "formed" / held(store).token / "cluster.json"
     path.write_text(content)
     with pytest.raises(UsageError, match=r"cluster\.json is damaged") as caught:
@@ -178,4 +178,4 @@ def test_unwritable_cluster_record_fails_with_the_path(store: Store) -> None:
     token = held(store).token
     (store.root / "formed").write_text("in the way")
     with pytest.raises(Failed, match=f"{store.root}/formed"):
-        store.remember(token, SERVED)
+        store.record_formed(token, SERVED)

@@ -97,7 +97,7 @@ def test_ca_keys_in_every_format_are_imported(form: str, shared: ClusterSpec, tm
     ca = openssl.root(tmp_path, "theirs", kind=kind)
     assert b"Certificate:" in ca.certificate.read_bytes()[:40]
     result = init(shared, f"{ca.certificate},{written(ca.key)}", passphrase="secret")
-    assert "CA 'theirs' for clients, servers and peers (imported" in result.done[0]
+    assert "CA 'theirs' for clients, servers and peers (imported" in result.changes[0]
     found = deployed(shared)
     assert b"BEGIN PRIVATE KEY" in (Store.beside(shared).root / "ca/0001/ca.key").read_bytes()
     assert found.leaf("n1", Kind.SERVER).issuer == "theirs"
@@ -115,7 +115,7 @@ def test_an_intermediate_signs_and_the_root_is_trusted(cluster: ClusterSpec, tmp
         root.chain.read_bytes() + signer.certificate.read_bytes() + middle.certificate.read_bytes()
     )
     result = init(cluster, f"{mixed},{signer.key}")
-    assert [line.split("(")[1].split(",")[0] for line in result.done] == ["imported", "created"]
+    assert [line.split("(")[1].split(",")[0] for line in result.changes] == ["imported", "created"]
     found = deployed(cluster)
     assert found.ca_bundle.count(b"BEGIN CERTIFICATE") == 1
     assert found.credential("n1", Kind.SERVER).certificate_pem.count(b"BEGIN CERTIFICATE") == 3
@@ -158,12 +158,12 @@ def test_reimporting_a_ca_changes_nothing_and_a_different_ca_is_refused(
 ) -> None:
     one = openssl.root(tmp_path, "one")
     two = openssl.root(tmp_path, "two")
-    assert init(shared, f"{one.certificate},{one.key}", dry_run=True).done
+    assert init(shared, f"{one.certificate},{one.key}", dry_run=True).changes
     assert not Store.beside(shared).root.exists()
     init(shared, f"{one.certificate},{one.key}")
     before = contents(Store.beside(shared).root)
     for given in (f"{one.certificate},{one.key}", ""):
-        assert init(shared, given).done == ()
+        assert init(shared, given).changes == ()
     with pytest.raises(Refused, match="already has the CA 'one'") as caught:
         init(shared, f"{two.certificate},{two.key}")
     assert "rotate-certs --ca" in caught.value.hint
@@ -172,7 +172,7 @@ def test_reimporting_a_ca_changes_nothing_and_a_different_ca_is_refused(
 
 def test_deploy_uses_the_cas_created_by_init(cluster: ClusterSpec) -> None:
     result = init(cluster, "")
-    assert [line.rpartition("created")[1] for line in result.done] == ["created"] * 2
+    assert [line.rpartition("created")[1] for line in result.changes] == ["created"] * 2
     assert deployed(cluster).authorities.client.common_name == result.authorities.client.common_name
 
 

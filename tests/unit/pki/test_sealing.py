@@ -270,7 +270,7 @@ def test_encrypted_key_of_another_ca_is_refused(cluster: ClusterSpec, age: CaKey
 def reinit(cluster: ClusterSpec, person: Callable[[str], Secret] | None = None) -> list[str]:
     """Run certs.init on a store that exists."""
     store = opened(cluster, person)
-    return list(certs_init(cluster, store, Imports(), dry_run=False).done)
+    return list(certs_init(cluster, store, Imports(), dry_run=False).changes)
 
 
 def test_certs_init_changes_key_protection_and_keeps_the_cas(cluster: ClusterSpec, age: CaKeySpec) -> None:

@@ -36,63 +36,63 @@ def end(tally: Tally) -> CanaryReport:
 def test_the_longest_gap_is_between_two_acknowledgements(clock: Clock, tally: Tally) -> None:
     for at in (100.0, 100.05, 100.1, 101.4, 101.45):
         clock.now = at
-        tally.refused()
-        tally.acked()
+        tally.record_failed_write()
+        tally.count_write()
     found = end(tally)
     assert (found.acknowledged, found.longest_gap, found.timeouts) == (5, 1.3, 2)
 
 
 def test_wait_for_the_first_write_counts_as_a_gap(clock: Clock, tally: Tally) -> None:
-    tally.asked()
+    tally.start_clock()
     clock.now = 102.5
-    tally.asked()
-    tally.acked()
+    tally.start_clock()
+    tally.count_write()
     assert end(tally).longest_gap == 2.5
 
 
 def test_open_gap_counts_only_after_a_failed_write(clock: Clock, tally: Tally) -> None:
-    tally.acked()
+    tally.count_write()
     clock.now = 105.0
     assert end(tally).longest_gap == 0.0
-    tally.refused()
+    tally.record_failed_write()
     assert end(tally).longest_gap == 5.0
 
 
 def test_downtime_counts_only_while_a_member_is_asked_and_silent(clock: Clock, tally: Tally) -> None:
-    tally.answered("n1", 2, 7)
+    tally.record_answer("n1", 2, 7)
     clock.now = 103.0
-    tally.answered("n1", 2, 7)
+    tally.record_answer("n1", 2, 7)
     assert end(tally).stops == {"n1": 0.0, "n2": None}
     clock.now = 104.0
-    tally.silent("n1")
+    tally.record_silence("n1")
     clock.now = 105.5
     assert end(tally).stops["n1"] == 2.5
-    tally.answered("n1", 2, 7)
+    tally.record_answer("n1", 2, 7)
     clock.now = 110.0
     assert end(tally).stops["n1"] == 2.5
 
 
 def test_downtime_of_an_unreachable_member_is_unknown(clock: Clock, tally: Tally) -> None:
-    tally.answered("n1", 2, 7)
-    tally.silent("n1")
+    tally.record_answer("n1", 2, 7)
+    tally.record_silence("n1")
     clock.now = 109.0
-    tally.unseen("n1")
+    tally.record_lost_connection("n1")
     assert end(tally).stops["n1"] is None
 
 
 def test_downtime_across_a_reboot_is_counted(clock, tally):
-    tally.answered("n1", 2, 7)
-    tally.silent("n1")
-    tally.unseen("n1")
-    tally.unseen("n1")
+    tally.record_answer("n1", 2, 7)
+    tally.record_silence("n1")
+    tally.record_lost_connection("n1")
+    tally.record_lost_connection("n1")
     clock.now += 40
-    tally.answered("n1", 2, 7)
+    tally.record_answer("n1", 2, 7)
     assert end(tally).stops["n1"] == 40
 
 
 def test_leaders_are_counted_by_their_terms(tally: Tally) -> None:
     for node, term, leader in (("n1", 2, 7), ("n2", 2, 7), ("n1", 3, 8), ("n2", 2, 7), ("n2", 4, 0)):
-        tally.answered(node, term, leader)
+        tally.record_answer(node, term, leader)
     assert end(tally).leader_changes == 1
 
 

@@ -81,7 +81,7 @@ def test_damage_is_named_once_a_run(tmp_path: Path, line: str) -> None:
         fake_session(spec=replace(cluster_spec(), source=path)), ui=UserInterface(tell=messages.append)
     )
     beside(path).write_text(f"{json.dumps(SOUND[0])}\n{line}\n\n{line}\n" + '{"run": "a", "at": "20')
-    assert list(opened.past()) == [SOUND[0]]
+    assert list(opened.past_entries()) == [SOUND[0]]
     assert messages == [f"skipped a damaged line of the journal: {line!r}, and 1 more"]
 
 
@@ -93,7 +93,7 @@ def test_a_journal_that_cannot_be_read_ends_no_task(tmp_path: Path) -> None:
     opened = replace(
         fake_session(spec=replace(cluster_spec(), source=path)), ui=UserInterface(tell=messages.append)
     )
-    assert list(opened.past()) == []
+    assert list(opened.past_entries()) == []
     assert "cannot be read: Is a directory" in messages[0]
 
 

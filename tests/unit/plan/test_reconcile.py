@@ -51,7 +51,7 @@ def without(path: str) -> HostState:
 
 
 def test_kept_directory_is_created_but_its_rights_are_left_alone() -> None:
-    log = DirSpec("/var/log/etcd", 0o750, "etcd", "etcd", kept=True)
+    log = DirSpec("/var/log/etcd", 0o750, "etcd", "etcd", keeps_permissions=True)
     want = replace(WANT, dirs=(*WANT.dirs, log))
     now = as_it_should_be()
     (step,) = files(want, now)
@@ -78,7 +78,7 @@ def test_shared_directory_keeps_its_rights_only_if_safe_and_in_use(
     names: tuple[str, ...], owner: str, group: str, left: bool
 ) -> None:
     want = replace(WANT, dirs=(replace(CONFIG, shared=True), DATA))
-    steps = files(want, but(CONFIG.path, mode=0o755, owner=owner, group=group, others=names))
+    steps = files(want, but(CONFIG.path, mode=0o755, owner=owner, group=group, foreign_entries=names))
     assert (steps == []) is left
 
 

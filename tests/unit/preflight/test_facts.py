@@ -33,7 +33,7 @@ def test_facts_of_a_running_member_are_parsed() -> None:
     )
     assert seen.os == "Debian GNU/Linux 12 (bookworm)"
     assert seen.missing == ()
-    assert {"bash", "ip", "systemd-socket-activate", "systemd-socket-proxyd"} == seen.have
+    assert {"bash", "ip", "systemd-socket-activate", "systemd-socket-proxyd"} == seen.optional_commands
     assert (seen.data, seen.marker, seen.token) == ("member", "pre", "0123456789abcdef" * 2)
     assert ("eth0", "10.226.82.11/24") in seen.addresses
     assert seen.names["localhost"] == ("::1", "127.0.0.1")

@@ -43,7 +43,7 @@ class Listening:
 
 def opened(host: Any, facts: Facts) -> tuple[dict[str, str], dict[str, str]]:
     listeners = open_listeners(host, "10.226.82.11", PORTS, facts, Contexts({}, {}))
-    return listeners.open, listeners.why
+    return listeners.open, listeners.unprobed_reasons
 
 
 def test_a_fresh_hosts_ports_are_opened_by_a_command_that_writes() -> None:
@@ -78,7 +78,7 @@ def test_new_port_of_a_running_etcd_is_reported_as_not_listening() -> None:
     ports = {"client": 2379, "peer": 2390}
     listeners = open_listeners(host, "10.226.82.11", ports, deployed_facts(), Contexts({}, {}))
     assert listeners.open == {"client": "etcd"}
-    assert listeners.why["peer"].startswith("etcd is running but not listening on it")
+    assert listeners.unprobed_reasons["peer"].startswith("etcd is running but not listening on it")
 
 
 def test_ports_are_opened_on_the_new_address_of_a_moving_member() -> None:
@@ -88,5 +88,7 @@ def test_ports_are_opened_on_the_new_address_of_a_moving_member() -> None:
         PORTS, "plain"
     )
     assert opened(host, moving)[0] == dict.fromkeys(PORTS, "former")
-    findings = open_listeners(host, "10.226.82.99", PORTS, deployed_facts(), Contexts({}, {})).why
+    findings = open_listeners(
+        host, "10.226.82.99", PORTS, deployed_facts(), Contexts({}, {})
+    ).unprobed_reasons
     assert "`readdress` moves it to the address in the inventory" in findings["peer"]

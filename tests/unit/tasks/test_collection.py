@@ -215,7 +215,7 @@ def test_plan_is_journaled_even_without_confirmation(tmp_path: Path) -> None:
     path = tmp_path / "i.journal.jsonl"
     consent = consent_on(Output(stderr=StringIO()), yes=False, dry_run=False, followers=[Journal(path).plan])
     with pytest.raises(UsageError):  # nobody to ask
-        consent.given(Plan("deploy demo", ()))
+        consent.obtain(Plan("deploy demo", ()))
     assert '"event": "plan"' in path.read_text()
 
 

@@ -73,7 +73,7 @@ def test_no_new_ca_where_another_backup_has_the_certificates(tmp_path: Path, fil
 def test_unverified_certificate_backup_needs_the_cluster_name(tmp_path: Path) -> None:
     cluster, store = deployed(tmp_path)
     place = Folder(tmp_path / "backups")
-    signer = store.signer()
+    signer = store.ensure_backup_signer()
     pki = seal_pki(cluster)
     found = replace(manifest(), pki=pki_of(manifest().name), pki_sha256=hashlib.sha256(pki).hexdigest())
     found = put_backup(place, signed(with_checksums(found), signer))
@@ -97,7 +97,9 @@ def test_unverified_certificate_backup_needs_the_cluster_name(tmp_path: Path) ->
     assert unproven in done.stderr
     assert "certs/demo restored" in done.stderr
     assert "127.0.0.1" in done.stderr, "it goes on to the hosts"
-    assert Store.beside(cluster).signer().signed(b"x", signer.sign(b"x")), "the key has come back with them"
+    assert Store.beside(cluster).ensure_backup_signer().signed(b"x", signer.sign(b"x")), (
+        "the key has come back with them"
+    )
     again = run("restore", "--from", "latest", "--confirm", "demo", folder=tmp_path)
     assert "is not verified" not in again.stderr
 

@@ -17,7 +17,7 @@ class KeepsFirstIdentity(NotOurs):
     """A host's etcd is still the cluster of one that it first started as. The advice is added once the members are known."""
 
     def __init__(self, found: FirstIdentity, hint: str) -> None:
-        super().__init__(found.seen, f"{CAUSE}; {hint}")
+        super().__init__(found.symptom, f"{CAUSE}; {hint}")
         self.found = found
 
 

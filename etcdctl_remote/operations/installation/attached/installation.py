@@ -244,7 +244,7 @@ def _listed_peer_urls(state: ClusterState) -> dict[str, tuple[str, ...]]:
         name: member.peer_urls
         for name, host in state.hosts.items()
         for member in state.members
-        if member.id == host.holds
+        if member.id == host.data_member_id
     }
 
 

@@ -37,7 +37,7 @@ class AddressCheck:
         """List a host's faults in the order of repair. Wrong settings are reported alone: the other checks rely on them."""
         etcd = self.connections.members[host.name].etcd
         former = self._former_addresses(host, etcd)
-        still_set = former & (etcd.addresses.unbindable | etcd.addresses.given(CLIENT_URLS, PEER_URLS))
+        still_set = former & (etcd.addresses.unbindable | etcd.addresses.in_settings(CLIENT_URLS, PEER_URLS))
         if still_set:
             return [_in_settings(host, etcd, address) for address in sorted(still_set)]
         return [
@@ -47,7 +47,7 @@ class AddressCheck:
         ]
 
     def _listed(self, name: str) -> Member | None:
-        member_id = self.state.hosts[name].holds
+        member_id = self.state.hosts[name].data_member_id
         return next((member for member in self.state.last_members if member.id == member_id), None)
 
     def _former_addresses(self, host: Host, etcd: FoundEtcd) -> set[str]:
@@ -69,7 +69,7 @@ class AddressCheck:
         owners = self.certificates[name].owners if name in self.certificates else ()
         for file in {file.path: file for file in owners if file.lacks}.values():
             flaw = wrong_names(name, file)
-            advice = Coded("wrong-certificate", f"{name}: {file.path}: {flaw.seen}; {flaw.do}")
+            advice = Coded("wrong-certificate", f"{name}: {file.path}: {flaw.symptom}; {flaw.fix}")
             for_clients = file.path == etcd.flags.get("cert-file")
             yield AddressFault(name, advice, _client_url(etcd, file.lacks) if for_clients else "")
 
@@ -97,7 +97,7 @@ class AddressCheck:
     def _in_inventory(self, name: str, etcd: FoundEtcd, former: set[str]) -> Iterator[AddressFault]:
         old = self.cluster.node(name).advertised
         if old in former:
-            new = min(etcd.addresses.given(PEER_URLS), default="its new address")
+            new = min(etcd.addresses.in_settings(PEER_URLS), default="its new address")
             message = f"{name}: {self.cluster.source.name} still has its former address {old}: replace it with {new}"
             yield AddressFault(name, Coded("new-address", message), present_url=_client_url(etcd, [new]))
 

@@ -66,7 +66,7 @@ class AttachedObserver(Observer):
         hints = {name: _advise(problem, ClusterState(hosts)) for name, problem in problems.items()}
         theirs = frozenset(name for name, problem in problems.items() if isinstance(problem, NotOurs))
         state = case_matched(self.cluster, ClusterState(hosts, unreachable, began, hints, theirs))
-        return self._links_tried(None, without_split(state))
+        return self._test_links(None, without_split(state))
 
     def refresh(self, seen: ClusterState) -> ClusterState | None:
         """Return None, so that the hosts are read again: the owner's tools do not respect our lock."""
@@ -83,7 +83,9 @@ class AttachedObserver(Observer):
 
     def explain(self, state: ClusterState, reason: str) -> Problem:
         """Quote the members' logs in the error, because `status` reports only the unfinished restore during one."""
-        causes = {name: host.failure.seen for name, host in self.examine(state).hosts.items() if host.failure}
+        causes = {
+            name: host.failure.symptom for name, host in self.examine(state).hosts.items() if host.failure
+        }
         return TimedOut(reason, "`status` says what to do, and `logs` shows etcd's last messages", causes)
 
     def certificates_of(self, host: Host) -> NodeCertificates:

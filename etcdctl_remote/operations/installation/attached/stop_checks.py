@@ -46,7 +46,7 @@ def refuse_bad_certificates(observer: AttachedObserver) -> None:
     }
     for name, files in observer.certificates().items():
         for obstacle in bad_certificates(files.owners):
-            reasons[name] = obstacle.seen
+            reasons[name] = obstacle.symptom
     if reasons:
         raise unchanged(
             Refused("the members would not connect again after a stop", "`certs` says what to do", reasons)

@@ -103,7 +103,7 @@ class AttachedHost(MemberHosts):
         """Whether the member is a learner with intact data. Any other member may have lost acknowledged entries."""
         host = state.hosts[node.name]
         damaged = host.failure is not None and host.failure.kind is Topic.DATA
-        return member.learner and host.holds == member.id and not damaged
+        return member.learner and host.data_member_id == member.id and not damaged
 
     def refuse_unfit(self, state: ClusterState, change: Replacement) -> None:
         stop_checks.refuse_bad_certificates(self.installation.observer)
@@ -122,7 +122,7 @@ class AttachedHost(MemberHosts):
     def trials(self, state: ClusterState, change: Replacement) -> Iterable[Stage]:
         """Plan a trial start of a member that has data: if only a setting is wrong, a new member would fail too."""
         has_data = self.node in state.serving or state.hosts[self.node].data is Data.MEMBER
-        return self.installation.trial_stages([self.node]) if change.going and has_data else ()
+        return self.installation.trial_stages([self.node]) if change.member_to_remove and has_data else ()
 
     def clearing(self, state: ClusterState, change: Replacement) -> Iterator[Stage]:
         """Plan to stop the old member, even if it has no process: systemd or kubelet may be about to restart it."""
@@ -141,7 +141,7 @@ class AttachedHost(MemberHosts):
         successor = self._successor(state, change)
         if successor and not successor.learner:
             return
-        urls = (change.going or self.installation.member(state, node)).peer_urls
+        urls = (change.member_to_remove or self.installation.member(state, node)).peer_urls
         if successor is None:
             yield from self._first_start(state, change, members, urls)
         yield catching_up(StartEtcd(node, runner=self.runner), membership.listed_at(urls[0], node, state))
@@ -173,8 +173,10 @@ class AttachedHost(MemberHosts):
         etcd = self.located.etcd
         # If the run is killed after the removal, the next run can only take the peer URLs from the settings.
         advertised = etcd.flags.get(_PEER_URLS, "").lower().split(",")
-        if change.going and {url.lower() for url in change.going.peer_urls} != set(advertised):
-            listed = ",".join(change.going.peer_urls)
+        if change.member_to_remove and {url.lower() for url in change.member_to_remove.peer_urls} != set(
+            advertised
+        ):
+            listed = ",".join(change.member_to_remove.peer_urls)
             yield f"the member list has it at {listed}: set {_PEER_URLS} to that in {etcd.source_of(_PEER_URLS)}"
         disk = state.hosts[self.node].disk
         needed = state.largest_database + MARGIN
@@ -190,7 +192,7 @@ class AttachedHost(MemberHosts):
 
     def _successor(self, state: ClusterState, change: Replacement) -> Member | None:
         """The new member, if an earlier run has put its data in place."""
-        return None if change.going else member_of(self.cluster, state, change.new)
+        return None if change.member_to_remove else member_of(self.cluster, state, change.new)
 
     def _stops_api_server(self, state: ClusterState, change: Replacement) -> bool:
         """Whether the host has an API server whose caches may be those of an empty cluster."""
@@ -218,7 +220,9 @@ class AttachedHost(MemberHosts):
         )
         receive = ReceiveData(node, self.located.etcd.user, data, self._command(members, urls))
         yield Stage(f"Copy the cluster's data to {node}", (receive,), gate=stopped)
-        places = Places(data, wal="", config="", kept=change.old.stamp, made=change.old.stamp)
+        places = Places(
+            data, wal="", config="", old_data_stamp=change.old.stamp, discarded_stamp=change.old.stamp
+        )
         yield Stage(f"Switch {node} to the new data", (UseReceivedData(node, places),), gate=stopped)
 
     def _command(self, members: tuple[Member, ...], urls: tuple[str, ...]) -> tuple[str, ...]:

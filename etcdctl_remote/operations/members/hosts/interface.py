@@ -20,7 +20,7 @@ from ..replaced_member import Replacement
 class MemberHosts(ABC):
     """The hosts of the old and the new member. `members` is always the member list at the time the new one joins."""
 
-    held: Generation | None = None
+    generation: Generation | None = None
     """The certificates in our store, which prove a host to be ours."""
 
     @property

@@ -51,7 +51,7 @@ class OurHosts(MemberHosts):
     """The hosts of our own installation in a replacement. The new member's host may be blank."""
 
     desired: DesiredState
-    held: Generation | None = None
+    generation: Generation | None = None
 
     @property
     def cluster(self) -> ClusterSpec:
@@ -83,7 +83,7 @@ class OurHosts(MemberHosts):
         self, state: ClusterState, change: Replacement, members: tuple[Member, ...]
     ) -> Iterator[Stage]:
         joiner = self._joiner(state, change, members)
-        final_members = change.old.others(joiner.members_after)
+        final_members = change.old.remaining_members(joiner.members_after)
         yield initial_cluster.updating(
             self.cluster, state, final_members, {change.new.name: joiner.host_after}
         )
@@ -143,7 +143,7 @@ def _clear_host(change: Replacement, state: ClusterState) -> Iterator[Stage]:
 
 def _data_to_move(cluster: ClusterSpec, host: HostState) -> tuple[str, ...]:
     """Name the directories on a host that hold something of its member."""
-    return (*(path for path, data in data_paths(cluster, host) if data in OURS), *host.former)
+    return (*(path for path, data in data_paths(cluster, host) if data in OURS), *host.former_directories)
 
 
 def _has_remains(change: Replacement, state: ClusterState) -> bool:
@@ -152,7 +152,7 @@ def _has_remains(change: Replacement, state: ClusterState) -> bool:
     cluster = change.old.cluster
     if not change.same_host or host is None or not change.old.owns(host):
         return False
-    if change.going:
+    if change.member_to_remove:
         return True
     claimed_id = host.marker.member_id if host.marker else host.member_id
     if successor := member_of(cluster, state, change.new):

@@ -43,11 +43,11 @@ def data_directory_faults(cluster: ClusterSpec, host: HostState) -> Iterator[str
     for path in cluster.paths.directories:
         folder = host.paths.get(f"{path}/.")
         if not is_link(host, path):
-            shared = folder and folder.others and folder.owner != user and not folder.orphan
+            shared = folder and folder.foreign_entries and folder.owner != user and not folder.orphan
             if folder and shared and ("etcd" not in path or "root" not in (folder.owner, user)):
                 yield (
-                    f"{path} belongs to {folder.owner} and also holds {folder.others[0]}, so it is not given to {user}: "
-                    "move all that is not etcd's elsewhere"
+                    f"{path} belongs to {folder.owner} and also holds {folder.foreign_entries[0]}, so it is not "
+                    f"given to {user}: move all that is not etcd's elsewhere"
                 )
             continue
         link = f"{path} is a symbolic link to {host.paths[path].target}"
@@ -56,7 +56,7 @@ def data_directory_faults(cluster: ClusterSpec, host: HostState) -> Iterator[str
                 f"{link}, but there is no such directory: mount its disk. If the disk is lost, run "
                 f"`sudo rm {path}`, then run the task again"
             )
-        elif folder.owner != user and (folder.others or host.paths[path].target in SYSTEM):
+        elif folder.owner != user and (folder.foreign_entries or host.paths[path].target in SYSTEM):
             yield (
                 f"{link}, which is not only etcd's, and etcd needs it to itself (owner {user}, mode 0700): put the "
                 "data into a directory of its own there, and link to that"
@@ -184,15 +184,15 @@ def shared_directory_unfit(desired: DesiredState, state: ClusterState) -> dict[s
             continue
         for path in (Layout.RELEASES, config, desired.cluster.paths.pki):
             folder = host.paths.get(path)
-            if folder is None or not folder.others or folder.orphan or folder.holds_files_for(user):
+            if folder is None or not folder.foreign_entries or folder.orphan or folder.holds_files_for(user):
                 continue
             fix = "choose another `paths.config`"
             if path == Layout.RELEASES:
                 fix = f"run `sudo chown root: {path}` and `sudo chmod 755 {path}`"
             reasons[name] = (
-                f"{path} holds other files ({', '.join(folder.others)}), so etcdctl-remote does not change its owner and "
-                f"mode ({folder.owner}:{folder.group} {folder.mode:04o}). It must be owned by root, writable only by root, "
-                f"and accessible to {user}: {fix}"
+                f"{path} holds other files ({', '.join(folder.foreign_entries)}), so etcdctl-remote does not change "
+                f"its owner and mode ({folder.owner}:{folder.group} {folder.mode:04o}). It must be owned by root, "
+                f"writable only by root, and accessible to {user}: {fix}"
             )
     return reasons
 

@@ -137,7 +137,7 @@ def _removed_member_id(state: ClusterState, host: HostState) -> int | None:
         log_cluster_id, _ = host.written_by
         if log_cluster_id not in state.cluster_ids:
             return None
-    return host.holds if all(member.id != host.holds for member in state.members) else None
+    return host.data_member_id if all(member.id != host.data_member_id for member in state.members) else None
 
 
 def _why_no_first_start(desired: DesiredState, state: ClusterState, name: str, member: Member) -> str:

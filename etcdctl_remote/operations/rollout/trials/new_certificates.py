@@ -41,7 +41,7 @@ def refuse_rejected_leaves(
     """
     all_nodes = (*nodes, *restarting)
     refuse_invalid_leaves(desired, state, all_nodes)
-    stored = session.certs.held()
+    stored = session.certs.load()
 
     def try_on(host: Host) -> list[str]:
         if host.name not in nodes and _shown_already(desired, state, host):

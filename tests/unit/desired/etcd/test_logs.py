@@ -47,7 +47,7 @@ def test_only_the_nodes_that_log_there_get_the_directory() -> None:
         host_spec(cluster, node, Membership("token-1", "new", fake_pki()), Platform()).dirs
         for node in cluster.nodes
     )
-    assert set(one) - set(two) == {DirSpec("/var/log/kv", 0o750, "kv", "kv", kept=True)}
+    assert set(one) - set(two) == {DirSpec("/var/log/kv", 0o750, "kv", "kv", keeps_permissions=True)}
 
 
 @pytest.mark.parametrize(

@@ -140,4 +140,4 @@ OTHER_CA = Authority.create("another CA", "ecdsa-p256", 3650, BORN)
 
 
 def fault_text(row: Row) -> str:
-    return " | ".join(f"{fault.verdict}: {fault.seen} → {fault.do}" for fault in row.faults)
+    return " | ".join(f"{fault.verdict}: {fault.symptom} → {fault.fix}" for fault in row.faults)

@@ -104,7 +104,7 @@ def test_root_ca_alone_gives_no_intermediate_rows() -> None:
 def test_expiring_or_expired_intermediate_is_reported(outside: bool, do: str) -> None:
     sight = seen(held(outside=outside), 990 * DAY)
     found = between(sight)
-    assert {(row.verdict, row.faults[0].do) for row in found} == {(Validity.EXPIRING, do)}
+    assert {(row.verdict, row.faults[0].fix) for row in found} == {(Validity.EXPIRING, do)}
     result = report(seen(held(outside=outside), 600 * DAY))
     assert {row.role for row in result.failing(500 * DAY)} >= {CLIENT_INTERMEDIATE}
     late = between(seen(held(outside=outside), 1001 * DAY))
@@ -137,7 +137,7 @@ def test_intermediate_appears_in_metrics_and_json() -> None:
 
 def test_certificate_file_without_the_intermediate_is_reported() -> None:
     sight = seen(held())
-    kept = sight.held
+    kept = sight.generation
     assert kept
     bare = chain.pem(chain.load(kept.credential("n2", Kind.SERVER).certificate_pem)[:1])
     wire = sight.nodes["n2"].wire
@@ -147,9 +147,9 @@ def test_certificate_file_without_the_intermediate_is_reported() -> None:
     found = {(row.node, row.place, row.verdict): row for row in between(sight) if row.faults}
     assert set(found) == {("n2", "disk", Validity.MISSING), ("n2", "wire:2379", Validity.MISSING)}
     disk, shown = found.values()
-    assert "server.crt lacks this CA" in disk.faults[0].seen
-    assert "does not send this CA on port 2379" in shown.faults[0].seen
-    assert {row.faults[0].do for row in found.values()} == {
+    assert "server.crt lacks this CA" in disk.faults[0].symptom
+    assert "does not send this CA on port 2379" in shown.faults[0].symptom
+    assert {row.faults[0].fix for row in found.values()} == {
         "`deploy` installs the files from the certificate store"
     }
 
@@ -166,6 +166,6 @@ def test_unobservable_intermediate_is_not_reported_as_missing() -> None:
 
 
 def test_intermediates_are_checked_without_a_local_store() -> None:
-    found = between(replace(seen(held()), held=None))
+    found = between(replace(seen(held()), generation=None))
     assert len(found) == 3 * 2
     assert not any(row.faults for row in found)

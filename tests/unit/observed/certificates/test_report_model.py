@@ -67,7 +67,7 @@ def test_leaf_is_ok_expiring_or_expired_by_its_remaining_days(
         row = judged_rows(sight)["n2", "peer", place]
         assert str(row.verdict) == verdict
         assert row.days == 365 - days
-        assert [fault.do for fault in row.faults] == (["`rotate-certs`"] if verdict != "ok" else [])
+        assert [fault.fix for fault in row.faults] == (["`rotate-certs`"] if verdict != "ok" else [])
 
 
 def test_a_ca_is_due_when_its_leaves_would_be_cut_short() -> None:
@@ -102,7 +102,7 @@ def test_lagging_node_clock_makes_certificates_not_yet_valid_there() -> None:
 def test_node_clock_far_ahead_makes_certificates_expired_there() -> None:
     found = judged_rows(with_node(healthy_certificates(), "n2", ahead=366 * DAY))
     assert "expired by the clock of n2" in fault_text(found["n2", "server", "wire:2379"])
-    assert found["n2", "server", "wire:2379"].faults[0].do == "correct the clock of n2"
+    assert found["n2", "server", "wire:2379"].faults[0].fix == "correct the clock of n2"
     assert not found["n2", "server", "laptop"].faults
 
 
@@ -115,7 +115,7 @@ def test_certificate_dated_in_the_future_is_not_yet_valid() -> None:
     sight = with_leaf(healthy_certificates(), Kind.SERVER, issue_leaf(Kind.SERVER, at=BORN + 2 * DAY))
     row = judged_rows(sight)["n1", "server", "disk"]
     assert str(row.verdict) == "not yet valid"
-    assert "check the clocks" in row.faults[0].do
+    assert "check the clocks" in row.faults[0].fix
 
 
 # -- what it says ----------------------------------------------------------------------------
@@ -231,7 +231,7 @@ def test_client_certificate_refused_by_a_member_is_reported(error: str, closed: 
 
 
 def test_without_a_local_store_issuers_are_checked_against_the_node() -> None:
-    sight = replace(healthy_certificates(), held=None)
+    sight = replace(healthy_certificates(), generation=None)
     assert bad_verdicts(sight) == {}
     assert "laptop" not in {place for _, _, place in judged_rows(sight)}
     strange = with_leaf(sight, Kind.SERVER, issue_leaf(Kind.SERVER, ca=OTHER_CA))
@@ -241,7 +241,7 @@ def test_without_a_local_store_issuers_are_checked_against_the_node() -> None:
 def test_leaf_that_was_never_issued_is_reported_as_missing() -> None:
     held = generation()
     fewer = {slot: leaf for slot, leaf in held.leaves.items() if slot != ("n2", Kind.PEER)}
-    row = judged_rows(replace(healthy_certificates(), held=replace(held, leaves=fewer)))[
+    row = judged_rows(replace(healthy_certificates(), generation=replace(held, leaves=fewer)))[
         "n2", "peer", "laptop"
     ]
     assert fault_text(row) == "missing: it was never issued → `deploy` issues it"
@@ -285,7 +285,7 @@ def test_application_certificates_are_judged_by_dates_and_current_ca() -> None:
 
 def test_advice_repeats_the_requested_expiry_window() -> None:
     (fault,) = judged_rows(replace(healthy_certificates(), within=400 * DAY))["n1", "server", "disk"].faults
-    assert (fault.verdict, fault.do) == (Validity.EXPIRING, "`rotate-certs --within 400d`")
+    assert (fault.verdict, fault.fix) == (Validity.EXPIRING, "`rotate-certs --within 400d`")
 
 
 def test_report_gives_the_first_expiry_and_the_failing_rows() -> None:

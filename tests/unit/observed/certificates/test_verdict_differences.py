@@ -46,7 +46,7 @@ def test_all_advice_asks_for_the_newer_store_if_a_node_is_ahead() -> None:
         healthy_certificates(now=BORN + 60 * DAY), Kind.SERVER, issue_leaf(Kind.SERVER, at=BORN + 30 * DAY)
     )
     found = judge(with_files(sight, "n2", {"peer.crt": None}))
-    fixes = {fault.do for row in found for fault in row.faults if fault.verdict is not Validity.NOT_SEEN}
+    fixes = {fault.fix for row in found for fault in row.faults if fault.verdict is not Validity.NOT_SEEN}
     assert fixes == {
         "another copy of certs/demo may be newer: get that copy; if there is none, "
         "`deploy` installs the files from the certificate store"
@@ -92,7 +92,7 @@ def test_mismatched_key_on_a_node_is_reported() -> None:
 def test_mismatched_key_in_the_store_is_reported() -> None:
     """Nothing on the nodes is wrong, but the next write of these files would break a member."""
     pair = Credential(generation().credential("n1", Kind.PEER).certificate_pem, issue_leaf(Kind.PEER).key_pem)
-    found = judged_rows(replace(healthy_certificates(), held=with_stored_leaf(Kind.PEER, pair)))
+    found = judged_rows(replace(healthy_certificates(), generation=with_stored_leaf(Kind.PEER, pair)))
     assert "belongs to another certificate → `rotate-certs`" in fault_text(found["n1", "peer", "laptop"])
 
 
@@ -135,7 +135,7 @@ def test_extra_or_missing_ca_in_a_bundle_is_reported() -> None:
     more = [r for r in judge(with_files(healthy_certificates(), "n2", {"ca.crt": foreign})) if r.faults]
     assert [(r.node, r.role, str(r.verdict)) for r in more] == [("n2", "client CA", "differs from laptop")]
     wider = replace(held, ca_bundle=held.ca_bundle + OTHER_CA.certificate)
-    less = [r for r in judge(replace(healthy_certificates(), held=wider)) if r.faults]
+    less = [r for r in judge(replace(healthy_certificates(), generation=wider)) if r.faults]
     assert {(r.node, r.role, str(r.verdict)) for r in less} == {
         (n, "client CA", "missing") for n in ("n1", "n2", "n3")
     }

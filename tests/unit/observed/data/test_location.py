@@ -93,7 +93,7 @@ def test_data_is_found_although_the_unit_names_another_directory(tmp_path: Path,
     log = f"{tmp_path}/log" if there == "a log of its own" else ""
     seen = look(tmp_path, f"{tmp_path}/{'data' if log else 'wrong'}", log)
     assert seen.installed is not None
-    assert (seen.installed.data, seen.installed.wal, seen.data, seen.former) == (
+    assert (seen.installed.data, seen.installed.wal, seen.data, seen.former_directories) == (
         f"{tmp_path}/data",
         "",
         Data.MEMBER,
@@ -131,7 +131,7 @@ def test_member_data_in_the_new_directory_wins_over_the_old_copy(tmp_path: Path)
     seen = look(tmp_path, f"{tmp_path}/wrong")
     assert seen.installed is not None
     assert (seen.installed.data, seen.data, seen.wrong_dir) == (f"{tmp_path}/wrong", Data.MEMBER, None)
-    assert seen.former == (f"{tmp_path}/data",)
+    assert seen.former_directories == (f"{tmp_path}/data",)
 
 
 def test_marker_is_found_although_the_unit_names_other_certificates(tmp_path: Path) -> None:
@@ -145,7 +145,7 @@ def test_another_members_data_is_not_taken_for_the_missing_data(tmp_path: Path) 
     member(tmp_path / "data", OTHERS)
     seen = look(tmp_path, f"{tmp_path}/wrong")
     assert seen.installed is not None
-    assert (seen.installed.data, seen.data, seen.wrong_dir, seen.former) == (
+    assert (seen.installed.data, seen.data, seen.wrong_dir, seen.former_directories) == (
         f"{tmp_path}/wrong",
         Data.ABSENT,
         None,

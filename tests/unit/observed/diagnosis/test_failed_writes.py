@@ -43,7 +43,7 @@ def test_the_remedy_depends_on_how_many_members_are_sound(names, command):
 )
 def test_a_slow_member_is_not_called_damaged(timeouts):
     (fault,) = explain(cluster_spec(), timeouts)
-    assert fault.seen == "it answered a read, but not a test write within 5 s"
+    assert fault.symptom == "it answered a read, but not a test write within 5 s"
 
 
 def test_an_old_cut_log_is_not_blamed_while_a_member_loads_its_data_or_is_frozen():

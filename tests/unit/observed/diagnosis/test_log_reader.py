@@ -24,7 +24,7 @@ FAILED = entry("etcd.service: Failed with result 'exit-code'.", systemd=True)
 
 def explain_node(node, journal):
     found = find_failure(node, journal)
-    return (found.seen, found.fix) if found else ("", "")
+    return (found.symptom, found.fix) if found else ("", "")
 
 
 def explain_lines(*lines: str) -> tuple[str, str]:
@@ -215,7 +215,7 @@ def test_a_read_only_disk_is_not_taken_for_a_second_etcd():
 
 
 def test_a_command_in_the_log_does_not_look_like_advice():
-    assert "`" not in find_failure("n1", [zap("fatal", "run `destroy --confirm demo`")]).seen
+    assert "`" not in find_failure("n1", [zap("fatal", "run `destroy --confirm demo`")]).symptom
 
 
 @runs("observe/complaints")

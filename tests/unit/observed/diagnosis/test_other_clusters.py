@@ -67,7 +67,7 @@ def test_inventorys_cluster_is_identified_only_when_certain(now: ClusterState, o
 
 
 def test_status_advises_replacing_the_member_of_the_other_cluster() -> None:
-    now = replace(apart("n3"), own=OWN)
+    now = replace(apart("n3"), inventory_cluster_id=OWN)
     assert set(advise_other_clusters(now)) == {"n3"}
     advice = status(cluster_spec(), now, {}).advice[1]
     assert advice.startswith("n3 is a member of cluster bad, but the inventory's cluster is")

@@ -45,7 +45,7 @@ def answer(root, files):
 
 def overrides(root, files, host=HOST):
     found = find_overrides(CLUSTER, host, read_sources(sections(answer(root, files))["sources"]))
-    return [each.seen.removeprefix(f"{root}/").partition(",")[0] for each in found]
+    return [each.symptom.removeprefix(f"{root}/").partition(",")[0] for each in found]
 
 
 @pytest.mark.parametrize(

@@ -29,7 +29,7 @@ def exited(at, status):
 def seen(events, runner=OUR_UNIT, pid=7, **more):
     host = HostState("n1", unit=UnitState(pid=pid), clock=1000)
     told = told_to_stop(StopEvidence(host, runner, Log(tuple(events)), **more))
-    return told.seen if told else ""
+    return told.symptom if told else ""
 
 
 @pytest.mark.parametrize(
@@ -43,8 +43,8 @@ def test_a_running_member_without_a_loop_is_no_finding(events):
 
 def test_a_task_of_ours_excuses_restarts_but_no_direct_signals():
     assert "3 times in the last 50 s, through systemd" in seen(restarts(950, 970, 990))
-    assert seen(restarts(950, 970, 990), ours_until=995) == ""
-    assert "3 times" in seen(signals(950, 970, 990), ours_until=995)
+    assert seen(restarts(950, 970, 990), excused_until=995) == ""
+    assert "3 times" in seen(signals(950, 970, 990), excused_until=995)
 
 
 def test_one_direct_signal_explains_a_member_that_is_down():
@@ -64,5 +64,5 @@ def test_a_pod_needs_a_short_run_and_earlier_restarts():
     assert "running for 20 s, and was restarted 5 times" in seen(run, KUBEADM_ETCD, kubelet=often)
     assert seen(run, KUBEADM_ETCD, kubelet=Kubelet(restarts=1)) == ""
     assert seen(signals(990), KUBEADM_ETCD, kubelet=often) == ""
-    assert seen(run, KUBEADM_ETCD, kubelet=often, ours_until=995) == ""
+    assert seen(run, KUBEADM_ETCD, kubelet=often, excused_until=995) == ""
     assert seen(run, replace(KUBEADM_ETCD, stopped=True), kubelet=often) == ""

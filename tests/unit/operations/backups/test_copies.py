@@ -67,7 +67,7 @@ def test_latest_is_refused_if_an_unverified_backup_is_the_newest(
     known = ours(stores[0], manifest(), signer)
     older = put_backup(stores[0], manifest(NOW - HOUR))
     found = take(cluster, *stores)
-    assert (found.manifest, found.doubt, found.passed) == (known, "", ())
+    assert (found.manifest, found.doubt, found.notes) == (known, "", ())
     forged = put_backup(stores[0], manifest(NOW + HOUR))
     stranger = put_backup(
         stores[1],
@@ -94,7 +94,7 @@ def test_latest_takes_the_newest_backup_if_backups_were_never_signed(
     put_backup(stores[0], manifest(NOW - HOUR))
     newest = put_backup(stores[1], manifest())
     found = take(cluster, *stores)
-    assert (found.manifest, found.doubt, found.passed) == (newest, "it is not signed", ())
+    assert (found.manifest, found.doubt, found.notes) == (newest, "it is not signed", ())
 
 
 def test_latest_is_refused_when_all_signed_backups_are_gone(
@@ -117,7 +117,7 @@ def test_latest_takes_an_older_unsigned_backup_if_the_signed_one_failed(
     failed = ours(stores[0], manifest(drilled=False), signer)
     found = take(cluster, *stores)
     assert (found.manifest, found.doubt) == (old, "it is not signed")
-    assert found.passed[0].startswith(f"{failed.name} is newer, but was skipped: its test restore failed")
+    assert found.notes[0].startswith(f"{failed.name} is newer, but was skipped: its test restore failed")
 
 
 def test_forged_date_does_not_make_an_old_backup_the_latest(
@@ -137,7 +137,7 @@ def test_signed_copy_is_preferred_to_an_unsigned_copy_of_the_same_name(
     for name in ("latest", known.name):
         found = take(cluster, *stores, name=name)
         assert (found.manifest, found.doubt) == (known, "")
-        assert found.passed == (f"{stores[0].url}: its copy of {known.name} was skipped: it is not signed",)
+        assert found.notes == (f"{stores[0].url}: its copy of {known.name} was skipped: it is not signed",)
     flip_bit(stores[1].path / known.name)
     with pytest.raises(Damaged):
         take(cluster, *stores)
@@ -173,7 +173,7 @@ def test_long_list_of_skipped_backups_is_shortened(
     forged = [
         put_backup(stores[0], manifest(NOW + hours * HOUR, drilled=False)) for hours in range(1, SHOWN + 4)
     ]
-    more, *messages = take(cluster, *stores).passed
+    more, *messages = take(cluster, *stores).notes
     assert more == "3 more: `backup.list` shows them all"
     assert [line.partition(" ")[0] for line in messages] == [each.name for each in forged[3:]]
 
@@ -199,7 +199,7 @@ def test_copy_larger_than_its_manifest_says_is_skipped(
         file.truncate(1 << 40)
     found = take(cluster, *stores)
     assert found.path.read_bytes() == snapshot_bytes(known)
-    assert f"is larger than expected: more than {known.size} B were received" in found.passed[0]
+    assert f"is larger than expected: more than {known.size} B were received" in found.notes[0]
 
 
 def test_latest_is_refused_if_no_backup_passed_a_test_restore(
@@ -236,5 +236,5 @@ def test_future_dated_backup_is_latest_only_if_the_journal_records_it(
         journal(BackedUp(each.name, each.stored_sha256, each.sum))
     found = take(cluster, *stores)
     assert found.manifest == made[-1]
-    (said,) = found.passed
+    (said,) = found.notes
     assert said.startswith(f"{made[-1].name}: it is dated")

@@ -51,7 +51,7 @@ def test_latest_is_the_newest_that_could_be_restored(stores: tuple[Folder, Folde
     (one.path / put_backup(one, manifest(NOW - HOUR / 2)).name).unlink()
     found = latest(own, one, two)
     assert (found.manifest, found.path.read_bytes()) == (wanted, snapshot_bytes(wanted))
-    assert found.passed == ()
+    assert found.notes == ()
 
 
 def test_latest_reports_skipped_backups_and_stores_that_may_be_newer(
@@ -65,7 +65,7 @@ def test_latest_reports_skipped_backups_and_stores_that_may_be_newer(
     two.path.touch()
     found = latest(own, two, one)
     assert found.name == manifest(NOW - HOUR).name
-    silent, bare, new = found.passed
+    silent, bare, new = found.notes
     assert silent.startswith(f"{two.url} did not respond, and may have a newer backup: ")
     assert bare == f"{manifest(NOW).name} is newer, but was skipped: it has no manifest"
     assert new == f"{untried.name} is newer, but was skipped: it has had no test restore"
@@ -140,7 +140,7 @@ def test_damaged_copy_is_skipped_for_an_intact_copy_in_another_store(
     flip_bit(stores[0].path / known.name)
     found = Fetcher(cluster_spec(), stores, own).take(known.name if by_name else "latest")
     assert found.path.read_bytes() == snapshot_bytes(known)
-    (said,) = found.passed
+    (said,) = found.notes
     assert said.startswith(
         f"{stores[0].url}: its copy of {known.name} was skipped: {known.name} is not a complete snapshot"
     )
@@ -153,13 +153,13 @@ def test_copy_that_passed_a_test_restore_is_preferred(stores: tuple[Folder, Fold
     put_backup(one, manifest(drilled=False))
     known = put_backup(two, manifest())
     found = Fetcher(cluster_spec(), stores, own).take(known.name)
-    assert (found.manifest, found.passed) == (known, ())
+    assert (found.manifest, found.notes) == (known, ())
     found.path.unlink()
     flip_bit(two.path / known.name)
     found = Fetcher(cluster_spec(), stores, own).take("latest")
     assert found.manifest
     assert not found.manifest.drilled
-    assert found.passed[-1].startswith(f"{two.url}: its copy of {known.name} was skipped")
+    assert found.notes[-1].startswith(f"{two.url}: its copy of {known.name} was skipped")
 
 
 def test_fetch_is_refused_with_each_stores_reason_if_no_copy_is_usable(
@@ -210,7 +210,7 @@ def test_damaged_certificate_archive_is_skipped_for_another_stores_copy(
     assert found.pki
     assert found.pki.read_bytes() == (third.path / known.pki).read_bytes()
     assert found.path.read_bytes() == plain.read_bytes()
-    pki, snapshot = found.passed
+    pki, snapshot = found.notes
     assert f"cannot decrypt {known.pki}" in pki
     assert snapshot.endswith(f"{known.name} has changed since it was stored")
 
@@ -226,7 +226,7 @@ def test_newest_certificate_archive_is_found_in_any_store(
     for folder, name in zip((one, two, one), older, strict=True):
         (folder.path / pki_of(name)).touch()
     fetching = Fetcher(cluster_spec(), (Folder(tmp_path / "file"), one, two), own)
-    found = fetching.take(known.name, with_pki=True).elsewhere
+    found = fetching.take(known.name, with_pki=True).other_certificates
     assert found == Certificates(two.url, pki_of(manifest(NOW - 5 * HOUR).name))
 
 

@@ -213,7 +213,7 @@ def test_newly_created_backup_folder_is_reported(
     old.path.mkdir()
     monkeypatch.chdir(old.path)
     found = save(old, new, own)
-    assert own.made, "beside the inventory nothing is mounted"
+    assert own.newly_created, "beside the inventory nothing is mounted"
     assert saved(found).splitlines()[-1].startswith(f"created the folder {new.url}; if you expected a disk")
     assert saved_document(found)["new_folders"] == [new.url]
 
@@ -226,10 +226,10 @@ def test_backup_origin_is_verified_by_signature_or_by_journal(save: Back, tmp_pa
     assert found.pki_sha256 == hashlib.sha256(b"keys").hexdigest()
     by = read_provenance(cluster_spec())
     assert read_listing(folder, "demo", by).manifests == (found,)
-    assert (by.doubt(found), replace(by, noted=frozenset()).doubt(found)) == ("", "")
+    assert (by.doubt(found), replace(by, journal_checksums=frozenset()).doubt(found)) == ("", "")
     assert replace(by, signer=Signer()).doubt(found) == ""
     assert (
-        replace(by, noted=frozenset(), signer=Signer())
+        replace(by, journal_checksums=frozenset(), signer=Signer())
         .doubt(found)
         .startswith("it is signed, but this computer has no")
     )

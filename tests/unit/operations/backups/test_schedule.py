@@ -77,7 +77,7 @@ def scheduled(want: DesiredState, wanted: ScheduleRequest = NOTHING) -> ClusterW
 
 
 def had(want: DesiredState, world: ClusterWorld) -> set[Schedule | None]:
-    return {each.schedule for each in seen(want, world).kept.values()}
+    return {each.schedule for each in seen(want, world).reports.values()}
 
 
 @pytest.mark.parametrize("size", [1, 3])
@@ -158,7 +158,7 @@ def test_a_backup_is_taken_if_only_a_removed_node_has_a_recent_one(tmp_path):
 def test_a_failed_run_is_repeated_although_a_backup_is_recent(tmp_path):
     want = desired_cluster(tmp_path)
     state = seen(want, scheduled(want))
-    failed = replace(state, kept={**state.kept, "n1": replace(state.kept["n1"], result="exit-code")})
+    failed = replace(state, reports={**state.reports, "n1": replace(state.reports["n1"], result="exit-code")})
     assert plan(want.cluster, failed, NOTHING).steps == tuple(map(TakeBackup, ("n1", "n2", "n3")))
 
 
@@ -178,8 +178,8 @@ def test_unreachable_node_keeps_its_turn_only_if_already_scheduled(tmp_path: Pat
         found = seen(want, world)
         hosts = {name: host for name, host in found.state.hosts.items() if name != "n3"}
         now = replace(found.state, hosts=hosts, unreachable={"n3": "timed out"})
-        kept = {name: each for name, each in found.kept.items() if name != "n3"}
-        return plan(want.cluster, replace(found, state=now, kept=kept), ScheduleRequest())
+        kept = {name: each for name, each in found.reports.items() if name != "n3"}
+        return plan(want.cluster, replace(found, state=now, reports=kept), ScheduleRequest())
 
     assert not without_n3(scheduled(want))
     world = deployed_world(want)
@@ -203,15 +203,15 @@ def test_a_node_without_a_member_is_left_out(tmp_path: Path) -> None:
 def test_a_timer_that_was_switched_off_is_started(tmp_path: Path) -> None:
     want = desired_cluster(tmp_path)
     found = seen(want, scheduled(want))
-    kept = {**found.kept, "n2": replace(found.kept["n2"], waits=False)}
-    todo = plan(want.cluster, replace(found, kept=kept), ScheduleRequest())
+    kept = {**found.reports, "n2": replace(found.reports["n2"], waits=False)}
+    todo = plan(want.cluster, replace(found, reports=kept), ScheduleRequest())
     assert [(step.host, step.diff) for stage in todo.stages for step in stage.steps] == [("n2", "")]
 
 
 def test_no_backup_for_two_intervals_is_late(tmp_path: Path) -> None:
     want = desired_cluster(tmp_path)
     world = scheduled(want, ScheduleRequest(HOUR))
-    kept = seen(want, world).kept
+    kept = seen(want, world).reports
     assert [is_late(kept, Schedule((), HOUR), AT + age * HOUR) for age in (0, 2, 2.1)] == [False, False, True]
     assert is_late({}, Schedule(()), AT)
     todo = plan(want.cluster, seen(want, world, AT + 3 * HOUR), ScheduleRequest())

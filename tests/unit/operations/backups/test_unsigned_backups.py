@@ -60,7 +60,7 @@ def test_unsigned_backups_are_fetched_and_marked_as_unverified(laptop: Path) -> 
     for number, (name, wanted) in enumerate((("latest", sealed), (sealed, sealed), (plain, plain))):
         (own := laptop / f"own{number}").mkdir()
         found = Fetcher(cluster, [place], own).take(name)
-        assert (found.name, found.doubt, found.passed) == (wanted, "it is not signed", ())
+        assert (found.name, found.doubt, found.notes) == (wanted, "it is not signed", ())
         assert found.path.read_bytes() == SNAPSHOT
     done = run("backup.list", "--check", folder=laptop)
     assert f"cannot verify the origin of {sealed}, {plain}\n" in done.stdout
@@ -80,7 +80,7 @@ def test_former_release_shares_certificates_but_rejects_signed_backups(laptop: P
     assert his("certs.init").returncode == 0
     cluster = reader.load(laptop / "inventory.yaml")
     store = Store.beside(cluster)
-    signer = store.signer()
+    signer = store.ensure_backup_signer()
     held = store.load()
     place = Folder(laptop / "backups")
     (plain, *_) = read_listing(place, "demo").manifests[1:]
@@ -94,5 +94,5 @@ def test_former_release_shares_certificates_but_rejects_signed_backups(laptop: P
     done = his("certs.restore", "--from", "copy.age", "--identity", "identity")
     assert done.returncode == 0, done.stderr
     assert store.load() == held
-    assert store.signer().sign(b"x") == signer.sign(b"x")
+    assert store.ensure_backup_signer().sign(b"x") == signer.sign(b"x")
     assert his("certs.init").stdout == "nothing to do\n"

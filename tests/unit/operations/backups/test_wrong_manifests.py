@@ -64,7 +64,7 @@ def test_damaged_manifest_is_reported_and_skipped_by_all_backup_tasks(
 
     found = find_latest([folder], "demo", datetime.now(UTC), Provenance())
     assert found.best_first[0].name == manifest(NOW - timedelta(hours=1)).name
-    assert [bad.name in passed for passed in found.passed] == [True]
+    assert [bad.name in passed for passed in found.notes] == [True]
 
     said: list[str] = []
     verified = verify(replace(fake_session(), ui=UserInterface(tell=said.append)), [folder], tmp_path)
@@ -87,7 +87,9 @@ def test_latest_follows_the_journal_when_dates_and_revisions_disagree(tmp_path: 
     assert newer.content
     store(folder, older)
     store(folder, replace(newer, content=replace(newer.content, revision=5000)))
-    found = find_latest([folder], "demo", datetime.now(UTC), Provenance(made=(older.name, newer.name)))
+    found = find_latest(
+        [folder], "demo", datetime.now(UTC), Provenance(journal_order=(older.name, newer.name))
+    )
     assert found.best_first[0].name == newer.name
     with pytest.raises(
         Refused, match=f"{older.name} has the later date, but {newer.name} has the higher"

@@ -58,7 +58,7 @@ def store(cluster: ClusterSpec) -> Store:
     store.save(store.prepare(cluster, NOW, Due(force=True)))
     held = store.load()
     assert held
-    store.remember(held.token, Formed(0xABC, NOW))
+    store.record_formed(held.token, Formed(0xABC, NOW))
     return store
 
 
@@ -236,7 +236,7 @@ def test_restoring_an_old_copy_keeps_the_backup_signing_key(
     cluster: ClusterSpec, store: Store, identity: Path, tmp_path: Path
 ) -> None:
     old = saved(cluster, store, identity)
-    signer = store.signer()
+    signer = store.ensure_backup_signer()
     new = saved(cluster, store, identity, "new.age")
     for change in (0, 1, 2):
         store.save(store.prepare(cluster, NOW, Due(force=True)))
@@ -246,11 +246,11 @@ def test_restoring_an_old_copy_keeps_the_backup_signing_key(
 
         assert os.WIFSIGNALED(killed_at(change, dying, "rename")) is (change < 2)
         restore(cluster, store, old, keys(identity), NOW + timedelta(seconds=2 * change + 1))
-        assert store.signer().signed(b"x", signer.sign(b"x"))
+        assert store.ensure_backup_signer().signed(b"x", signer.sign(b"x"))
     assert restore(cluster, store, old, keys(identity), NOW) == ""
     (store.root / FILE).write_bytes(backup_key.new())
     restore(cluster, store, new, keys(identity), NOW + timedelta(seconds=9))
-    assert store.signer().signed(b"x", signer.sign(b"x"))
+    assert store.ensure_backup_signer().signed(b"x", signer.sign(b"x"))
 
 
 def test_restore_refuses_a_file_over_the_size_limit(

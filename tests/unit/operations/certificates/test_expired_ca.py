@@ -49,19 +49,19 @@ def test_expired_ca_is_replaced_and_all_members_restart_together(
 
 def test_replacing_an_expired_ca_requires_the_cluster_name(make_deployment: DeploymentFactory) -> None:
     deployment = expired(make_deployment)
-    before = deployment.held.seen
+    before = deployment.held.state_when_read
     for confirm in ("", "prod"):
         with pytest.raises(UsageError):
             deployment.rotate(confirm=confirm)
-    assert (deployment.held.seen, deployment.world.done) == (before, [])
+    assert (deployment.held.state_when_read, deployment.world.done) == (before, [])
 
 
 def test_dry_run_shows_a_plan_and_changes_nothing(make_deployment: DeploymentFactory) -> None:
     deployment = expired(make_deployment)
-    before = deployment.held.seen
+    before = deployment.held.state_when_read
     assert deployment.rotate(dry_run=True)
     assert deployment.replace_ca(dry_run=True)
-    assert (deployment.held.seen, deployment.world.done) == (before, [])
+    assert (deployment.held.state_when_read, deployment.world.done) == (before, [])
 
 
 def test_members_that_are_down_are_started(make_deployment: DeploymentFactory) -> None:

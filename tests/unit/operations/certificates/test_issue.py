@@ -178,7 +178,11 @@ def test_issue_warns_while_the_signing_ca_is_being_replaced(spec: ClusterSpec) -
     held = store.prepare(spec, NOW)
     store.save(rotation.trust_both(held, spec, NOW, {"peer"}))
     assert notes_now() == []
-    store.save(rotation.trust_both(replace(held, seen=store.prepare(spec, NOW).seen), spec, NOW))
+    store.save(
+        rotation.trust_both(
+            replace(held, state_when_read=store.prepare(spec, NOW).state_when_read), spec, NOW
+        )
+    )
     assert notes_now() == ["issue it again after state 2"]
     store.save(rotation.next_ca_state(store.prepare(spec, NOW)))
     assert notes_now() == []

@@ -76,7 +76,7 @@ def test_unreachable_hosts_are_listed_with_their_reasons(folder: Path) -> None:
         report = certs(opened(folder, answer, GONE))
         assert set(report.unreachable) == {"n1", "n2", "n3"}
         assert report.unreachable["n3"] == "no route to host"
-        assert {fault.do for row in report.rows if row.node == "n3" for fault in row.faults} == {"is it up?"}
+        assert {fault.fix for row in report.rows if row.node == "n3" for fault in row.faults} == {"is it up?"}
         assert ("disk", Validity.NOT_SEEN) in verdicts(report, "n2")
         assert sum(row.place == "laptop" for row in report.rows) == 2 + 9
         assert report.deployed

@@ -64,9 +64,9 @@ def test_replacement_takes_two_rolling_restarts_and_none_for_leaves(
 
 def test_dry_run_shows_the_same_stages_as_the_real_run(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
-    before = deployment.held.seen
+    before = deployment.held.state_when_read
     todo = deployment.replace_ca(dry_run=True)
-    assert (deployment.held.seen, deployment.world.done) == (before, [])
+    assert (deployment.held.state_when_read, deployment.world.done) == (before, [])
     titles = {stage.title.partition(":")[0] for stage in todo.stages}
     assert titles == {
         "State 1 of 3, trust both CAs",
@@ -132,10 +132,10 @@ def test_replacing_only_the_client_ca_is_refused_if_the_ca_is_shared(
     make_deployment: DeploymentFactory,
 ) -> None:
     deployment = make_deployment(pki="peer_ca: same")
-    before = deployment.held.seen
+    before = deployment.held.state_when_read
     with pytest.raises(UsageError, match="share one CA"):
         deployment.replace_ca(which=frozenset(("client",)))
-    assert deployment.held.seen == before
+    assert deployment.held.state_when_read == before
 
 
 def test_leaf_renewal_is_refused_while_members_run_with_old_cas(make_deployment: DeploymentFactory) -> None:
@@ -146,11 +146,11 @@ def test_leaf_renewal_is_refused_while_members_run_with_old_cas(make_deployment:
     with pytest.raises(Crash):
         deployment.replace_ca()
     deployment.world.budget = None
-    held = deployment.held.seen
+    held = deployment.held.state_when_read
     with pytest.raises(Refused, match=r"n[23]: not yet restarted with the current CAs") as caught:
         deployment.rotate(FORCED)
     assert caught.value.hint.startswith("run `rotate-certs --ca` to finish")
-    assert deployment.held.seen == held
+    assert deployment.held.state_when_read == held
     deployment.replace_ca()
     deployment.assert_never_disrupted()
     deployment.assert_converged()
@@ -181,30 +181,30 @@ def test_replacement_is_refused_if_a_host_is_unreachable(make_deployment: Deploy
     """One that is out of reach would be locked out by the last state."""
     deployment = make_deployment()
     deployment.lose("n2")
-    before = deployment.held.seen
+    before = deployment.held.state_when_read
     with pytest.raises(Unreachable):
         deployment.replace_ca()
-    assert (deployment.held.seen, deployment.world.done) == (before, [])
+    assert (deployment.held.state_when_read, deployment.world.done) == (before, [])
 
 
 def test_replacement_is_refused_if_a_host_lacks_the_etcd_release(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
     deployment.world.machines["n2"].releases.clear()
-    before = deployment.held.seen
+    before = deployment.held.state_when_read
     with pytest.raises(Refused, match="must match the inventory") as caught:
         deployment.replace_ca()
     assert set(caught.value.hosts) == {"n2"}
-    assert deployment.held.seen == before
+    assert deployment.held.state_when_read == before
 
 
 def test_no_quorum_is_refused(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
     for name in ("n1", "n2"):
         deployment.world.stop(name)
-    before = deployment.held.seen
+    before = deployment.held.state_when_read
     with pytest.raises(Refused, match="no quorum"):
         deployment.replace_ca()
-    assert deployment.held.seen == before
+    assert deployment.held.state_when_read == before
 
 
 def test_replacement_succeeds_while_the_leader_keeps_changing(make_deployment: DeploymentFactory) -> None:
@@ -253,8 +253,10 @@ def test_outdated_store_is_refused_and_no_member_restarts(make_deployment: Deplo
     deployment = make_deployment()
     older = deployment.held
     deployment.replace_ca()
-    deployment.store.save(replace(older, seen=deployment.held.seen, issued=("restored",)))
-    before = deployment.held.seen
+    deployment.store.save(
+        replace(older, state_when_read=deployment.held.state_when_read, issued=("restored",))
+    )
+    before = deployment.held.state_when_read
     starts = deployment.starts()
     with pytest.raises(
         Refused, match="n1, n2, n3: running with other CAs than those in certs/demo"
@@ -265,7 +267,7 @@ def test_outdated_store_is_refused_and_no_member_restarts(make_deployment: Deplo
         deployment.replace_ca()
     assert "n2 rejects the new peer certificate" in caught.value.hosts["n1"]
     assert "old copy" in (caught.value.hint or "")
-    assert (deployment.held.seen, deployment.starts()) == (before, starts)
+    assert (deployment.held.state_when_read, deployment.starts()) == (before, starts)
 
 
 def test_plan_lists_the_certificates_an_external_ca_must_sign(

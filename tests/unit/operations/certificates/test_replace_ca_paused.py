@@ -42,12 +42,12 @@ def test_a_pause_is_kept_and_a_later_run_finishes(
 def test_pause_at_a_point_already_passed_is_a_usage_error(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
     deployment.replace_ca(pause="before-drop")
-    held = deployment.held.seen
+    held = deployment.held.state_when_read
     with pytest.raises(
         UsageError, match="the replacement is already past that point, in state 2 of 3, use new certificates"
     ):
         deployment.replace_ca(pause="before-leaves")
-    assert deployment.held.seen == held
+    assert deployment.held.state_when_read == held
 
 
 def test_old_client_certificate_is_accepted_until_the_old_ca_is_dropped(
@@ -108,14 +108,14 @@ def test_leaves_that_a_running_member_would_not_take_are_not_installed(
     old = deployment.world.machines["n3"].trusts
     deployment.replace_ca(pause="before-leaves")
     deployment.world.machines["n3"].trusts = old
-    before = deployment.held.seen
+    before = deployment.held.state_when_read
     done = len(deployment.world.done)
     with pytest.raises(Refused, match="new certificates would not work; nothing was installed") as caught:
         deployment.replace_ca()
     assert "n3 rejects the new peer certificate: tls alert" in caught.value.hosts["n1"]
     assert "n3 rejects the new peer certificate: tls alert" in caught.value.hosts["n2"]
     assert "its own client port rejects the new client certificate" in caught.value.hosts["n3"]
-    assert (deployment.held.seen, len(deployment.world.done)) == (before, done)
+    assert (deployment.held.state_when_read, len(deployment.world.done)) == (before, done)
     deployment.world.stop("n3")
     deployment.world.start("n3")
     deployment.replace_ca()
@@ -125,9 +125,9 @@ def test_leaves_that_a_running_member_would_not_take_are_not_installed(
 def test_replacing_the_other_ca_during_a_replacement_is_refused(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
     deployment.replace_ca(which=frozenset(("client",)), pause="before-leaves")
-    before = deployment.held.seen
+    before = deployment.held.state_when_read
     with pytest.raises(Refused, match="--ca-only peer"):
         deployment.replace_ca(which=frozenset(("peer",)))
-    assert deployment.held.seen == before
+    assert deployment.held.state_when_read == before
     deployment.replace_ca()
     deployment.assert_converged()

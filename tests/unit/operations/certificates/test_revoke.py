@@ -180,7 +180,7 @@ def test_a_certificate_that_a_node_uses_is_refused(tmp_path: Path) -> None:
     store = Store.beside(want.cluster)
     store.save(store.prepare(want.cluster, NOW, Due(force=True)))
     (target,) = revocation_targets(want, RevokeOptions(serial=leaf.serial))
-    assert (target.revoked.ports, target.accounted) == (("peer",), False)
+    assert (target.revoked.ports, target.in_register) == (("peer",), False)
     assert target.credential is not None
     assert "peer certificate of n2" in str(target)
 

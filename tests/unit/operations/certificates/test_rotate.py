@@ -44,10 +44,10 @@ def test_every_leaf_is_renewed_without_a_restart(make_deployment: DeploymentFact
 
 def test_nothing_due_is_nothing_to_do(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
-    before = deployment.held.seen
+    before = deployment.held.state_when_read
     assert not deployment.rotate()
     assert deployment.shown == []
-    assert deployment.held.seen == before
+    assert deployment.held.state_when_read == before
 
 
 def test_leaves_are_due_in_the_last_third_of_their_validity(make_deployment: DeploymentFactory) -> None:
@@ -83,19 +83,19 @@ def test_only_the_selected_kinds_and_nodes_are_renewed(
 
 def test_an_unknown_node_is_wrong_usage(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
-    before = deployment.held.seen
+    before = deployment.held.state_when_read
     with pytest.raises(UsageError, match="--node n7, n9") as caught:
         deployment.rotate(Due(None, only=("n9", "n1", "n7"), force=True))
     assert caught.value.hint == "choose from: n1, n2, n3; repeat --node NAME for several nodes"
-    assert deployment.held.seen == before
+    assert deployment.held.state_when_read == before
 
 
 def test_a_dry_run_changes_nothing(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
-    before = deployment.held.seen
+    before = deployment.held.state_when_read
     shown = deployment.shows()
     assert deployment.rotate(FORCED, dry_run=True).changes == 3
-    assert (deployment.held.seen, deployment.shows(), deployment.shown) == (before, shown, [])
+    assert (deployment.held.state_when_read, deployment.shows(), deployment.shown) == (before, shown, [])
 
 
 @pytest.mark.long
@@ -215,25 +215,25 @@ def test_an_unreachable_host_is_left_out(make_deployment: DeploymentFactory) -> 
 
 def test_rotate_exits_3_if_no_host_is_reachable(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
-    before = deployment.held.seen
+    before = deployment.held.state_when_read
     for name in deployment.world.machines:
         deployment.lose(name)
     with pytest.raises(Exception, match="reach") as caught:
         deployment.rotate(FORCED)
     assert getattr(caught.value, "exit_code", None) == 3
-    assert deployment.held.seen == before
+    assert deployment.held.state_when_read == before
 
 
 def test_rotate_is_refused_if_a_host_is_not_a_member(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
     deployment.world.machines["n2"] = Machine("n2", deployment.world.machines["n2"].peer)
-    before = deployment.held.seen
+    before = deployment.held.state_when_read
     with pytest.raises(Refused, match="not every host is a member of demo; nothing was changed") as caught:
         deployment.rotate(FORCED)
     assert caught.value.hosts == {
         "n2": "etcdctl-remote has not installed etcd on this host: run `deploy` first"
     }
-    assert deployment.held.seen == before
+    assert deployment.held.state_when_read == before
 
 
 def test_rotate_is_refused_without_a_local_certificate_store(make_deployment: DeploymentFactory) -> None:

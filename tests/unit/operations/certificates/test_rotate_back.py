@@ -42,12 +42,12 @@ def test_back_to_leaves_that_have_expired_is_refused(make_deployment: Deployment
     deployment = make_deployment(born=days_ago(300), pki="leaf_days: 299, ca_days: 3000")
     deployment.world.clock = days_ago(0)
     deployment.rotate()
-    before = deployment.held.seen
+    before = deployment.held.state_when_read
     with pytest.raises(Refused, match="new certificates would not work; nothing was installed") as caught:
         deployment.rotate(back=True)
     assert set(caught.value.hosts) == {"n1", "n2", "n3"}
     assert "server: not valid after" in caught.value.hosts["n1"]
-    assert deployment.held.seen == before
+    assert deployment.held.state_when_read == before
     deployment.assert_converged()
 
 
@@ -106,12 +106,14 @@ def test_store_older_than_a_revocation_is_refused(make_deployment: DeploymentFac
     lists = revoke(older.revocations, [entry], {"client": older.authorities.client}, days_ago(0))
     deployment.store.save(replace(older, revocations=lists, issued=("revoked",)))
     deployment.deploy()
-    deployment.store.save(replace(older, seen=deployment.held.seen, issued=("restored",)))
-    before = deployment.held.seen
+    deployment.store.save(
+        replace(older, state_when_read=deployment.held.state_when_read, issued=("restored",))
+    )
+    before = deployment.held.state_when_read
     shown = deployment.shows()
     with pytest.raises(Refused, match="they would reject every connection") as caught:
         deployment.rotate(FORCED)
     assert caught.value.hosts == dict.fromkeys(("n1", "n2", "n3"), "runs with ca.crl")
     with pytest.raises(Refused, match="they would reject every connection"):
         deployment.replace_ca()
-    assert (deployment.held.seen, deployment.shows()) == (before, shown)
+    assert (deployment.held.state_when_read, deployment.shows()) == (before, shown)

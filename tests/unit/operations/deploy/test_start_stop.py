@@ -166,7 +166,7 @@ def test_start_skips_a_foreign_host_and_is_marked_incomplete(tmp_path: Path) -> 
     now = seen(want, world)
     two = {name: now.hosts[name] for name in ("n1", "n2")}
     why = {"n3": "etcd 3.5.30 of another installation runs here"}
-    todo = plan_start(want.cluster, replace(now, hosts=two, unreachable=why, theirs=frozenset(why)))
+    todo = plan_start(want.cluster, replace(now, hosts=two, unreachable=why, foreign_hosts=frozenset(why)))
     assert (hosts(todo), todo.incomplete) == (["n1"], True)
     assert "n3 is not started: etcd 3.5.30 of another installation runs here" in todo.notes
 

@@ -59,7 +59,7 @@ class InventorySession(SimulatedSession):
 class HeldCertificates(LocalCertificates):
     generation: Generation
 
-    def held(self) -> Generation:
+    def load(self) -> Generation:
         return self.generation
 
     def save(self, generation: Generation) -> None:
@@ -137,7 +137,7 @@ def test_removed_nodes_certificates_are_dropped_from_the_store(
     """So that they can be revoked, and are not given to whoever joins under that name later."""
     deployment = make_deployment()
     deployment.cluster.source.write_text(THREE_NODES)
-    before = deployment.session().certs.held()
+    before = deployment.session().certs.load()
     now = deployment.session().observe()
     stay = {name: host for name, host in now.hosts.items() if name != "n2"}
     left = {
@@ -145,7 +145,7 @@ def test_removed_nodes_certificates_are_dropped_from_the_store(
         for name, host in stay.items()
     }
     remove_from_inventory(deployment.session(), replace(now, hosts=left), deployment.cluster.node("n2"))
-    after = deployment.session().certs.held()
+    after = deployment.session().certs.load()
     assert before
     assert after
     assert {node for node, _ in before.credentials} == {"n1", "n2", "n3"}

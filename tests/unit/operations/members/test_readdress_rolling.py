@@ -215,7 +215,7 @@ def test_certificates_name_the_old_address_until_all_is_done(
     todo = follow_inventory(session, unattended_consent(shown), tmp_path, "")
     assert [todo.title] == [plan.title for plan in shown] == ["move n2 to 10.1.0.2"]
     assert world.roster[world.who["n2"]].peer == "https://10.1.0.2:2380"
-    held = session.certs.held()
+    held = session.certs.load()
     assert held
     names = held.leaf("n2", Kind.PEER).names
     assert "10.1.0.2" in names

@@ -17,7 +17,7 @@ def test_the_promotion_is_announced_once_before_it_happens(monkeypatch, shows_pl
 
     def start(session, consent):
         if shows_plan:
-            consent.given(Plan("start"))
+            consent.obtain(Plan("start"))
         return Plan("start")
 
     def resume(session):

@@ -38,20 +38,20 @@ def consent(somebody: Somebody, shown: list[Plan], **flags) -> Consent:
 def test_plan_is_shown_and_then_confirmed_with_one_question() -> None:
     somebody = Somebody()
     shown = list[Plan]()
-    assert consent(somebody, shown).given(PLAN)
+    assert consent(somebody, shown).obtain(PLAN)
     assert (somebody.asked, shown) == (["Run this plan?"], [PLAN])
 
 
 def test_answering_no_exits_4() -> None:
     with pytest.raises(Declined, match="nothing was changed") as caught:
-        consent(Somebody(answer=False), []).given(PLAN)
+        consent(Somebody(answer=False), []).obtain(PLAN)
     assert caught.value.exit_code == 4
 
 
 def test_yes_shows_the_plan_without_asking() -> None:
     somebody = Somebody(answer=False)
     shown = list[Plan]()
-    assert consent(somebody, shown, yes=True).given(PLAN)
+    assert consent(somebody, shown, yes=True).obtain(PLAN)
     assert (somebody.asked, shown) == ([], [PLAN])
 
 
@@ -60,23 +60,23 @@ def test_yes_shows_the_plan_without_asking() -> None:
 def test_a_dry_run_agrees_to_nothing(yes: bool, confirm: str) -> None:
     somebody = Somebody()
     chosen = consent(somebody, [], yes=yes, dry_run=True, confirm=confirm)
-    assert not chosen.given(PLAN)
-    assert not chosen.given(DANGEROUS)
+    assert not chosen.obtain(PLAN)
+    assert not chosen.obtain(DANGEROUS)
     assert not somebody.asked
 
 
 def test_yes_does_not_skip_the_question_for_the_cluster_name() -> None:
     somebody = Somebody(answer=False)
     with pytest.raises(Declined):
-        consent(somebody, [], yes=True).given(DANGEROUS)
+        consent(somebody, [], yes=True).obtain(DANGEROUS)
     assert somebody.asked == ["demo: all is lost"]
 
 
 def test_cluster_name_is_accepted_as_a_flag_or_at_the_prompt() -> None:
     somebody = Somebody()
-    assert consent(somebody, [], confirm="demo").given(DANGEROUS)
+    assert consent(somebody, [], confirm="demo").obtain(DANGEROUS)
     assert not somebody.asked
-    assert consent(somebody, []).given(DANGEROUS)
+    assert consent(somebody, []).obtain(DANGEROUS)
 
 
 @pytest.mark.parametrize("given", ["other", "Demo", "demo ", "yes"])
@@ -84,7 +84,7 @@ def test_another_name_is_wrong_usage(given: str) -> None:
     """The wrong inventory, most likely: not even asked."""
     somebody = Somebody()
     with pytest.raises(UsageError, match="is not the cluster's name"):
-        consent(somebody, [], yes=True, confirm=given).given(DANGEROUS)
+        consent(somebody, [], yes=True, confirm=given).obtain(DANGEROUS)
     assert not somebody.asked
 
 
@@ -92,7 +92,7 @@ def test_the_name_also_confirms_a_plan_without_risk() -> None:
     """A script that gives --confirm need not know in advance whether its plan is risky."""
     somebody = Somebody(answer=False)
     shown = list[Plan]()
-    assert replace(consent(somebody, shown), cluster="demo", confirm="demo").given(PLAN)
+    assert replace(consent(somebody, shown), cluster="demo", confirm="demo").obtain(PLAN)
     assert (somebody.asked, shown) == ([], [PLAN])
 
 
@@ -100,7 +100,7 @@ def test_the_name_also_confirms_a_plan_without_risk() -> None:
 def test_another_name_is_refused_for_a_plan_without_risk(yes: bool) -> None:
     """The operator meant another cluster, so --yes does not help."""
     with pytest.raises(UsageError, match="--confirm staging is not the cluster's name"):
-        replace(consent(Somebody(), [], yes=yes), cluster="prod", confirm="staging").given(PLAN)
+        replace(consent(Somebody(), [], yes=yes), cluster="prod", confirm="staging").obtain(PLAN)
 
 
 @dataclass
@@ -122,17 +122,17 @@ class Slow(Somebody):
 def test_two_minutes_are_time_enough_to_read_a_plan() -> None:
     for after in (120.0, STALE):
         somebody = Slow(after=after)
-        assert replace(consent(somebody, []), clock=lambda who=somebody: who.now).given(PLAN)
+        assert replace(consent(somebody, []), clock=lambda who=somebody: who.now).obtain(PLAN)
 
 
 def test_a_yes_to_a_stale_plan_is_refused() -> None:
     somebody = Slow(after=STALE + 1)
     asking = replace(consent(somebody, []), clock=lambda: somebody.now)
     with pytest.raises(Refused, match=r"was not run: it is more than 5 minutes old") as caught:
-        asking.given(PLAN)
+        asking.obtain(PLAN)
     assert "run the task again" in caught.value.hint
     with pytest.raises(Refused, match="more than 5 minutes old"):
-        asking.given(DANGEROUS)
+        asking.obtain(DANGEROUS)
 
 
 def test_inventory_edited_during_the_question_is_refused() -> None:
@@ -140,5 +140,5 @@ def test_inventory_edited_during_the_question_is_refused() -> None:
         raise Refused("edited", "")
 
     with pytest.raises(Refused, match="edited"):
-        replace(consent(Somebody(), []), unedited=edited).given(PLAN)
-    assert replace(consent(Somebody(), [], yes=True), unedited=edited).given(PLAN)
+        replace(consent(Somebody(), []), unedited=edited).obtain(PLAN)
+    assert replace(consent(Somebody(), [], yes=True), unedited=edited).obtain(PLAN)

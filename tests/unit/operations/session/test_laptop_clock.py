@@ -74,12 +74,12 @@ def test_certificates_issued_under_a_wrong_clock_are_not_saved(
     made = opened.certs.prepare()
     if not refused:
         opened.certs.issue(made)
-        assert opened.certs.held()
+        assert opened.certs.load()
         return
     for run in (opened.certs.sign, opened.certs.save, opened.certs.issue):
         with pytest.raises(Refused, match=r"this computer's clock \(.* UTC\) disagrees with"):
             run(made)
-    assert opened.certs.held() is None
+    assert opened.certs.load() is None
 
 
 def test_other_nodes_expired_certificates_do_not_block_a_renewal(tmp_path: Path) -> None:
@@ -89,6 +89,6 @@ def test_other_nodes_expired_certificates_do_not_block_a_renewal(tmp_path: Path)
     store.save(store.prepare(opened.cluster, days_ago(2000)))
     opened.contact.listening.update({name: HostState(name, clock=1e9, asked_at=1e9) for name in names})
     opened.certs.issue(opened.certs.prepare(Due(only=names[:1])))
-    held = opened.certs.held()
+    held = opened.certs.load()
     assert held
     assert [held.leaf(name, Kind.PEER).not_after > days_ago(0) for name in names] == [True, False, False]

@@ -104,4 +104,4 @@ class OperatorFolder:
 
     @property
     def certificates(self):
-        return self.connected().certs.held().credentials
+        return self.connected().certs.load().credentials

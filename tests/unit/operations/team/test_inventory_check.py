@@ -54,4 +54,4 @@ def test_the_record_has_no_private_value(tmp_path):
     first = OperatorFolder(tmp_path / "a").write(**private).deploy()
     record = first.on("n1").read_text()
     assert ("clients.app" in record, "hunter2" in record) == (True, False)
-    assert first.connected().certs.held().token not in record
+    assert first.connected().certs.load().token not in record

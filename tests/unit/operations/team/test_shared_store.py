@@ -90,7 +90,7 @@ def test_a_location_that_is_down_holds_up_nothing_and_gets_the_store_later(first
         second.session()
     with first.changing():
         pass
-    assert second.session().certs.held().credentials == first.certificates
+    assert second.session().certs.load().credentials == first.certificates
 
 
 def test_two_changed_folders_are_not_merged_and_no_key_is_deleted(first, second):
@@ -110,7 +110,7 @@ def test_catching_up_keeps_an_issued_certificate_and_the_next_change_shares_it(f
     first.renew()
     second.deploy()
     certs = first.session().certs
-    (holder,) = holders(certs.store().root, certs.held(), datetime.now(UTC))
+    (holder,) = holders(certs.store().root, certs.load(), datetime.now(UTC))
     assert (holder.entry.name, holder.folder) == ("app", str(tmp_path / "app"))
 
 
@@ -128,7 +128,7 @@ def test_a_clients_certificate_is_kept_but_is_no_part_of_the_state(first, second
 
 
 def begin_replacement(session):
-    return rotation.trust_both(session.certs.held(), session.cluster, datetime.now(UTC))
+    return rotation.trust_both(session.certs.load(), session.cluster, datetime.now(UTC))
 
 
 def test_no_task_installs_an_unshared_ca_unless_the_operator_says_so(first, tmp_path):
@@ -143,7 +143,7 @@ def test_no_task_installs_an_unshared_ca_unless_the_operator_says_so(first, tmp_
     with pytest.raises(Refused, match="no host gets a new CA"):
         first.renew()
     with first.changing(replace(DEPLOY, unshared=True)) as session:
-        first.install(session, session.certs.held())
+        first.install(session, session.certs.load())
     assert [part.left_out for part in session.ui.undone] == [("the shared store",)]
 
 
@@ -169,7 +169,7 @@ def test_only_a_replacement_from_before_a_removal_is_incomplete(first, recipient
         first.install(session, begin_replacement(session))
     first.write(pki=sharing(recipients[0]))
     with first.changing() as session:
-        while (held := session.certs.held()).rotation:
+        while (held := session.certs.load()).rotation:
             first.install(session, rotation.next_ca_state(held))
     assert bool(session.ui.undone) is not leaves_first
     assert NOT_LOCKED_OUT in first.warnings
@@ -230,6 +230,6 @@ def test_an_ssh_key_with_a_passphrase_is_an_identity(tmp_path):
 
 @pytest.mark.parametrize("change", [OperatorFolder.deploy, OperatorFolder.renew])
 def test_the_folder_that_destroyed_the_cluster_catches_up_after_anothers_undo(first, second, change):
-    first.connected().certs.save(first.connected().certs.held().with_new_token())
+    first.connected().certs.save(first.connected().certs.load().with_new_token())
     change(second)
-    assert first.session().certs.held().credentials == second.certificates
+    assert first.session().certs.load().credentials == second.certificates

@@ -38,7 +38,7 @@ def test_a_restart_from_the_old_copy_does_not_make_it_current(first, old):
         session.guards.record_change()
     assert_outdated(old)
     assert first.session().records.last.by.task == "restart"
-    assert old.session(looking("status")).certs.held() is None
+    assert old.session(looking("status")).certs.load() is None
 
 
 def test_after_a_rollback_the_copy_with_the_later_certificates_is_outdated(first, old):
@@ -103,9 +103,9 @@ def test_a_host_that_cannot_keep_the_record_holds_up_nothing(first):
 def test_the_manifest_objects_in_place_of_lost_hosts(first, old, past):
     store = old.connected().certs.store()
     lost = ["n1", "n2"] if "n3" in past else NODES
-    store.remember(store.load().token, Formed(1, datetime.now(UTC)))
+    store.record_formed(store.load().token, Formed(1, datetime.now(UTC)))
     if "destroyed" in past:
-        first.connected().certs.save(first.connected().certs.held().with_new_token())
+        first.connected().certs.save(first.connected().certs.load().with_new_token())
     with first.changing(RENEW, lost) as session:
         first.install(session, session.certs.prepare(Due(force=True)))
     backup = BackupRecord("demo.db", first.session().records.last.encode(), proven=True)

@@ -151,12 +151,12 @@ def test_an_undo_of_newer_data_needs_no_upgrade_while_the_cluster_is_down(
 def test_a_fresh_replacement_never_ends_with_a_ca_that_existed_before(make_deployment):
     deployment = make_deployment()
     deployment.replace_ca(pause="before-drop")
-    known = deployment.session().certs.held().authorities.client.trust
+    known = deployment.session().certs.load().authorities.client.trust
     with pytest.raises(Refused, match="finish it with `rotate-certs --ca`, then"):
         deployment.replace_ca(fresh=True)
     deployment.replace_ca()
     deployment.replace_ca(fresh=True)
-    assert known not in deployment.session().certs.held().ca_bundle
+    assert known not in deployment.session().certs.load().ca_bundle
 
 
 def test_a_refusal_at_login_lists_what_the_store_knows(make_deployment):

@@ -154,10 +154,10 @@ def test_unsigned_backups_do_not_date_revisions_once_a_key_exists(make_deploymen
     (mark,) = revision_times.read_marks(cluster, 0xC1)
     store = Store.beside(cluster)
     store.save(store.prepare(cluster, NOW))
-    store.signer()
+    store.ensure_backup_signer()
     assert revision_times.read_marks(cluster, 0xC1) == ()
     path = folder / f"{mark.by.removeprefix('the backup ')}.json"
-    path.write_bytes(signed(Manifest.decode(path.read_bytes(), "x"), store.signer()).encode())
+    path.write_bytes(signed(Manifest.decode(path.read_bytes(), "x"), store.ensure_backup_signer()).encode())
     assert revision_times.read_marks(cluster, 0xC1) == (mark,)
 
 

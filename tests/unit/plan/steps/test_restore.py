@@ -440,8 +440,8 @@ def released_swap_arguments(disks: Disks) -> tuple[str, ...]:
         at.data,
         at.wal,
         at.config,
-        f"moved-aside.{at.kept}",
-        f"moved-aside.{at.made}",
+        f"moved-aside.{at.old_data_stamp}",
+        f"moved-aside.{at.discarded_stamp}",
         "member of the backup",
     )
 

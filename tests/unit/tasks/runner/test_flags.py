@@ -14,9 +14,9 @@ from invoke.exceptions import Exit
 from etcdctl_remote.errors import Failed, Problem, Refused, Unreachable, UsageError
 from etcdctl_remote.tasks.runner.flags import (
     ENVIRONMENT,
+    choose_inventory,
     choose_output,
     command,
-    inventory_path,
     refuse_flags,
 )
 
@@ -148,13 +148,13 @@ def test_inventory_comes_from_flag_then_environment_then_default(
     monkeypatch.chdir(tmp_path)
     monkeypatch.delenv(ENVIRONMENT, raising=False)
     with pytest.raises(UsageError, match=r"inventory\.yaml: no such file") as caught:
-        inventory_path("")
+        choose_inventory("")
     assert "init" in caught.value.hint
     for name in ("inventory.yaml", "env.yaml", "flag.yaml"):
         (tmp_path / name).touch()
-    assert inventory_path("") == Path("inventory.yaml")
+    assert choose_inventory("") == Path("inventory.yaml")
     monkeypatch.setenv(ENVIRONMENT, "env.yaml")
-    assert inventory_path("") == Path("env.yaml")
-    assert inventory_path("flag.yaml") == Path("flag.yaml")
+    assert choose_inventory("") == Path("env.yaml")
+    assert choose_inventory("flag.yaml") == Path("flag.yaml")
     monkeypatch.setenv("HOME", str(tmp_path))
-    assert inventory_path("~/flag.yaml") == tmp_path / "flag.yaml"
+    assert choose_inventory("~/flag.yaml") == tmp_path / "flag.yaml"

@@ -38,7 +38,7 @@ def test_the_loss_stands_once_and_right_above_the_question():
     consent = replace(consent, cluster="demo", asker=TerminalAsker(out, Terminal("demo\n")))
     with progress(out) as listen:
         listen(StageStarted(0, 0, "Try the backup", ("laptop",)))
-        assert consent.given(DANGEROUS)
+        assert consent.obtain(DANGEROUS)
     text = out.stderr.getvalue()
     assert text.endswith("warning: writes are lost\nType the name of the cluster (demo) to continue: ")
     assert text.count("writes are lost") == 1
@@ -47,7 +47,7 @@ def test_the_loss_stands_once_and_right_above_the_question():
 def test_confirm_is_asked_for_only_if_it_was_not_given():
     out = Output(stderr=StringIO())
     consent = replace(consent_on(out, yes=False, dry_run=False), cluster="demo", confirm="demo")
-    assert consent.given(DANGEROUS)
+    assert consent.obtain(DANGEROUS)
     assert "--confirm" not in out.stderr.getvalue()
     assert "--confirm" not in dry_run(DANGEROUS, confirm="demo")
     assert "--confirm" in dry_run(DANGEROUS)

@@ -122,7 +122,7 @@ def test_shared_directory_with_unsuitable_permissions_is_refused(
     tmp_path: Path, path: str, rights: tuple[int, str, str], fits: bool
 ) -> None:
     want = desired_cluster(tmp_path)
-    there = PathState("directory", *rights, others=("theirs",))
+    there = PathState("directory", *rights, foreign_entries=("theirs",))
     ours = deployed_world(want)
     blank = blank_world(want)
     for world in (ours, blank):
@@ -192,7 +192,7 @@ def test_two_clusters_are_refused(tmp_path: Path) -> None:
     assert own == now.hosts["n1"].cluster_id
     for id in (own, None):
         with pytest.raises(Refused) as caught:
-            refuse_unsafe(want, replace(now, own=id))
+            refuse_unsafe(want, replace(now, inventory_cluster_id=id))
         assert "is a member of cluster bad" in caught.value.hosts["n3"]
         assert "`sudo systemctl stop etcd` on" in caught.value.hosts["n3"]
         assert set(caught.value.hosts) == ({"n3"} if id else {"n1", "n2", "n3"})
@@ -529,6 +529,6 @@ def test_a_member_of_another_cluster_is_not_started_beside_the_one_that_serves(t
 )
 def test_a_shared_data_directory_never_passes_between_two_users(tmp_path, user, owner, refused):
     cluster = replace(desired_cluster(tmp_path).cluster, user=user)
-    there = PathState("directory", 0o775, owner, owner, others=("theirs",))
+    there = PathState("directory", 0o775, owner, owner, foreign_entries=("theirs",))
     host = HostState("n1", paths={f"{cluster.paths.data}/.": there})
     assert bool(list(data_directory_faults(cluster, host))) is refused
