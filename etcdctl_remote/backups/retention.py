@@ -61,8 +61,8 @@ def judge(
 ) -> tuple[Decision, ...]:
     """Decide which backups of one cluster in one store stay. The decisions come newest first.
 
-    `unproven` names the backups of unknown origin, and `journal_order` those in the local journal, oldest first. If dates and
-    revisions disagree and the journal does not settle it, a backup stays if either order keeps it.
+    `unproven` names the backups of unknown origin, and `journal_order` those in the local journal, oldest first. If
+    dates and revisions disagree and the journal does not settle it, a backup stays if either order keeps it.
 
     Three backups stay whatever the policy says: the newest, the newest that counts, and the newest with certificates
     beside it, which may be the last copy of the CAs' keys.

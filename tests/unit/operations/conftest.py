@@ -55,7 +55,7 @@ def make_deployment(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable
 def deploy_release(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[..., Deployment]:
     """Make deployments of a release; nobody waits, nothing is fetched."""
     for module in (up, down):
-        monkeypatch.setattr(module, "all_archives", releases.fake_archives)
+        monkeypatch.setattr(module, "acquire_all_archives", releases.fake_archives)
     monkeypatch.setattr(restarts, "AGREEMENT", 0.0)
     count = iter(range(1000))
 

@@ -35,7 +35,7 @@ def test_hint_for_a_lost_host_names_replace_node_or_remove_node(monkeypatch: pyt
     off = "see that the host is up; if n3 is lost permanently, run `remove-node --name n3`"
     assert hint_for(four, hosts_without("n3", n4=BLANK_HOST)) == instead
     assert hint_for(three, hosts_without("n3")).startswith(off)
-    monkeypatch.setattr(lost_certificates, "keyless", lambda session: True)
+    monkeypatch.setattr(lost_certificates, "ca_key_is_lost", lambda session: True)
     assert hint_for(four, hosts_without("n3", n4=BLANK_HOST)).startswith(off)
 
 

@@ -152,7 +152,7 @@ def test_recover_uses_no_other_survivor_than_the_plan_names(operator, monkeypatc
     lose_data(operator.world, "n3", "n4", "n5")
     with monkeypatch.context() as during_question:
         during_question.setattr(
-            Consent, "given", lambda *given: operator.world.machines["n1"].log.append("late")
+            Consent, "obtain", lambda *given: operator.world.machines["n1"].log.append("late")
         )
         with pytest.raises(Failed, match="run `recover --node n1 --confirm demo`"):
             operator.recover()
