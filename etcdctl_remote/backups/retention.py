@@ -21,9 +21,9 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 
 from ..desired.inventory.model import KeepSpec, Version
+from . import order
 from .losses import is_recent, recent_losses
 from .manifest import Manifest
-from .order import newest_first
 
 PERIODS = {"hourly": "%Y-%m-%d %H", "daily": "%Y-%m-%d", "weekly": "%G-%V", "monthly": "%Y-%m"}
 """For each kind of period, a date format. Backups whose formatted dates are equal are in the same period."""
@@ -51,7 +51,7 @@ class Decision:
     """Why its age is unknown; empty if it is known."""
 
 
-def judge(
+def decide_retention(
     manifests: Iterable[Manifest],
     keep: KeepSpec,
     now: datetime,
@@ -64,14 +64,14 @@ def judge(
     `unproven` names the backups of unknown origin, and `journal_order` those in the local journal, oldest first. If
     dates and revisions disagree and the journal does not settle it, a backup stays if either order keeps it.
 
-    Three backups stay whatever the policy says: the newest, the newest that counts, and the newest with certificates
-    beside it, which may be the last copy of the CAs' keys.
+    The newest backup always stays. So do the newest that counts, and the newest with certificates beside it, which
+    may be the last copy of the CAs' keys.
     """
     everything = sorted(manifests, key=lambda backup: (backup.taken_at, backup.name), reverse=True)
     in_future = [backup for backup in everything if backup.ahead(now)]
     in_past = everything[len(in_future) :]
-    by_date = newest_first(in_past, unproven, journal_order)
-    by_revision = newest_first(in_past, unproven, journal_order, by_revision=True)
+    by_date = order.newest_first(in_past, unproven, journal_order)
+    by_revision = order.newest_first(in_past, unproven, journal_order, by_revision=True)
     passes = list(_policy_passes(by_date, keep, unproven))
     if by_revision != by_date:
         passes += _policy_passes(by_revision, keep, unproven)

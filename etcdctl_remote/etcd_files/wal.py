@@ -1,7 +1,7 @@
 """Find where a member's log ends, from its last file, whether etcd runs or not. Pure.
 
 etcd's `--force-new-cluster` drops all entries beyond the commit index on disk, and a follower writes that index late.
-So an acknowledged write could be lost although it is in the log. `Tail.committing` are records that commit the whole
+So an acknowledged write could be lost although it is in the log. `Tail.commit_records` are records that commit the whole
 log, as raft would if that member were elected. They also make the member a voter: a learner would exit with
 "removed all voters", and for a voter this changes nothing.
 Format: server/storage/wal/{encoder,decoder}.go, the same in 3.4 to 3.7. Each frame has a length, a record (type, running

@@ -22,7 +22,7 @@ def retry_with_bash(
     """Retry failed or forbidden connections with the node's own bash, which reports the reason."""
     failed = [trial.conn for trial in trials if trial.outcome in ("refused", "unknown")]
     results = dial(fleet, hosts, failed, stack)
-    return [judge(trial, results.get(trial.conn)) for trial in trials]
+    return [combine_results(trial, results.get(trial.conn)) for trial in trials]
 
 
 def dial(
@@ -67,7 +67,7 @@ def dial(
     return all_results
 
 
-def judge(trial: Trial, result: str | None) -> Trial:
+def combine_results(trial: Trial, result: str | None) -> Trial:
     """Combine bash's result with SSH's. An empty `result` means that bash timed out."""
     if result is None or "not found" in result:
         return trial
@@ -80,5 +80,5 @@ def judge(trial: Trial, result: str | None) -> Trial:
 
 def trial_from_bash(conn: Connection, result: str | None) -> Trial:
     """Use bash's result alone, for a connection that is not tested with TLS."""
-    trial = judge(Trial(conn, "unknown", "the host has no bash that can open connections"), result)
+    trial = combine_results(Trial(conn, "unknown", "the host has no bash that can open connections"), result)
     return replace(trial, outcome="connected", reason="") if trial.outcome == "tcp" else trial

@@ -19,7 +19,7 @@ from .connections import Connection, Trial, among
 from .facts import Facts
 from .facts import ask as ask_for_facts
 from .fsync import measure
-from .host_checks import RECORDED, judge
+from .host_checks import RECORDED, check_hosts
 from .latency import latency
 from .names import names
 from .network_checks import CHECK as NETWORK
@@ -66,7 +66,7 @@ def run(
     """
     with scope.part("inspect the hosts", len(fleet.hosts)) as sent:
         gathered = _gather_facts(cluster, fleet, sent)
-    findings = [*gathered.failed, *judge(cluster, generation, gathered.facts)]
+    findings = [*gathered.failed, *check_hosts(cluster, generation, gathered.facts)]
     findings += names(cluster, gathered.facts)
     for name in scope.joining.keys() & gathered.facts.keys():
         findings += room_to_join(cluster, gathered.facts[name], scope.joining[name])

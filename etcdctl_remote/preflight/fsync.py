@@ -45,7 +45,7 @@ def measure(cluster: ClusterSpec, fleet: Fleet, done: Callable[[], None] = lambd
 
     def measure_host(host: Host) -> Finding:
         try:
-            return judge(host.name, path, read(host.run(command(path)).text))
+            return speed_finding(host.name, path, read(host.run(command(path)).text))
         except (CommandFailed, TimedOut) as problem:
             return Finding(host.name, "fsync", Grade.WARN, f"cannot be measured: {problem.message}")
         finally:
@@ -55,7 +55,7 @@ def measure(cluster: ClusterSpec, fleet: Fleet, done: Callable[[], None] = lambd
     return [as_finding(name, "fsync", answer) for name, answer in answers.items()]
 
 
-def judge(node: str, path: str, write_times: Sequence[float]) -> Finding:
+def speed_finding(node: str, path: str, write_times: Sequence[float]) -> Finding:
     """Compare the 99th percentile with etcd's goal. A slow disk is only a warning."""
     if not write_times:
         return Finding(node, "fsync", Grade.WARN, f"cannot be measured: no write to {path} finished in time")

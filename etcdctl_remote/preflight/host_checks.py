@@ -40,7 +40,7 @@ UNLIMITED = 1 << 30
 """The kernel's own ceiling (fs.nr_open) for `infinity`."""
 
 
-def judge(cluster: ClusterSpec, generation: Generation, facts: Mapping[str, Facts]) -> list[Finding]:
+def check_hosts(cluster: ClusterSpec, generation: Generation, facts: Mapping[str, Facts]) -> list[Finding]:
     """Run every check on every host we have facts of, in the inventory's order."""
     offsets = {name: host_facts.clock - host_facts.asked_at for name, host_facts in facts.items()}
     median_offset = median(offsets.values()) if offsets else 0.0

@@ -43,7 +43,7 @@ _FIND_HOLDER = "`sudo sh -c 'ls -l /proc/[0-9]*/fd/* 2>&1 | grep run/etcdctl-rem
 class Terms(Protocol):
     """The conditions that a command must meet before it starts."""
 
-    def under(self, command: Command, now: datetime, *, ends: bool = True) -> Command:
+    def apply_to(self, command: Command, now: datetime, *, ends: bool = True) -> Command:
         """Add these conditions to a command. `ends` says whether the host kills the command once its time is up."""
         ...
 
@@ -56,7 +56,7 @@ class Fence:
     busy: str
     holder: str
 
-    def under(self, command: Command, now: datetime, *, ends: bool = True) -> Command:
+    def apply_to(self, command: Command, now: datetime, *, ends: bool = True) -> Command:
         """Put a command under the lock, unless it only reads or does not run as root."""
         if not (command.writes and command.root):
             return command
@@ -75,7 +75,7 @@ class Beside:
     busy: str
     whose: str
 
-    def under(self, command: Command, now: datetime, *, ends: bool = True) -> Command:
+    def apply_to(self, command: Command, now: datetime, *, ends: bool = True) -> Command:
         """Make a command exclusive, unless it ends by itself, only reads or does not run as root."""
         if ends or not (command.writes and command.root):
             return command
@@ -95,7 +95,7 @@ class StartBy:
     """Whether the host was already shutting down when it was observed. If not, a later shutdown also blocks the command."""
     begun: bool = False
 
-    def under(self, command: Command, now: datetime, *, ends: bool = True) -> Command:
+    def apply_to(self, command: Command, now: datetime, *, ends: bool = True) -> Command:
         """Add the deadline to the first command that writes as root. All others stay as they are."""
         if self.begun or not (command.writes and command.root):
             return command
@@ -163,7 +163,7 @@ class FencedHost:
         return self.host.listen_back(address)
 
     def _under(self, command: Command, *, ends: bool = True) -> Command:
-        return self.terms.under(command, datetime.now(UTC), ends=ends)
+        return self.terms.apply_to(command, datetime.now(UTC), ends=ends)
 
     @contextmanager
     def _explain_refusal(self, has_guard: bool) -> Iterator[None]:

@@ -49,7 +49,7 @@ def certs_init(
     """
     from ..operations.certificates.init import Imports, refuse_second_ca
     from ..operations.certificates.init import certs_init as operation
-    from ..operations.rollout.lost_certificates import deployed
+    from ..operations.rollout.lost_certificates import was_deployed
     from ..pki.store import Store
     from .runner.open_session import changing_store, open_session
 
@@ -60,7 +60,7 @@ def certs_init(
     path = choose_inventory(inventory)
     with changing_store(path, "certs.init", journal_flags, ui) as (cluster, keys):
         store = Store.beside(cluster, keys)
-        if store.load() is None and deployed(cluster):
+        if store.load() is None and was_deployed(cluster):
             with open_session(path, looking("certs.init"), ui=ui) as session:
                 refuse_second_ca(session)
         result = operation(cluster, store, imports, dry_run=dry_run)

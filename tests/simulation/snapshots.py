@@ -101,14 +101,14 @@ class SnapshotWorld(ClusterWorld):
                 )
             case SwapData(places=places, mark=text):
                 key = step.host, places.old_data_stamp
-                key = (step.host, places.discarded_stamp) if key in self.kept else key
+                key = (step.host, places.superseded_stamp) if key in self.kept else key
                 self._swap(machine, key, self.restored.pop(step.host))
                 machine.paths |= {IDENTITY: PathState("file", text=text), MARKER: LINK}
             case PutBack(places=places) if (step.host, places.old_data_stamp) in self.kept:
                 mark = self._forget(machine, places.old_data_stamp)
                 self._swap(
                     machine,
-                    (step.host, places.discarded_stamp),
+                    (step.host, places.superseded_stamp),
                     self.kept.pop((step.host, places.old_data_stamp)),
                 )
                 machine.paths.pop(MARKER, None)

@@ -10,7 +10,10 @@ import etcdctl_remote
 from tests.unit.prose import uses
 
 ALLOWED = {
-    ("errors.py", "bare"): "leaves out the host's name where the host is named beside the message",
+    (
+        "errors.py",
+        "message_without_host",
+    ): "leaves out the host's name where the host is named beside the message",
     ("errors.py", "_hints"): "folds hints that differ only in an `ssh` or `mkdir` command for their host",
     ("console/run/stage_numbers.py", "_name"): "finds a running stage in the shown plan, to number it",
 }
@@ -35,7 +38,7 @@ def test_no_text_is_compared_searched_or_cut() -> None:
         "stage.title == stopping_of(name)",
         'plan.title in ("deploy", "restart")',
         '"again" in problem.hint',
-        '"timed out" in bare(host, problem)',
+        '"timed out" in message_without_host(host, problem)',
         '"sudo" not in error.message.lower()',
         'error.message.replace("; nothing was changed", "")',
         'str(step).endswith("from the member list")',

@@ -85,9 +85,9 @@ class NodeCertificates:
         return self.wire.peer if kind is Kind.PEER else self.wire.client
 
 
-def look(cluster: ClusterSpec, generation: Generation | None, host: Host) -> NodeCertificates:
+def read_certificates(cluster: ClusterSpec, generation: Generation | None, host: Host) -> NodeCertificates:
     """Read a node's disk, and connect to its member's two ports; Problem if the host does not respond."""
-    return replace(read(cluster, host), wire=wire.look(cluster, generation, host))
+    return replace(read(cluster, host), wire=wire.probe_ports(cluster, generation, host))
 
 
 def read(cluster: ClusterSpec, host: Host) -> NodeCertificates:

@@ -34,7 +34,7 @@ _REQUEST = "GET {path} HTTP/1.1\r\nHost: etcd\r\nAccept-Encoding: gzip\r\nConnec
 """It asks for gzip: on a slow line, the uncompressed metrics of three members take longer than a gate allows."""
 
 
-def look(cluster: ClusterSpec, generation: Generation | None, host: Host) -> Wire:
+def probe_ports(cluster: ClusterSpec, generation: Generation | None, host: Host) -> Wire:
     """Connect to both ports of a member, with its node's certificates if the store has them.
 
     Never raises: the result contains any error.

@@ -23,7 +23,7 @@ class DatabaseCopies:
     """The size of leftover copies."""
 
 
-def look(host: Host, data: str) -> DatabaseCopies:
+def find_copies(host: Host, data: str) -> DatabaseCopies:
     """Ask a host; raises Failed if the answer cannot be read."""
     about = f"check free space in {data}"
     text = host.run(Command(scripts.load("data/defrag_room"), (data,), about=about, writes=False)).text

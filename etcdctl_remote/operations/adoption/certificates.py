@@ -54,7 +54,7 @@ def build_generation(
     if current is None or any(host.token != current.token for host in state.hosts.values()):
         current = from_hosts.read_generation(session, state.hosts)
     cas = {
-        port: _with_key(port, ca, known=imported, imported=imported)
+        port: _add_key(port, ca, known=imported, imported=imported)
         for port, ca in current.authorities.distinct.items()
     }
     if cas == current.authorities.distinct:
@@ -100,7 +100,7 @@ def _build_from_installations(
                     for (_, leaf_kind), leaf in leaves.items()
                     if leaf_kind is kind or cluster.pki.peer_ca == "same"
                 ]
-                cas[port] = _with_key(
+                cas[port] = _add_key(
                     port, from_nodes.authority_of(signed_leaves, trusted[port]), known, imported
                 )
             else:
@@ -135,7 +135,7 @@ def _read_credentials(host: Host, etcd: RunningEtcd) -> dict[Kind, Credential]:
     return {kind: Credential(file.pem, pem) for (kind, file), pem in zip(files.items(), pems, strict=True)}
 
 
-def _with_key(
+def _add_key(
     port: Port, ca: Authority, known: Mapping[Port, Authority], imported: Mapping[Port, Authority]
 ) -> Authority:
     """Add the CA's key if it is known. UsageError if another CA was given to be imported."""

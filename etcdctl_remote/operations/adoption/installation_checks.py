@@ -121,7 +121,7 @@ def obstacles_between_members(running: RunningMembers) -> Iterator[str]:
     """Find differences that one inventory cannot hold. Pure."""
     described = {}
     for name, etcd in running.items():
-        with suppress(ValueError):  # `of_member` reports it
+        with suppress(ValueError):  # `member_obstacles` reports it
             described[name] = describe(etcd)
     yield from differences(described)
     if len({tuple(running[name].certificates.trusted.items()) for name in described}) > 1:

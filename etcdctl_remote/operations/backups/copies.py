@@ -46,7 +46,7 @@ class Copy:
 
     @property
     def rank(self) -> tuple[bool, bool, bool]:
-        """Its rank: origin proven, drill passed, manifest present."""
+        """Prefer a proven origin, then a passed drill, then a manifest."""
         return not self.doubt, bool(self.manifest and self.manifest.drilled), self.manifest is not None
 
 

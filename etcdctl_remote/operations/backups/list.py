@@ -11,7 +11,7 @@ from ...backups.listing import Listing, read_listing
 from ...backups.losses import describe_fewer_keys, recent_losses
 from ...backups.manifest import Manifest
 from ...backups.provenance import read_provenance
-from ...backups.retention import Decision, judge
+from ...backups.retention import Decision, decide_retention
 from ...backups.store import BackupStore
 from ...backups.versioned_buckets import HiddenBackup, hidden_backups, keeps_deleted
 from ...desired.inventory.model import ClusterSpec
@@ -122,7 +122,7 @@ def read_listings(cluster: ClusterSpec, stores: Iterable[BackupStore], now: date
     def read(store: BackupStore) -> StoreListing:
         listing = read_listing(store, cluster.name, provenance)
         unproven = provenance.unproven(listing.doubts)
-        verdicts = judge(
+        verdicts = decide_retention(
             listing.manifests,
             cluster.backup.keep,
             now,

@@ -22,7 +22,7 @@ from ...plan.step import LossNote, Plan, Stage, Step
 from ...plan.steps.node import RestartEtcd, StartEtcd
 from ..carry_out import carry_out
 from ..rollout import apply
-from ..rollout.checks.data_unchanged import data_stayed
+from ..rollout.checks.data_unchanged import data_unchanged
 from ..rollout.checks.safety import refuse_non_members
 from ..rollout.desired_state import DesiredState, stale
 from ..rollout.plan_notes import with_unsigned
@@ -110,7 +110,7 @@ def plan(desired: DesiredState, state: ClusterState) -> Plan:
             gate=permit(
                 *(Intent(Act.RESTART, name) for name in state.hosts),
                 accepted=(Risk.OUTAGE,),
-                also=data_stayed(desired, state, tuple(state.hosts)),
+                also=data_unchanged(desired, state, tuple(state.hosts)),
             ),
             until=conditions.all_serve(tuple(state.hosts)),
             deadline=RESTART_DEADLINE,

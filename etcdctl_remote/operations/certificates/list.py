@@ -8,7 +8,7 @@ from datetime import UTC, datetime, timedelta
 from ...desired.inventory.abilities import has_store
 from ...errors import Problem, message_without_host, split_answers
 from ...observed.certificates import attached
-from ...observed.certificates.on_node import NodeCertificates, look
+from ...observed.certificates.on_node import NodeCertificates, read_certificates
 from ...observed.certificates.report_model import CertReport, Survey
 from ...observed.certificates.report_rows import judge
 from ...pki.clients.issued import Issued, for_listing
@@ -31,7 +31,9 @@ def certs(session: Session, within: timedelta | None = None) -> CertReport:
     pki = session.cluster.pki
     generation, store_problem = _read_store(session)
     applications, register_problem = _read_register(session, generation)
-    answers = session.fleet.spread(session.fleet.hosts, lambda host: look(cluster, generation, host))
+    answers = session.fleet.spread(
+        session.fleet.hosts, lambda host: read_certificates(cluster, generation, host)
+    )
     nodes, failed = split_answers(answers, "read certificates")
     problems = {**session.unreachable, **failed}
     unreachable = {name: message_without_host(name, problem) for name, problem in problems.items()}

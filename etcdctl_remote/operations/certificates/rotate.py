@@ -31,7 +31,7 @@ from ...plan.step import Fact, Plan, Stage
 from ...plan.steps.node import WriteFiles
 from ..carry_out import carry_out
 from ..rollout import apply, switch_certificates
-from ..rollout.checks.data_unchanged import data_stayed
+from ..rollout.checks.data_unchanged import data_unchanged
 from ..rollout.checks.safety import refuse_non_members
 from ..rollout.desired_state import DesiredState
 from ..rollout.lost_certificates import require_certificates
@@ -185,7 +185,7 @@ def _repair_stages(
     start = Stage(
         "Start the members that are down",
         start_steps(desired.cluster, state, down, desired.generation),
-        gate=data_stayed(desired, state, down),
+        gate=data_unchanged(desired, state, down),
         until=ready,
         deadline=RESTART_DEADLINE,
         dials=tuple(awaited),

@@ -91,8 +91,9 @@ def _obsolete_users(desired: DesiredClients, observed: ClientState, waiting: Col
     needed = set(_logins_in_use(desired, observed))
     needed.update(map(auth.user, desired.nodes))
     needed.update(account.user for account in desired.node_accounts)
+    node_user_prefix = auth.user("")
     of_former_nodes = [
-        user for user in accounts.ours if user.startswith(auth.user("")) and user not in needed
+        user for user in accounts.ours if user.startswith(node_user_prefix) and user not in needed
     ]
     with_old_passwords = [
         user

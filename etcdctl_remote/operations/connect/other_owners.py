@@ -39,7 +39,7 @@ OTHER_CLUSTER_HINT = (
 )
 
 
-def judge_owners(session: Session, duties: Duties, token: str | None, *, timeout: float) -> Session:
+def keep_own_hosts(session: Session, duties: Duties, token: str | None, *, timeout: float) -> Session:
     """Return the session with only this cluster's hosts, or raise NotOurs. Without a `token`, the cluster's name decides."""
     cluster = session.cluster
     generation = session.certs.readable()

@@ -28,9 +28,9 @@ def refuse_foreign_hosts(session: Session, duties: Duties) -> Session:
     token = generation.token if generation and not by_name else None
     if token and _all_ours(session, token):
         return session.with_proven_store()
-    from .other_owners import judge_owners  # noqa: PLC0415 (only a doubt needs a whole observation)
+    from .other_owners import keep_own_hosts  # noqa: PLC0415 (only a doubt needs a whole observation)
 
-    return judge_owners(session, duties, token, timeout=SECONDS)
+    return keep_own_hosts(session, duties, token, timeout=SECONDS)
 
 
 def _all_ours(session: Session, token: str) -> bool:

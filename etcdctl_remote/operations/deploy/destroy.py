@@ -20,7 +20,7 @@ from ...plan import conditions
 from ...plan.step import LossNote, Plan, Stage
 from ...values.codes import Coded
 from ..carry_out import carry_out
-from ..rollout.checks.misplaced_data import moved
+from ..rollout.checks.misplaced_data import describe_changed_paths
 from ..rollout.checks.safety import refuse_unreachable
 from ..rollout.lost_certificates import require_certificates
 from ..rollout.restart_member import stop_all_stages
@@ -100,7 +100,7 @@ def plan(
         if name not in our_hosts and (host.unit.running or host.data in (Data.MEMBER, Data.NO_LOG))
     }
     refuse_foreign(foreign)
-    _refuse_moved(cluster, our_hosts)
+    _refuse_changed_paths(cluster, our_hosts)
     removals = tuple(
         step
         for name, host in our_hosts.items()
@@ -129,9 +129,11 @@ def plan(
     )
 
 
-def _refuse_moved(cluster: ClusterSpec, our_hosts: Mapping[str, HostState]) -> None:
+def _refuse_changed_paths(cluster: ClusterSpec, our_hosts: Mapping[str, HostState]) -> None:
     """Refuse if a host uses other paths than the inventory: its private keys and its marker would be left behind."""
-    differences = {name: moved(cluster, host, links=True) for name, host in our_hosts.items()}
+    differences = {
+        name: describe_changed_paths(cluster, host, links=True) for name, host in our_hosts.items()
+    }
     if elsewhere := {name: difference for name, difference in differences.items() if difference}:
         raise Refused(
             f"destroy would miss some files of {cluster.name}; nothing was changed",

@@ -25,7 +25,7 @@ from ...plan.step import Gate, Plan
 from ..carry_out import carry_out
 from ..installation.choice import installation_of
 from ..installation.interface import Installation
-from ..rollout.checks.data_unchanged import data_stayed
+from ..rollout.checks.data_unchanged import data_unchanged
 from ..rollout.restart_member import order, refuse_obstacles, restart_stages
 from ..rollout.stability import observe_stable
 from ..session.consent import Consent
@@ -59,7 +59,7 @@ def plan(installation: Installation, state: ClusterState, nodes: Sequence[str]) 
     due = order(reached, state)
     stages = list(installation.trial_stages(due))
     for name in due:
-        stayed = data_stayed(None, state, [name])
+        stayed = data_unchanged(None, state, [name])
         step = installation.restart_step(state, name)
         stages += restart_stages(
             name,

@@ -106,7 +106,7 @@ def plan_start(cluster: ClusterSpec, state: ClusterState, generation: Generation
     left_out = {**unsafe, **state.unreachable}
     still_voting = {name for name in unsafe if _still_votes(cluster, state.hosts[name], token)}
     _refuse_too_few(cluster, state, len(startable) + len(still_voting), left_out)
-    _refuse_moved(cluster, state)
+    _refuse_old_addresses(cluster, state)
     down = [name for name in startable if not state.hosts[name].unit.running]
     steps = start_steps(cluster, state, down, generation)
     absent = tuple(sorted(left_out.keys() - still_voting))
@@ -155,7 +155,7 @@ def _refuse_too_few(cluster: ClusterSpec, state: ClusterState, count: int, left_
     raise Refused(message, hint, left_out)
 
 
-def _refuse_moved(cluster: ClusterSpec, state: ClusterState) -> None:
+def _refuse_old_addresses(cluster: ClusterSpec, state: ClusterState) -> None:
     """Refuse if members run without a quorum at addresses that are no longer in the inventory."""
     moved = {name: state.hosts[name] for name in data_loss.readdressed_nodes(cluster, state)}
     if data_loss.majority_readdressed(cluster, state) and all(

@@ -2,7 +2,8 @@
 
 Dangers, and what is done about them:
 
-- A host may also have older data, of a member that was replaced. Data counts only if a majority has its date.
+- A host may also have older data, of a member that was replaced. Data counts only if a majority has its date, or if
+  the host's marker names its member.
 - Another cluster may have been deployed since. Any data in place that is not this cluster's is refused.
 - A member without its data must never start. It is left out, and replaced afterwards.
 - The run may be killed. All markers are written before any data moves back, so the next run knows what is in place.

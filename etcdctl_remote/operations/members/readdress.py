@@ -30,13 +30,13 @@ from ..session.consent import Consent
 from ..session.session import Session, require_addresses
 from .readdress_rebuild import MOVE, readdress_rebuild
 from .readdress_rolling import lacks_address, misplaced_members, move_one_by_one, prepare_move
-from .readdress_to_address import readdress_one
+from .readdress_to_address import readdress_to_address
 
 
 def readdress(session: Session, consent: Consent, name: str, address: str) -> Plan:
     """Move the named member to `address`. Without an address, move it, or all members, as the inventory says."""
     if address and session.cluster.node(name).advertised != address:
-        return readdress_one(session, consent, name, address)
+        return readdress_to_address(session, consent, name, address)
     with work_folder() as folder:
         return follow_inventory(session, consent, folder, name)
 

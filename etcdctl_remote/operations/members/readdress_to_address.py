@@ -26,7 +26,7 @@ from ..session.session import Session, require_addresses
 from . import readdress_rolling, ssh_address
 
 
-def readdress_one(session: Session, consent: Consent, name: str, address: str) -> Plan:
+def readdress_to_address(session: Session, consent: Consent, name: str, address: str) -> Plan:
     """Move a member to an address that the inventory does not have yet."""
     cluster = require_addresses(session.cluster)
     editing.refuse_uneditable(editing.set_address, cluster.source, name, address)

@@ -25,7 +25,7 @@ from ...plan.permit import limit_risks, risks
 from ...plan.reconcile import files
 from ...plan.step import Plan
 from ..carry_out import carry_out, take_back
-from ..rollout.checks.data_unchanged import data_stayed
+from ..rollout.checks.data_unchanged import data_unchanged
 from ..rollout.checks.safety import refuse_unreachable
 from ..rollout.desired_state import stale, without_bootstrap_flags
 from ..rollout.restart_member import restart_stages
@@ -134,7 +134,7 @@ def put_back_stranded(session: Session, consent: Consent, change: ReleaseChange,
 def plan(change: ReleaseChange, way_back: Fallback, state: ClusterState) -> Plan:
     """Plan to write a member's former files and to restart it."""
     node = way_back.node
-    stayed = data_stayed(change.desired(way_back.old), state, [node])
+    stayed = data_unchanged(change.desired(way_back.old), state, [node])
     restarted = conditions.restarted(node, lambda unit: unit.digest != way_back.spec.digest)
     stages = restart_stages(
         node,

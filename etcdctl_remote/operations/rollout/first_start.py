@@ -21,7 +21,7 @@ from ...plan.permit import permit_for_steps
 from ...plan.step import Gate, Plan, Stage, Step
 from ...plan.steps.data import SetAside
 from ...plan.steps.node import StartEtcd, StopEtcd
-from .checks.data_unchanged import data_stayed
+from .checks.data_unchanged import data_unchanged
 from .desired_state import DesiredState
 from .install import deploy_plan, installing, start_or_restart
 from .trials.new_settings import first_trial_start
@@ -74,7 +74,7 @@ def _may_begin(desired: DesiredState, state: ClusterState, start: Iterable[Step]
 
     A start made meanwhile by systemd, or left by a killed run, is fine: we were about to do the same.
     """
-    stayed = data_stayed(desired, state, tuple(state.hosts))
+    stayed = data_unchanged(desired, state, tuple(state.hosts))
 
     def gate(later: ClusterState) -> str | None:
         if changed := stayed(later):

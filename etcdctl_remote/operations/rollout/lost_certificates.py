@@ -63,14 +63,14 @@ def ca_key_is_lost(session: Session) -> bool:
     return False
 
 
-def gone(session: Session) -> bool:
+def store_is_lost(session: Session) -> bool:
     """Whether a cluster was deployed from here, and its certificates are not here any more."""
     with suppress(Problem):
-        return session.certs.store().load() is None and deployed(session.cluster)
+        return session.certs.store().load() is None and was_deployed(session.cluster)
     return False
 
 
-def deployed(cluster: ClusterSpec) -> bool:
+def was_deployed(cluster: ClusterSpec) -> bool:
     """Whether this inventory's journal has steps on hosts after the last successful `destroy`."""
     tasks: dict[str, object] = {}
     has_steps = False

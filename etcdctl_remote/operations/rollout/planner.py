@@ -20,7 +20,7 @@ from ...plan import conditions
 from ...plan.permit import permit_for_steps
 from ...plan.step import Plan, Stage
 from ...plan.steps.node import RestartEtcd, StopEtcd
-from .checks.data_unchanged import data_stayed
+from .checks.data_unchanged import data_unchanged
 from .checks.misplaced_data import deferred, retrying_elsewhere, without_postponed
 from .checks.quorum_refusals import lost_quorum, stop_by_hand
 from .checks.safety import refuse_unsafe
@@ -68,8 +68,8 @@ def repair_without_quorum(desired: DesiredState, state: ClusterState) -> Plan:
     if stopping and observed.uncertain:
         raise stop_by_hand(desired, observed, stopping)
     stop = tuple(map(StopEtcd, stopping))
-    may_stop = data_stayed(desired, observed, stopping, conditions.no_quorum)
-    may_start = data_stayed(desired, state, specs, conditions.no_quorum if needs_restart else None)
+    may_stop = data_unchanged(desired, observed, stopping, conditions.no_quorum)
+    may_start = data_unchanged(desired, state, specs, conditions.no_quorum if needs_restart else None)
     stages = (
         Stage(
             "Stop the members that keep restarting with a wrong unit",

@@ -194,13 +194,13 @@ def read_moved_aside(cluster: ClusterSpec, note: RestoreNote, observe: Observe) 
         raise Unreachable("not every host could be checked; nothing was changed", "run the task again", lost)
     paths_by_host = {name: state.hosts[name].paths for name in note.hosts}
     return {
-        name: MovedAside(member in paths, _cluster_id(name, identity, paths.get(identity)))
+        name: MovedAside(member in paths, _read_cluster_id(name, identity, paths.get(identity)))
         for name, paths in paths_by_host.items()
         if member in paths or whole in paths
     }
 
 
-def _cluster_id(node: str, path: str, identity: PathState | None) -> int:
+def _read_cluster_id(node: str, path: str, identity: PathState | None) -> int:
     if identity is None:
         return 0
     if identity.text is None:

@@ -16,7 +16,7 @@ from ...plan.step import Plan, Stage, Step
 from ...plan.steps.membership import MoveMember
 from ...plan.steps.node import RestartAsUser
 from . import membership, switch_certificates
-from .checks.data_unchanged import data_stayed
+from .checks.data_unchanged import data_unchanged
 from .checks.member_list import moving
 from .checks.quorum_refusals import denied
 from .desired_state import DesiredState, stale
@@ -54,7 +54,7 @@ def plan_rolling(desired: DesiredState, state: ClusterState) -> Plan:
         Stage(
             "Start the members that are down",
             start_steps(cluster, state, down, desired.generation),
-            gate=data_stayed(desired, state, down),
+            gate=data_unchanged(desired, state, down),
             until=conditions.all_serve(down),
             deadline=RESTART_DEADLINE,
         ),
@@ -97,7 +97,7 @@ def _one_by_one(
     for number, name in enumerate(restart_order, 1):
         spec, as_user = _defer_ownership(desired, specs[name], state.hosts[name])
         writes = installing(desired, spec, state.hosts[name])
-        stayed = data_stayed(desired, state, [name])
+        stayed = data_unchanged(desired, state, [name])
         back = conditions.restarted(name, partial(stale, spec))
         prepare, restarting = restart_stages(
             name, state, writes, stayed=stayed, back=back, repaired=repaired, step=as_user

@@ -12,7 +12,7 @@ from ...errors import HostKeyRefused, LoginFailed, NotOurs, Problem, message_wit
 from ...local.background import result_within, start_in_background
 from ...observed.certificates.on_node import NodeCertificates, read
 from ...observed.certificates.unloadable_files import with_unusable
-from ...observed.certificates.wire import LINK_SECONDS, active_peers, links, look
+from ...observed.certificates.wire import LINK_SECONDS, active_peers, links, probe_ports
 from ...observed.diagnosis.copied_data import without_copies
 from ...observed.diagnosis.examine import examine
 from ...observed.diagnosis.other_clusters import inventory_cluster_id
@@ -87,7 +87,7 @@ class Observer:
             if generation is None or host.name not in dials:
                 return look_at(host)
             with_certificates = dials.shown if isinstance(dials, AllLinks) else dials
-            dial = look if host.name in with_certificates else links
+            dial = probe_ports if host.name in with_certificates else links
             running = self.running(host.name)
             wire = start_in_background(dial, running, generation, host)
             host_state = look_at(host)

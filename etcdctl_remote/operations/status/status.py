@@ -248,7 +248,7 @@ def _first_advice(session: Session, state: ClusterState) -> Iterator[Coded]:
         if not describe_clone(state, name)
     )
     yield from (Coded("start-unguarded", f"{name}: {problem}") for name, problem in unguarded(state).items())
-    if state.formed and lost_certificates.gone(session):
+    if state.formed and lost_certificates.store_is_lost(session):
         fix = lost_certificates.advise_restore(session.cluster)
         message = f"the certificates of {session.cluster.name} are missing on this computer"
         yield Coded("store-missing", f"{message}: {fix}")

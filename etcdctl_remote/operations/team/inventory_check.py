@@ -97,8 +97,8 @@ def unseen_changes(session: Session) -> list[Revert]:
 def reverted_by_task(duties: Duties, reverts: Sequence[Revert]) -> list[Revert]:
     """Keep the changes that this task would revert.
 
-    A change of `clients` also counts for a task that only delivers files: a removed client would get files again,
-    and a client that this inventory lacks would miss new CAs or endpoints.
+    A change of `clients` also counts for a task that delivers files, because a removed client would get files again.
+    If the task writes units too, a client that this inventory lacks would miss new CAs or endpoints.
     """
 
     def misses_client(revert: Revert) -> bool:

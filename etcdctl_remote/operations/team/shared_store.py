@@ -116,7 +116,7 @@ def content_of(root: Path) -> str:
 
 def catch_up(session: Session, duties: Duties, records: Records) -> None:
     """Take the store that the hosts vouch for, if it is new here. If that fails, the store is judged as it is."""
-    copy = _vouched(duties, records)
+    copy = _trusted_copy(duties, records)
     root = session.certs.store().root
     try:
         if copy and _is_needed(session, records, copy) and not _only_here(session, records):
@@ -132,7 +132,7 @@ def restore_from_shared(session: Session, duties: Duties) -> str:
     """Take the store that the hosts vouch for, whatever this one has. Return what was done."""
     session.require_a_host()
     records = read_records(session, duties)  # the session has only those that fit this store
-    copy = _vouched(duties, records)
+    copy = _trusted_copy(duties, records)
     if copy is None:
         raise _unvouched_refusal(session, records)
     if _only_here(session, records):
@@ -142,7 +142,7 @@ def restore_from_shared(session: Session, duties: Duties) -> str:
     return _take(session, records, copy, replacing=True) or "nothing to do"
 
 
-def _vouched(duties: Duties, records: Records) -> SharedCopy | None:
+def _trusted_copy(duties: Duties, records: Records) -> SharedCopy | None:
     """Return the shared file that most hosts name, or else the one that a manifest with a verified signature names."""
     signed = [backup.record for backup in records.backup.values() if duties.backup and duties.backup.proven]
     return records.shared or next((record.shared for record in signed if record), None)

@@ -14,7 +14,7 @@ from ...desired.etcd import advisories, advisory_table
 from ...desired.inventory.abilities import allows
 from ...desired.inventory.model import Version
 from ...errors import Failed, Problem, Refused, gather
-from ...observed.data.database_copies import DatabaseCopies, look
+from ...observed.data.database_copies import DatabaseCopies, find_copies
 from ...observed.diagnosis.data_loss import rescue_commands, runs_without_data, runs_without_data_advice
 from ...observed.diagnosis.remedies import Remedy, wording_on
 from ...observed.state import ClusterState, HostState
@@ -80,7 +80,7 @@ def observe_databases(
         )
     healthy = tuple(name for name in state.installed if state.hosts[name].health.ok and name in nodes)
     copies = session.fleet.each(
-        lambda host: look(host, state.installed[host.name].data), healthy, doing="checking free space"
+        lambda host: find_copies(host, state.installed[host.name].data), healthy, doing="checking free space"
     )
     if not allows(
         cluster, "deploy"

@@ -32,7 +32,7 @@ from ..auth import tokens
 from ..carry_out import carry_out
 from ..deploy.restart import refuse_too_few, refuse_unfit
 from ..rollout import apply
-from ..rollout.checks.data_unchanged import data_stayed
+from ..rollout.checks.data_unchanged import data_unchanged
 from ..rollout.checks.safety import refuse_non_members
 from ..rollout.desired_state import DesiredState
 from ..rollout.lost_certificates import require_certificates
@@ -133,7 +133,7 @@ def _plan_turn(
     due: Sequence[str],
 ) -> Iterator[Stage]:
     """Plan a restart in two halves, with the operator's command and the reboot between the stop and the start."""
-    stayed = data_stayed(desired, state, [name])
+    stayed = data_unchanged(desired, state, [name])
     _, restart = restart_stages(
         name, state, prepare=(), stayed=stayed, back=conditions.caught_up([name]), repaired=due
     )

@@ -18,8 +18,8 @@ REMOVE_V2_ACCOUNTS = (
     "if the v2 API has users or roles, set `enable-v2: true`, run `deploy`, "
     "and remove them with ETCDCTL_API=2 and etcdctl"
 )
-ROOM = 5
-"""The disk that briefly holds a snapshot needs room for the database, and for its size divided by this number."""
+SPARE_PERCENT = 20
+"""The room that a snapshot needs on its host, beyond the size of the database."""
 
 
 @dataclass(frozen=True)
@@ -88,7 +88,7 @@ class SaveSnapshot:
             leftover.unlink(missing_ok=True)
         gitignore.ignore(folder)
         part = self.into.with_name(f"{self.into.name}.part")
-        values = (Layout.OWN, str(self.size + self.size // ROOM), *self.etcdctl)
+        values = (Layout.OWN, str(self.size + self.size * SPARE_PERCENT // 100), *self.etcdctl)
         command = Command(scripts.load("releases/save_checked"), values, about=str(self))
         try:
             receive_snapshot(host, command, part, lambda size: None, self.size)

@@ -92,13 +92,13 @@ class Places:
     """Empty for a member that we do not manage, which has no marker."""
     old_data_stamp: str
     """The stamp of the data from before the restore. Runs that continue a restore keep it."""
-    discarded_stamp: str
+    superseded_stamp: str
     """The stamp under which data that an earlier run has restored is moved aside."""
 
     @property
     def first(self) -> bool:
         """Whether no earlier run has moved anything, so the present data is the data to keep."""
-        return self.discarded_stamp.startswith(self.old_data_stamp)
+        return self.superseded_stamp.startswith(self.old_data_stamp)
 
     @property
     def words(self) -> tuple[str, ...]:
@@ -110,7 +110,7 @@ class Places:
             self.wal,
             marker,
             f"{ASIDE}.{self.old_data_stamp}",
-            f"{ASIDE}.{self.discarded_stamp}",
+            f"{ASIDE}.{self.superseded_stamp}",
             paths.identity,
         )
 

@@ -62,7 +62,7 @@ class Defragment:
         return f"defragment {size(self.size)} ({free} % free): unavailable for up to {seconds(self.stall)}"
 
     def run(self, host: Host, progress: Progress) -> None:
-        self.refuse_full(database_copies.look(host, self.data))
+        self.refuse_full(database_copies.find_copies(host, self.data))
         member_on(host, self.client, "defragment").defragment()
         if self.sync:
             about = "sync the directory of the defragmented database"

@@ -57,8 +57,8 @@ class RemoveV2Keys:
 
 def written(before: Iterable[V2Key], after: Iterable[V2Key]) -> list[V2Key]:
     """List the keys that are new or have changed."""
-    unchanged = {(entry.key, entry.modified) for entry in before}
-    return [entry for entry in after if (entry.key, entry.modified) not in unchanged]
+    earlier = {(entry.key, entry.modified) for entry in before}
+    return [entry for entry in after if (entry.key, entry.modified) not in earlier]
 
 
 def refuse_written(before: Iterable[V2Key], after: Iterable[V2Key]) -> None:

@@ -12,7 +12,7 @@ from etcdctl_remote.backups.folder import Folder
 from etcdctl_remote.backups.losses import recent_losses
 from etcdctl_remote.backups.manifest import KeyCount, Manifest
 from etcdctl_remote.backups.provenance import Provenance
-from etcdctl_remote.backups.retention import judge
+from etcdctl_remote.backups.retention import decide_retention
 from etcdctl_remote.desired.inventory.model import KeepSpec
 from etcdctl_remote.operations.backups.copies import find_latest
 
@@ -22,7 +22,11 @@ ONLY_ONE = KeepSpec(last=1, hourly=0, daily=0, weekly=0, monthly=0)
 
 
 def prune(backups, now=NOW, unproven=()):
-    return [decision.manifest for decision in judge(backups, ONLY_ONE, now, unproven) if decision.reasons]
+    return [
+        decision.manifest
+        for decision in decide_retention(backups, ONLY_ONE, now, unproven)
+        if decision.reasons
+    ]
 
 
 def without_drill(backup):

@@ -7,7 +7,7 @@ from datetime import datetime, timedelta
 
 from etcdctl_remote.backups.manifest import Content, Manifest
 from etcdctl_remote.backups.order import newest_first
-from etcdctl_remote.backups.retention import judge
+from etcdctl_remote.backups.retention import decide_retention
 from etcdctl_remote.desired.inventory.model import KeepSpec
 
 from .manifests import NOW, manifest
@@ -71,5 +71,5 @@ def test_prune_keeps_the_newer_backup_or_both_when_the_order_is_unknown() -> Non
     ahead = taken(NOW - HOUR, 200)
     after = taken(NOW - 2 * HOUR, 300)
     for made, stay in (((ahead.name, after.name), [after]), ((), [ahead, after])):
-        kept = judge([ahead, old, after], KeepSpec(1, 0, 0, 0, 0), NOW, (), made)
+        kept = decide_retention([ahead, old, after], KeepSpec(1, 0, 0, 0, 0), NOW, (), made)
         assert [each.manifest for each in kept if each.reasons] == stay

@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 
 from etcdctl_remote.backups.agreement import Agreement, Confirmation
 from etcdctl_remote.backups.manifest import Manifest, pki_of
-from etcdctl_remote.backups.retention import judge
+from etcdctl_remote.backups.retention import decide_retention
 from etcdctl_remote.desired.inventory.model import KeepSpec, Version
 
 from .manifests import NOW, manifest
@@ -42,7 +42,7 @@ def histories(draw: st.DrawFn) -> list[Manifest]:
 
 
 def kept(found: Iterable[Manifest], policy: KeepSpec) -> set[str]:
-    return {each.manifest.name for each in judge(found, policy, LATER) if each.reasons}
+    return {each.manifest.name for each in decide_retention(found, policy, LATER) if each.reasons}
 
 
 def newest(found: Iterable[Manifest]) -> Manifest | None:
@@ -99,12 +99,12 @@ def test_listing_order_does_not_affect_retention(
 ) -> None:
     shuffled = list(found)
     random.shuffle(shuffled)  # type: ignore[attr-defined]
-    assert judge(shuffled, policy, LATER) == judge(found, policy, LATER)
+    assert decide_retention(shuffled, policy, LATER) == decide_retention(found, policy, LATER)
 
 
 def test_default_policy_keeps_28_of_a_year_of_hourly_backups() -> None:
     year = [manifest(NOW - timedelta(hours=hours)) for hours in range(365 * 24)]
-    stay = [each for each in judge(year, KeepSpec(), LATER) if each.reasons]
+    stay = [each for each in decide_retention(year, KeepSpec(), LATER) if each.reasons]
     assert stay[0].reasons == ("newest", "newest drilled", "last", "daily", "weekly", "monthly")
     counts = {reason: sum(reason in each.reasons for each in stay) for reason in stay[0].reasons[2:]}
     assert counts == {"last": 7, "daily": 7, "weekly": 5, "monthly": 12}
@@ -121,7 +121,7 @@ def test_a_failed_drill_does_not_displace_a_good_backup() -> None:
 def test_newest_backup_with_certificates_is_kept() -> None:
     old = manifest(NOW - timedelta(days=900))
     since = [manifest(NOW - timedelta(days=days)) for days in range(400)]
-    *_, last = judge([*since, replace(old, pki=pki_of(old.name))], KeepSpec(), LATER)
+    *_, last = decide_retention([*since, replace(old, pki=pki_of(old.name))], KeepSpec(), LATER)
     assert (last.manifest.name, last.reasons) == (old.name, ("newest certificates",))
 
 
@@ -129,7 +129,7 @@ def test_future_dated_backup_is_kept_and_displaces_no_other_backup() -> None:
     good = manifest(NOW)
     old = manifest(NOW - timedelta(days=1))
     ahead = manifest(NOW + timedelta(days=1500))
-    first, *rest = judge([old, ahead, good], KeepSpec(1, 0, 0, 0, 0), NOW - timedelta(minutes=4))
+    first, *rest = decide_retention([old, ahead, good], KeepSpec(1, 0, 0, 0, 0), NOW - timedelta(minutes=4))
     assert (first.manifest, first.reasons) == (ahead, ("its age is not known",))
     assert "dated 2031-01-28 10:15 UTC, but the time on this computer is 2026-12-20 10:11 UTC" in first.ahead
     assert [(each.manifest, each.reasons, each.ahead) for each in rest] == [
@@ -154,10 +154,16 @@ def test_unverified_backups_never_displace_verified_backups(
     taken = {each.name for each in ours}
     unproven = [each for each in theirs if each.name not in taken]
     names = {each.name for each in unproven}
-    stay = {each.manifest.name for each in judge([*ours, *unproven], policy, LATER, names) if each.reasons}
+    stay = {
+        each.manifest.name
+        for each in decide_retention([*ours, *unproven], policy, LATER, names)
+        if each.reasons
+    }
     assert kept(ours, policy) <= stay
     left = [each for each in (*ours, *unproven) if each.name in stay]
-    assert {each.manifest.name for each in judge(left, policy, LATER, names) if each.reasons} == stay
+    assert {
+        each.manifest.name for each in decide_retention(left, policy, LATER, names) if each.reasons
+    } == stay
 
 
 def test_unsigned_certificate_backups_stay_until_a_signed_backup_has_some() -> None:
@@ -165,7 +171,9 @@ def test_unsigned_certificate_backups_stay_until_a_signed_backup_has_some() -> N
     old, forged = (replace(each, pki=pki_of(each.name)) for each in (old, forged))
 
     def stay(newest: Manifest) -> set[str]:
-        found = judge([old, forged, newest], KeepSpec(1, 0, 0, 0, 0), LATER, {old.name, forged.name})
+        found = decide_retention(
+            [old, forged, newest], KeepSpec(1, 0, 0, 0, 0), LATER, {old.name, forged.name}
+        )
         return {each.manifest.name for each in found if each.reasons}
 
     assert stay(ours) == {old.name, forged.name, ours.name}
@@ -176,11 +184,13 @@ def test_backups_of_a_long_outage_push_out_no_confirmed_one():
     outage = Agreement(Confirmation.UNCONFIRMED, ("n1",), why="there was no quorum")
     found = [manifest(NOW - timedelta(hours=hours)) for hours in range(6)]
     found[:3] = [replace(each, agreement=outage) for each in found[:3]]
-    kept = [bool(each.reasons) for each in judge(found, KeepSpec(2, 0, 0, 0, 0), LATER)]
+    kept = [bool(each.reasons) for each in decide_retention(found, KeepSpec(2, 0, 0, 0, 0), LATER)]
     assert kept == [True, True, False, True, True, False]
 
 
 def test_after_a_downgrade_the_newest_backup_that_restores_stays():
     older, old = (replace(manifest(NOW - timedelta(days=days)), version="3.5.37") for days in (2, 1))
-    found = judge([manifest(), old, older], KeepSpec(1, 0, 0, 0, 0), LATER, version=Version(3, 5, 37))
+    found = decide_retention(
+        [manifest(), old, older], KeepSpec(1, 0, 0, 0, 0), LATER, version=Version(3, 5, 37)
+    )
     assert [each.manifest for each in found if not each.reasons] == [older]

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.observed.host.findings import Grade
-from etcdctl_remote.preflight.fsync import SIZE, WRITES, command, judge, read
+from etcdctl_remote.preflight.fsync import SIZE, WRITES, command, read, speed_finding
 from tests.shells import runs, sh
 
 ONE = "1+0 records in\n1+0 records out\n2300 bytes (2.3 kB, 2.2 KiB) copied, {} s, 6.9 MB/s\n"
@@ -20,19 +20,19 @@ def test_times_are_read_from_dd() -> None:
 
 
 def test_percentile_uses_the_nearest_rank() -> None:
-    assert "at most 99 ms" in judge("n1", "/d", range(1, 101)).message
-    assert "at most 10 ms" in judge("n1", "/d", range(1, 11)).message
+    assert "at most 99 ms" in speed_finding("n1", "/d", range(1, 101)).message
+    assert "at most 10 ms" in speed_finding("n1", "/d", range(1, 11)).message
 
 
 @pytest.mark.parametrize(("slow", "result"), [(1.0, Grade.PASS), (11.0, Grade.WARN), (600.0, Grade.WARN)])
 def test_fsync_slower_than_ten_milliseconds_is_a_warning(slow: float, result: Grade) -> None:
-    found = judge("n1", "/var/lib/etcd", sorted([0.5] * 98 + [slow] * 2))
+    found = speed_finding("n1", "/var/lib/etcd", sorted([0.5] * 98 + [slow] * 2))
     assert found.result is result
     assert f"{slow:.3g} ms" in found.message
 
 
 def test_no_write_in_time_is_a_warning() -> None:
-    assert judge("n1", "/d", []).result is Grade.WARN
+    assert speed_finding("n1", "/d", []).result is Grade.WARN
 
 
 def test_the_probe_writes_measures_and_removes(tmp_path: Path) -> None:

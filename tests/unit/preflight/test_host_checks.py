@@ -31,7 +31,7 @@ def findings(facts: Facts, wish: ClusterSpec | None = None) -> dict[str, list[Fi
     """Judge one host beside two good ones; by check."""
     good = {name: fresh_facts(name) for name in ("n1", "n2", "n3")}
     found: dict[str, list[Finding]] = {}
-    for finding in host_checks.judge(wish or cluster(), certificates(), {**good, facts.node: facts}):
+    for finding in host_checks.check_hosts(wish or cluster(), certificates(), {**good, facts.node: facts}):
         if finding.node == facts.node:
             found.setdefault(finding.check, []).append(finding)
     return found
@@ -81,7 +81,7 @@ def test_new_port_of_a_running_member_is_reported_as_free() -> None:
 def test_member_without_local_certificates_fails_the_check() -> None:
     made = replace(certificates(), new_authorities=True)
     hosts = {"n1": deployed_facts("n1"), "n2": fresh_facts("n2")}
-    found = host_checks.judge(cluster(), made, hosts)
+    found = host_checks.check_hosts(cluster(), made, hosts)
     (lost,) = (finding for finding in found if finding.check == "certificates")
     assert (lost.node, lost.result) == ("n1", Grade.FAIL)
     assert "no certs/pre next to the inventory" in lost.message
@@ -368,7 +368,9 @@ def test_one_wrong_clock_does_not_spoil_the_others() -> None:
     hosts = {name: fresh_facts(name) for name in ("n1", "n2", "n3")}
     hosts["n2"] = replace(hosts["n2"], clock=hosts["n2"].clock + 10)
     clocks = {
-        f.node: f.result for f in host_checks.judge(cluster(), certificates(), hosts) if f.check == "clock"
+        f.node: f.result
+        for f in host_checks.check_hosts(cluster(), certificates(), hosts)
+        if f.check == "clock"
     }
     assert clocks == {"n1": Grade.PASS, "n2": Grade.WARN, "n3": Grade.PASS}
 
@@ -378,9 +380,9 @@ def test_small_clock_offset_of_the_local_computer_passes() -> None:
         name: replace(fresh_facts(name), clock=(NOW - timedelta(minutes=4)).timestamp())
         for name in ("n1", "n2", "n3")
     }
-    assert {f.result for f in host_checks.judge(cluster(), certificates(), hosts) if f.check == "clock"} == {
-        Grade.PASS
-    }
+    assert {
+        f.result for f in host_checks.check_hosts(cluster(), certificates(), hosts) if f.check == "clock"
+    } == {Grade.PASS}
 
 
 def test_large_clock_offset_names_the_clock_to_fix() -> None:
@@ -397,5 +399,5 @@ def test_large_clock_offset_names_the_clock_to_fix() -> None:
 
 def findings_of(hosts: Mapping[str, Facts], node: str, check: str) -> list[Finding]:
     """Judge these hosts; what one check says of one."""
-    found = host_checks.judge(cluster(), certificates(), hosts)
+    found = host_checks.check_hosts(cluster(), certificates(), hosts)
     return [each for each in found if (each.node, each.check) == (node, check)]

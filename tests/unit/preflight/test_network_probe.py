@@ -11,7 +11,7 @@ from etcdctl_remote.desired.inventory.model import NodeSpec
 from etcdctl_remote.errors import Failed
 from etcdctl_remote.observed.host.findings import Finding, Grade
 from etcdctl_remote.pki.profiles import Address, Kind
-from etcdctl_remote.preflight.bash_dial import judge
+from etcdctl_remote.preflight.bash_dial import combine_results
 from etcdctl_remote.preflight.connections import Connection, Trial, among, split
 from etcdctl_remote.preflight.facts import Facts
 from etcdctl_remote.preflight.network_checks import network_findings, open_port
@@ -218,11 +218,11 @@ def test_members_may_reject_only_the_placeholder_of_a_new_node():
 def test_bash_connect_result_overrides_the_ssh_error() -> None:
     """SSH says only that it failed; bash on the node says why, or that it works by hand."""
     failed = Trial(ALL[0], "refused", "Connect failed")
-    assert judge(failed, "No route to host") == Trial(ALL[0], "refused", "No route to host")
-    assert judge(failed, "").outcome == "lost"
-    assert judge(failed, "open").outcome == "tcp"
-    assert judge(failed, None) is failed
-    assert judge(failed, "bash: not found") is failed
+    assert combine_results(failed, "No route to host") == Trial(ALL[0], "refused", "No route to host")
+    assert combine_results(failed, "").outcome == "lost"
+    assert combine_results(failed, "open").outcome == "tcp"
+    assert combine_results(failed, None) is failed
+    assert combine_results(failed, "bash: not found") is failed
 
 
 def test_single_node_probes_only_its_own_client_port() -> None:

@@ -9,7 +9,7 @@ from etcdctl_remote.observed.host.findings import Grade
 from etcdctl_remote.preflight import facts, network_probe, sockets
 from etcdctl_remote.preflight.checks import _failure
 from etcdctl_remote.preflight.facts import Facts
-from etcdctl_remote.preflight.host_checks import judge
+from etcdctl_remote.preflight.host_checks import check_hosts
 from tests.unit import untrusted_input
 
 from .host_facts import OUTPUT, certificates, cluster, deployed_facts
@@ -32,8 +32,8 @@ def seen(text: str) -> Facts | None:
 
 def judged(found: Facts) -> None:
     """Judge it beside a host in good order, which stays so."""
-    findings = judge(cluster(), certificates(), {"n1": found, "n2": deployed_facts("n2")})
-    alone = judge(cluster(), certificates(), {"n2": deployed_facts("n2")})
+    findings = check_hosts(cluster(), certificates(), {"n1": found, "n2": deployed_facts("n2")})
+    alone = check_hosts(cluster(), certificates(), {"n2": deployed_facts("n2")})
     off = {"clock"}  # by the median of all
     assert [one for one in findings if one.node == "n2" and one.check not in off] == [
         one for one in alone if one.check not in off

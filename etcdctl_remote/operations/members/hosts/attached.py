@@ -221,7 +221,7 @@ class AttachedHost(MemberHosts):
         receive = ReceiveData(node, self.located.etcd.user, data, self._command(members, urls))
         yield Stage(f"Copy the cluster's data to {node}", (receive,), gate=stopped)
         places = Places(
-            data, wal="", config="", old_data_stamp=change.old.stamp, discarded_stamp=change.old.stamp
+            data, wal="", config="", old_data_stamp=change.old.stamp, superseded_stamp=change.old.stamp
         )
         yield Stage(f"Switch {node} to the new data", (UseReceivedData(node, places),), gate=stopped)
 

@@ -10,7 +10,7 @@ from ....plan.step import Gate
 from ..desired_state import DesiredState
 
 
-def data_stayed(
+def data_unchanged(
     desired: DesiredState | None, state: ClusterState, nodes: Collection[str], also: Gate | None = None
 ) -> Gate:
     """No data of `nodes` has appeared or disappeared since the plan was made, and `also` holds.

@@ -74,7 +74,7 @@ def _why_misplaced(cluster: ClusterSpec, state: ClusterState, name: str) -> str 
         return None
     if host.wrong_dir and host.wrong_dir.by:
         return str(missing_files(host))
-    return _advise_replacement(cluster, state, host) or moved(cluster, host)
+    return _advise_replacement(cluster, state, host) or describe_changed_paths(cluster, host)
 
 
 def _advise_replacement(cluster: ClusterSpec, state: ClusterState, host: HostState) -> str:
@@ -115,8 +115,8 @@ def in_place(cluster: ClusterSpec, host: HostState) -> bool:
     return installed is None or (installed.data, installed.wal) == (paths.data, paths.wal or "")
 
 
-def moved(cluster: ClusterSpec, host: HostState, *, links: bool = False) -> str | None:
-    """List the paths that differ between the installed etcd and the inventory; with `links`, `paths.bin` too."""
+def describe_changed_paths(cluster: ClusterSpec, host: HostState, *, links: bool = False) -> str | None:
+    """Say which paths of the installed etcd differ from the inventory; with `links`, `paths.bin` too."""
     differences = list(_differences(cluster, host, links=links))
     return f"{', '.join(differences)}: {BACK}" if differences else None
 

@@ -33,7 +33,7 @@ def refuse_partitioned(session: Session, generation: Generation, state: ClusterS
     if not names:
         return
     findings = checks.find_blocked_peers(session.cluster, generation, session.fleet, names)
-    refusal = judge(state, findings, session.observe()) if findings else None
+    refusal = closed_port_refusal(state, findings, session.observe()) if findings else None
     if refusal:
         raise refusal
 
@@ -74,7 +74,9 @@ def _paths(step: WriteFiles) -> list[str]:
     return [file.path for file in step.files] + [link.path for link in step.links]
 
 
-def judge(before: ClusterState, findings: Iterable[Finding], after: ClusterState) -> Refused | None:
+def closed_port_refusal(
+    before: ClusterState, findings: Iterable[Finding], after: ClusterState
+) -> Refused | None:
     """Return a refusal if ports that were closed between two observations disconnect a member.
 
     A port also closes when its process exits. So a member counts only if the same process ran in both observations

@@ -15,7 +15,7 @@ from etcdctl_remote.etcd_api.responses import LIMIT
 from etcdctl_remote.etcd_api.stream import Stream
 from etcdctl_remote.observed.certificates import wire
 from etcdctl_remote.observed.certificates.tls import contexts
-from etcdctl_remote.observed.certificates.wire import active_peers, look, request_port
+from etcdctl_remote.observed.certificates.wire import active_peers, probe_ports, request_port
 from etcdctl_remote.observed.member.member_state import Served
 from etcdctl_remote.pki.authority import Credential
 from etcdctl_remote.pki.generation import Generation
@@ -224,7 +224,7 @@ def test_member_is_probed_on_both_ports() -> None:
         tls_server(server(port="peer"), http_response("{}")) as peer,
     ):
         host = LoopbackHost(ports={2379: client, 2380: peer})
-        seen = look(cluster(), OURS, host)  # type: ignore[arg-type]
+        seen = probe_ports(cluster(), OURS, host)  # type: ignore[arg-type]
     assert (seen.client.accepted, seen.peer.accepted) == (True, True)
     assert seen.client.fingerprint == OURS.leaf("n1", Kind.SERVER).fingerprint
     assert seen.peer.fingerprint == OURS.leaf("n1", Kind.PEER).fingerprint
@@ -235,7 +235,7 @@ def test_member_is_probed_on_both_ports() -> None:
 def test_a_member_that_is_down_raises_nothing() -> None:
     with socket.create_server(("127.0.0.1", 0)) as closed:
         port = closed.getsockname()[1]
-    seen = look(cluster(), OURS, LoopbackHost(ports={2379: port, 2380: port}))  # type: ignore[arg-type]
+    seen = probe_ports(cluster(), OURS, LoopbackHost(ports={2379: port, 2380: port}))  # type: ignore[arg-type]
     assert seen.client == seen.peer == Served(error="Connection refused")
     assert seen.links is None
 

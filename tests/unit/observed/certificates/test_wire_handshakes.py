@@ -10,7 +10,7 @@ from datetime import UTC, datetime
 from functools import cache
 
 from etcdctl_remote.observed.certificates.tls import answer, contexts
-from etcdctl_remote.observed.certificates.wire import look
+from etcdctl_remote.observed.certificates.wire import probe_ports
 from etcdctl_remote.observed.member.member_state import Served
 from etcdctl_remote.pki.authority import Credential
 from etcdctl_remote.pki.generation import Generation
@@ -71,7 +71,7 @@ def mismatched() -> Generation:
 
 
 def test_both_ports_show_their_certificate_and_accept_the_nodes() -> None:
-    wire = look(CLUSTER, generation(), host(Serving("n1")))
+    wire = probe_ports(CLUSTER, generation(), host(Serving("n1")))
     assert (fingerprint(wire.client), fingerprint(wire.peer)) == (shown(Kind.SERVER), shown(Kind.PEER))
     assert wire.client.accepted
     assert wire.peer.accepted
@@ -80,21 +80,23 @@ def test_both_ports_show_their_certificate_and_accept_the_nodes() -> None:
 
 def test_server_certificates_are_seen_without_a_client_certificate() -> None:
     """TLS 1.3 shows the server's first: it is seen, and that we are turned away."""
-    wire = look(CLUSTER, None, host(Serving("n1")))
+    wire = probe_ports(CLUSTER, None, host(Serving("n1")))
     assert (fingerprint(wire.client), fingerprint(wire.peer)) == (shown(Kind.SERVER), shown(Kind.PEER))
     assert not wire.client.accepted
     assert "alert" in wire.client.error
 
 
 def test_mismatched_client_key_does_not_hide_the_server_certificate() -> None:
-    wire = look(CLUSTER, mismatched(), host(Serving("n1")))
+    wire = probe_ports(CLUSTER, mismatched(), host(Serving("n1")))
     assert fingerprint(wire.client) == shown(Kind.SERVER)
     assert (wire.client.accepted, wire.peer.accepted) == (False, True)
 
 
 def test_tls_1_2_shows_no_certificate_without_a_client_certificate() -> None:
     """There the handshake is not done before our certificate was judged: it says so."""
-    wire = look(CLUSTER, None, host(Serving("n1", newest=ssl.TLSVersion.TLSv1_2)))
+    wire = probe_ports(CLUSTER, None, host(Serving("n1", newest=ssl.TLSVersion.TLSv1_2)))
     assert wire.client.certificate == b""
     assert wire.client.error
-    assert look(CLUSTER, generation(), host(Serving("n1", newest=ssl.TLSVersion.TLSv1_2))).client.accepted
+    assert probe_ports(
+        CLUSTER, generation(), host(Serving("n1", newest=ssl.TLSVersion.TLSv1_2))
+    ).client.accepted

@@ -13,7 +13,7 @@ import pytest
 from etcdctl_remote.errors import CommandFailed, Failed, Refused
 from etcdctl_remote.operations.certificates import from_hosts
 from etcdctl_remote.operations.certificates.issue import issue
-from etcdctl_remote.operations.rollout.lost_certificates import deployed
+from etcdctl_remote.operations.rollout.lost_certificates import was_deployed
 from etcdctl_remote.pki import from_nodes, rotation
 from etcdctl_remote.pki.authority import Authority
 from etcdctl_remote.pki.clients.applications import IssueOptions
@@ -247,7 +247,7 @@ def test_journal_shows_a_cluster_as_deployed_until_destroy_succeeds(
     make_deployment: DeploymentFactory,
 ) -> None:
     deployment = make_deployment()
-    assert not deployed(deployment.cluster)
+    assert not was_deployed(deployment.cluster)
     for task, exit, tells in (
         ("deploy", 0, True),
         ("destroy", 4, True),
@@ -258,4 +258,4 @@ def test_journal_shows_a_cluster_as_deployed_until_destroy_succeeds(
         journal.start(task, "demo", {})
         journal._write("step", host="n1", step="install")
         journal.end(exit)
-        assert deployed(deployment.cluster) is tells, task
+        assert was_deployed(deployment.cluster) is tells, task

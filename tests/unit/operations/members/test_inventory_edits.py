@@ -13,7 +13,7 @@ from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.errors import Failed, Refused
 from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.operations.members.leave import remove_from_inventory
-from etcdctl_remote.operations.members.readdress_to_address import readdress_one
+from etcdctl_remote.operations.members.readdress_to_address import readdress_to_address
 from etcdctl_remote.operations.members.remove import remove_node
 from etcdctl_remote.operations.members.replace import replace_node
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
@@ -92,7 +92,7 @@ def opened(want: DesiredState, world: MembershipWorld, *lost: str) -> InventoryS
 TASKS: list[tuple[str, Callable[..., Plan], tuple[str, ...]]] = [
     (SHARED, remove_node, ("n2",)),
     (SHARED, replace_node, ("n2", "n3")),
-    (FOLDED, readdress_one, ("n2", "10.0.0.9")),
+    (FOLDED, readdress_to_address, ("n2", "10.0.0.9")),
 ]
 
 

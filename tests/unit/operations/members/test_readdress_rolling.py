@@ -244,7 +244,7 @@ def test_a_new_address_is_in_the_inventory_before_the_first_step(
         (tmp_path / str(cut)).mkdir()
         session, world = deployed_on_disk(tmp_path / str(cut))
         source = session.cluster.source
-        todo = readdress_to_address.readdress_one(
+        todo = readdress_to_address.readdress_to_address(
             session, unattended_consent([], dry_run=True), "n2", "10.1.0.2"
         )
         assert source.read_text() == THREE_NODES
@@ -252,7 +252,7 @@ def test_a_new_address_is_in_the_inventory_before_the_first_step(
             break
         world.budget = cut
         with pytest.raises(Crash):
-            readdress_to_address.readdress_one(session, unattended_consent([]), "n2", "10.1.0.2")
+            readdress_to_address.readdress_to_address(session, unattended_consent([]), "n2", "10.1.0.2")
         assert source.read_text() == THREE_NODES.replace("10.0.0.2", "10.1.0.2")
         world.budget = None
         again = replace(session, cluster=reader.load(source))
@@ -281,7 +281,7 @@ def test_the_inventory_stays_until_the_certificates_are_signed(
     monkeypatch.setattr(apply, "sign_certificates", refuse)
     session, _ = deployed_on_disk(tmp_path)
     with pytest.raises(Refused, match="no certificates"):
-        readdress_to_address.readdress_one(session, unattended_consent([]), "n2", "10.1.0.2")
+        readdress_to_address.readdress_to_address(session, unattended_consent([]), "n2", "10.1.0.2")
     assert session.cluster.source.read_text() == THREE_NODES
 
 

@@ -9,7 +9,7 @@ import pytest
 
 from etcdctl_remote.observed.host.unit_state import UnitState
 from etcdctl_remote.observed.state import ClusterState, Data
-from etcdctl_remote.operations.rollout.checks.data_unchanged import data_stayed
+from etcdctl_remote.operations.rollout.checks.data_unchanged import data_unchanged
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.operations.rollout.planner import plan
 from etcdctl_remote.plan.step import Plan, Stage
@@ -137,6 +137,6 @@ def test_start_gate_accepts_only_expected_data_directory_changes(
     tmp_path: Path, before: Data, unit: UnitState | None, after: Data, fine: bool
 ) -> None:
     want = desired_cluster(tmp_path)
-    gate = data_stayed(want, left(want, before, unit), NAMES)
+    gate = data_unchanged(want, left(want, before, unit), NAMES)
     reason = gate(left(want, after))
     assert (reason is None) is fine, reason

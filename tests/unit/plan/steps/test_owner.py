@@ -122,7 +122,7 @@ def test_leftover_copies_are_removed_even_with_a_newline_in_the_name(data: Path)
         (snap / name).write_text("x")
         os.utime(snap / name, (time.time() - 60,) * 2)
     give(data)
-    assert database_copies.look(host, str(data)).left == 2  # type: ignore[arg-type]
+    assert database_copies.find_copies(host, str(data)).left == 2  # type: ignore[arg-type]
     RemoveCopies("n1", str(data), 2).run(host, quiet)  # type: ignore[arg-type]
     assert list(snap.iterdir()) == []
 

@@ -441,7 +441,7 @@ def released_swap_arguments(disks: Disks) -> tuple[str, ...]:
         at.wal,
         at.config,
         f"moved-aside.{at.old_data_stamp}",
-        f"moved-aside.{at.discarded_stamp}",
+        f"moved-aside.{at.superseded_stamp}",
         "member of the backup",
     )
 

@@ -88,7 +88,7 @@ def test_only_old_and_unopened_database_copies_are_removed(tmp_path: Path) -> No
     fresh = copy(place, "333", 5000, age=-3600)
     open_ = copy(place, "4444", 5000)
     with open_.open("rb"):
-        found = database_copies.look(HERE, str(place))
+        found = database_copies.find_copies(HERE, str(place))
         assert found.left == 340
         assert found.free > 0
         run(RemoveCopies("n1", str(place), 340))
@@ -101,13 +101,13 @@ def test_only_old_and_unopened_database_copies_are_removed(tmp_path: Path) -> No
 
 def test_clean_directory_has_no_leftover_copies(tmp_path: Path) -> None:
     place = data(tmp_path)
-    assert database_copies.look(HERE, str(place)).left == 0
+    assert database_copies.find_copies(HERE, str(place)).left == 0
     run(RemoveCopies("n1", str(place), 0))
 
 
 def test_a_defragmentation_looks_for_room_first(tmp_path: Path, etcdctl: Program) -> None:
     place = str(data(tmp_path))
-    free = database_copies.look(HERE, place).free
+    free = database_copies.find_copies(HERE, place).free
     with pytest.raises(Refused, match="the member was not defragmented"):
         run(Defragment("n1", etcdctl("exit 0"), place, 2 * free, 2 * free, 1.0))
     assert not (tmp_path / "calls").exists()

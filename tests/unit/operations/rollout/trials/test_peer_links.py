@@ -8,7 +8,7 @@ from etcdctl_remote.observed.host.findings import Finding, Grade
 from etcdctl_remote.observed.host.unit_state import UnitState
 from etcdctl_remote.observed.member.member_state import Endpoint, Member
 from etcdctl_remote.observed.state import ClusterState, HostState
-from etcdctl_remote.operations.rollout.trials.peer_links import judge, refuse_partitioned
+from etcdctl_remote.operations.rollout.trials.peer_links import closed_port_refusal, refuse_partitioned
 from tests.simulation.fake_hosts import CannedHost, fake_session
 from tests.unit.preflight.host_facts import certificates
 
@@ -37,7 +37,7 @@ def running(active: str = "active", pid: int = 5) -> HostState:
 
 @pytest.mark.parametrize("active", ["active", "activating"])
 def test_partitioned_member_is_refused_with_the_blocked_ports(active: str) -> None:
-    refusal = judge(cluster(running(active)), CLOSED, cluster(running(active)))
+    refusal = closed_port_refusal(cluster(running(active)), CLOSED, cluster(running(active)))
     assert refusal is not None
     assert refusal.exit_code == 4
     assert refusal.message.startswith("n1 is running but disconnected from its peers")
@@ -51,7 +51,7 @@ def test_partitioned_member_is_refused_with_the_blocked_ports(active: str) -> No
     ids=["restarted", "gone", "being stopped", "serves by now"],
 )
 def test_port_closed_by_a_restart_is_not_taken_for_a_firewall(after: HostState | None) -> None:
-    assert judge(cluster(running()), CLOSED, cluster(*([after] if after else []))) is None
+    assert closed_port_refusal(cluster(running()), CLOSED, cluster(*([after] if after else []))) is None
 
 
 def test_no_links_are_probed_while_all_running_members_are_healthy() -> None:
