@@ -271,7 +271,7 @@ def attribute_to_host(host: str) -> Iterator[None]:
 
 
 def none_reached(problems: Mapping[str, Problem]) -> Unreachable:
-    """Say of every host why it cannot be reached, and what to do."""
+    """Return the error for when no host can be reached, with each host's reason and what to do."""
     host_lines = {host: _host_line(host, problem) for host, problem in problems.items()}
     return Unreachable("all hosts are unreachable", _hints(problems), host_lines)
 

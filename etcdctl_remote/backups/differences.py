@@ -20,7 +20,7 @@ from ..etcd_files.bbolt import Database, Entry, Malformed
 _COMPACTIONS = (b"scheduledCompactRev", b"finishedCompactRev")
 """The entries of the bucket `meta` that say how far the history is compacted."""
 _PUT_NAME_BYTES = 17
-"""Bytes of a revision's name. That of a deletion is longer."""
+"""The length in bytes of a put's name in the bucket `key`. A deletion's name is longer."""
 
 
 @dataclass(frozen=True)

@@ -144,7 +144,7 @@ class Manifest:
     last_change: Annotated[str, matching("[ -~]*")] = ""
     """The hosts' record at `taken_at`, as `observed/host/change_record.py` encodes it; empty if they had none."""
     counted: KeyCount | None = None
-    """For a backup that was stored without `content`: read from its file or, by a host's timer, from its member."""
+    """The key count of a backup stored without `content`. It is read from the file; a host's timer asks its member."""
     fell_from: Count = 0
     """The revision that the cluster had reached before it lost its history; 0 if it has lost none."""
 

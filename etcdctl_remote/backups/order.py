@@ -15,7 +15,7 @@ from datetime import datetime, timedelta
 from .manifest import Manifest
 
 _NEXT = timedelta(microseconds=1)
-"""The step that dates one backup just after another. It passes no third backup, since manifests have whole seconds."""
+"""Added to a date to sort one backup just after another. Manifests have whole seconds, so no other date lies between."""
 
 
 def newest_first(

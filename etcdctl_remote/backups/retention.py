@@ -130,7 +130,7 @@ def _policy_passes(
 def _certificates_down_to_proven(
     newest_first: list[Manifest], unproven: Collection[str]
 ) -> Iterator[Manifest]:
-    """Yield the backups that have certificates, and end with the first proven one.
+    """Yield the backups that have certificates, newest first, and stop after the first proven one.
 
     A newer unproven backup may have the last copy of the certificates.
     """

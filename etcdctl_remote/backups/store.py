@@ -18,7 +18,7 @@ _NAME = re.compile(r"[^./\x00-\x1f\x7f][^/\x00-\x1f\x7f]{0,254}")
 
 
 def visible_files(sizes: Mapping[str, int]) -> dict[str, int]:
-    """Return what a store may list, in order: plain names, of files that are not hidden. No name is a path."""
+    """Return the sizes of the files with plain names, sorted by name. Hidden files and paths are left out."""
     return {name: sizes[name] for name in sorted(sizes) if _NAME.fullmatch(name)}
 
 

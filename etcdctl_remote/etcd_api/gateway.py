@@ -26,7 +26,10 @@ ERRORS = (OSError, EOFError, http.client.HTTPException, ValueError, RecursionErr
 WAIT = 0.25
 """Seconds a member has to answer."""
 ROUNDS = 4
-"""Wait at least this many handshake times, because this computer may be far away. A quick answer shortens the wait."""
+"""A timeout is at least this many times as long as the TLS handshake took, because this computer may be far away.
+
+`Gateway` lowers its estimate of the handshake's duration after a quick answer.
+"""
 OFF = "the member's JSON gateway is disabled (`enable-grpc-gateway`)"
 
 
@@ -50,7 +53,7 @@ class Disabled(Denied):
 
 
 class Closing(ConnectionError):
-    """The member is ending its connections. It waits for a while for those that we keep open."""
+    """The member is closing its connections. If we keep a connection open, the member waits a while for it to close."""
 
 
 @dataclass

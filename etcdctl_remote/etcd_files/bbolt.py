@@ -18,7 +18,10 @@ from typing import BinaryIO, NamedTuple
 MAGIC = 0xED0CDAED
 VERSION = 2
 LARGEST_PAGE = 128 << 20
-"""Bytes of a page with its overflow. bbolt leaves up to four values in one, and etcd advises against more than 10 MiB."""
+"""The most bytes that are accepted for a page with its overflow.
+
+bbolt keeps up to four large values in one page, and etcd advises against values of more than 10 MiB.
+"""
 BRANCH = 1
 LEAF = 2
 BUCKET = 1

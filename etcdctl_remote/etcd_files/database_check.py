@@ -30,7 +30,7 @@ from .bbolt import (
 )
 
 REVISION = re.compile(rb".{8}_.{8}t?", re.DOTALL)
-"""The name of an entry in the bucket `key`. A deletion has the `t`."""
+"""The name of an entry in the bucket `key`. The name of a deletion ends with `t`."""
 _SECTOR = 512
 _ZERO_SECTOR = bytes(_SECTOR)
 _END_OF_REVISION = b"_" + bytes(8)
@@ -158,7 +158,10 @@ def _require_order(bucket: Iterable[Entry]) -> Iterator[Entry]:
 
 
 class _CheckedDatabase(Database):
-    """A reader that checks each page's first key against its branch. A page of another state seldom passes."""
+    """A reader that checks that each page starts with the key that its parent branch lists for it.
+
+    A page that belongs to another state of the database seldom passes this check.
+    """
 
     def __init__(self, file: BinaryIO, state: DatabaseState, sent: Callable[[int], None]) -> None:
         super().__init__(file, state)

@@ -82,7 +82,10 @@ def _leaves(file: BinaryIO, sent: Callable[[int], None]) -> Iterator[tuple[int, 
 
 
 def _leaf_at(file: BinaryIO, offset: int) -> bytes:
-    """Read the leaf at an offset; empty if there is none. Its number tells the page size, so no meta page is needed."""
+    """Read the leaf page at an offset; empty if there is none.
+
+    The page size follows from the offset and the page number in the header, so no meta page is needed.
+    """
     number, kind, _, overflow = PAGE.unpack(os.pread(file.fileno(), PAGE.size, offset).ljust(PAGE.size))
     page_size = next((size for size in PAGE_SIZES if number * size == offset), 0)
     length = min((1 + overflow) * page_size, os.fstat(file.fileno()).st_size - offset)

@@ -20,7 +20,7 @@ CAP_SYS_RESOURCE = 24
 """Bit number, from linux/capability.h."""
 INOTIFY = Path("/proc/sys/fs/inotify/max_user_instances")
 INOTIFY_WANTED = 1024
-"""A node's systemd and its services hold about 7; the usual 128 is used up by some 18 nodes."""
+"""The limit on inotify instances that the lab wants. A node uses about 7, so the usual 128 last for about 18 nodes."""
 
 
 def quiet(_line: str) -> None:

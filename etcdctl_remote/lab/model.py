@@ -1,4 +1,4 @@
-"""The nouns of a lab: its shape, its nodes, its files."""
+"""The data classes that describe a lab: its shape, its nodes and its files."""
 
 from __future__ import annotations
 

@@ -62,13 +62,13 @@ def up(
 
 
 def find(name: str, state: Path = DEFAULT_STATE) -> Lab | None:
-    """Give the lab of this name whose files are in `state`, None if there is none; other folders have their own."""
+    """Return the lab of this name whose files are in `state`, or None. Labs of the same name elsewhere are ignored."""
     place = (state / name).resolve()
     return next((lab for lab in list_labs() if lab.name == name and lab.state.resolve() == place), None)
 
 
 def list_labs() -> list[Lab]:
-    """Give every lab the engine holds, running or not, of whatever folder; none where no engine answers."""
+    """List the labs of all folders, running or not. The list is empty if no container engine answers."""
     client = connect_if_running()
     if client is None:
         return []

@@ -232,7 +232,7 @@ def _private_apt(mirror: str, suite: str, home: Path) -> list[str]:
 
 
 def _require_version(version: str, tree: Path) -> None:
-    """Refuse a suite that has moved on to another release."""
+    """Fail if the etcd that was unpacked from Debian's packages is not the wanted version."""
     process = subprocess.run([str(tree / "etcd"), "--version"], capture_output=True, text=True, check=False)  # noqa: S603
     first_line = process.stdout.splitlines()[:1]
     if first_line != [f"etcd Version: {version}"]:

@@ -17,8 +17,9 @@ CLIENT_FILES = ("[0-9a-f]" * 16, "current", "loaded")
 
 
 def ignore(folder: Path, ours: Sequence[str] = EVERYTHING) -> None:
-    """Give a folder a .gitignore, unless it has one. If the operator keeps other files there, it lists only `ours`.
+    """Give a folder a .gitignore, unless it has one that is not empty.
 
+    The new file ignores everything. If the folder has files that match no pattern in `ours`, it lists only those patterns.
     Errors are ignored: a failure to write the file must not stop a backup or a repair.
     """
     with suppress(OSError), shared_files.open_folder(folder.absolute()) as descriptor:

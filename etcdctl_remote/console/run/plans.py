@@ -39,7 +39,10 @@ class PlanView:
     """Whether to say how a dangerous plan is confirmed. Only a dry run without --confirm needs that."""
 
     def text(self, paint: Paint = plain, width: int | None = None) -> str:
-        """Render the plan, and last what can be lost. On a terminal the notes follow the steps, to stay in sight."""
+        """Render the plan, with warnings of what can be lost at the end.
+
+        On a terminal the notes follow the steps, so that they do not scroll away.
+        """
         brief = bool(width) and not self.diffs
         stages = [stage for stage in self.plan.stages if stage.steps]
         repeated = repeats(stages) if brief and len(stages) > MAX_UNFOLDED_STAGES else {}

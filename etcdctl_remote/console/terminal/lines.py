@@ -6,7 +6,7 @@ import re
 
 _COLOUR = re.compile(r"(\x1b\[[0-9;]*m)")
 _WORD = re.compile(r"""(?:`[^`]*`|"[^"]*"|(?<![^ =])'[^']*'|[^ ])+ *""")
-"""A command in backticks is one word, and so is what a shell reads as one."""
+"""Matches one word and the spaces after it. Text in backticks or in shell quotes counts as part of one word."""
 
 
 def visible(text: str) -> int:

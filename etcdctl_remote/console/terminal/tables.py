@@ -36,7 +36,7 @@ class Table:
     rows: tuple[tuple[Cell | str, ...], ...]
     before: tuple[Cell, ...] = ()
     after: tuple[Cell, ...] = ()
-    """Lines above and below the table."""
+    """The lines below the table. `before` has the lines above it."""
     optional: tuple[str, ...] = ()
     """The headings of the columns that a narrow terminal leaves out, in that order."""
     paths: str | None = None
@@ -127,7 +127,7 @@ def _start_of_last(columns: list[_Column]) -> int:
 
 
 def _fits(columns: list[_Column], last_width: int, width: int | None) -> bool:
-    """Whether the columns fit if the last one gets `last` cells."""
+    """Whether the columns fit if the last one gets `last_width` cells."""
     return width is None or _start_of_last(columns) + last_width <= width
 
 

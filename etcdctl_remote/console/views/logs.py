@@ -21,7 +21,7 @@ from ..terminal.style import Paint, node_colours, plain
 WINDOW = 0.3
 """Seconds for which followed entries are collected before they are sorted; longer would feel like lag."""
 TICK = 16
-"""Windows after which `--follow` writes the repeats that it has counted: about five seconds."""
+"""`--follow` writes its counts of repeated messages after this many periods of `WINDOW`: about five seconds."""
 REPEAT_AFTER_MESSAGES = 100
 REPEAT_AFTER_MINUTES = 10
 """A message is shown in full again after so many other messages, or so many minutes."""

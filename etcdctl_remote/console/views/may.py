@@ -1,4 +1,4 @@
-"""`may`: the answer of the quorum gate, as text and as a document."""
+"""`may`: the answer of the safety check, as text and as a document."""
 
 from __future__ import annotations
 

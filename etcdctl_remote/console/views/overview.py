@@ -88,7 +88,7 @@ def _certificate_days(status: Status) -> int | None:
 
 
 def document(summary: Summary) -> dict[str, object]:
-    """Return the JSON shape of one cluster. `status` is that task's document."""
+    """Return the JSON shape of one cluster. Its field `status` holds the document of the task `status`."""
     backup = summary.backups.age if summary.backups else None
     return {
         "inventory": str(summary.inventory),

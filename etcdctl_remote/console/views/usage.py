@@ -60,7 +60,7 @@ def _parts(usage: Usage) -> Iterator[tuple[Cell | str, ...]]:
 
 
 def _canary(usage: Usage) -> str:
-    """Explain our own keys if a table shows them. They are most of a new database."""
+    """Explain the canary's keys if a table shows this program's prefix. They make up most of a new database."""
     shown = (usage.tree, *usage.tree.below, *usage.largest, *usage.rewritten)
     our_prefix = PREFIX.removesuffix("canary/").encode()
     if not any(share.size and share.name.startswith(our_prefix) for share in shown):

@@ -58,7 +58,7 @@ def _print_changes(out: Output, watch: Watch) -> None:
 
 
 def frame(watch: Watch, paint: Paint, width: int) -> list[str]:
-    """Return the lines of the screen; the oldest events come last, where a short screen ends."""
+    """Return the lines of the screen. The oldest events come last, so a short screen cuts them off first."""
     current = watch.timeline.view
     state = "cannot be checked" if current.state == "unknown" else f"is {current.state}"
     alarms = f": the alarm {' and '.join(current.alarms)} stops all writes" if current.alarms else ""

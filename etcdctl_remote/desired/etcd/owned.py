@@ -1,4 +1,4 @@
-"""etcd's flags that this tool sets itself, each with what to write instead."""
+"""etcd's flags that an inventory must not set, each with advice on what to do instead."""
 
 from __future__ import annotations
 

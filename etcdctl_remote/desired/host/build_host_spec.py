@@ -171,7 +171,10 @@ def programs(version: Version) -> tuple[str, ...]:
 
 
 def root_key(cluster: ClusterSpec, pki: Pki) -> str:
-    """Name the file that gives the role root in etcd, and that only root may read; empty if we did not set up auth."""
+    """Name the file with the secret that gives etcd's role `root`; empty if we did not set up auth.
+
+    Only the host's root user may read this file.
+    """
     if Layout.LOGIN in pki:
         return Layout.LOGIN
     return "etcdctl.key" if Layout.TOKEN_KEY in pki and cluster.auth is not False else ""

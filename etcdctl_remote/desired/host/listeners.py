@@ -14,7 +14,7 @@ from ..inventory.value_checks import OWN_ADDRESS, is_loopback
 
 
 def loopback(node: NodeSpec) -> str:
-    """Return the loopback of the node's address family. With the other family, which may be missing, etcd could fail."""
+    """Return a loopback address of the node's own IP version. The host may lack the other one, and etcd would fail."""
     if is_loopback(node.bind):
         return node.bind
     return "::1" if ":" in node.bind else "127.0.0.1"

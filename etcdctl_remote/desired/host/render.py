@@ -74,7 +74,10 @@ def unit(cluster: ClusterSpec, flags: Mapping[str, str], digest: str, platform: 
 
 
 def _after_last_reset(lines: tuple[str, ...]) -> tuple[str, ...]:
-    """Keep the lines after the last empty one, as systemd would. In the unit, an empty line would clear ours too."""
+    """Keep an option's lines after the last empty one, as systemd would.
+
+    If the empty line were written to the unit, it would also clear the values that this tool sets.
+    """
     resets = [number for number, line in enumerate(lines, 1) if not line.strip()]
     return lines[max(resets, default=0) :]
 

@@ -67,7 +67,10 @@ def directory(cluster: ClusterSpec) -> DirSpec:
 
 
 def files(cluster: ClusterSpec, schedule: Schedule, node: str) -> tuple[FileSpec, FileSpec, FileSpec]:
-    """Return a node's script, service and timer. The script holds the node's name: one reported by etcd could be forged."""
+    """Return a node's script, service and timer.
+
+    The node's name is written into the script, because a name that etcd reports could be forged.
+    """
     paths = cluster.paths
     script = render.backup(
         "sh",

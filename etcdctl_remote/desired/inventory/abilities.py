@@ -1,4 +1,4 @@
-"""What an installation offers, as far as the inventory tells. Code below `operations/installation` asks here."""
+"""Which tasks and features a cluster has, depending on whether its inventory says that it is managed or attached."""
 
 from __future__ import annotations
 

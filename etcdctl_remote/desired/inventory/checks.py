@@ -236,7 +236,7 @@ def _warnings(data: object) -> Iterator[InventoryFault]:
 
 
 def _sandboxed(data: object, *, refused: bool) -> Iterator[InventoryFault]:
-    """Find directories that the unit's sandbox keeps from etcd: the errors if `refused`, else the warnings.
+    """Find directories that etcd cannot use in the unit's sandbox. Yield the errors if `refused`, else the warnings.
 
     Some are only warnings because a drop-in on the hosts may allow them. Such a cluster may be running, and must
     still be backed up. `check` and `deploy` look at the drop-ins.

@@ -55,7 +55,7 @@ class Document:
         return _find_entry(self.root, key)
 
     def listed(self, name: str) -> MapEntry | None:
-        """Find a node's entry in the map, or its item in the list; None if it is not written there."""
+        """Find a node's entry under `nodes`, which may be a map or a list; None if the node is not written there."""
         nodes = self.top("nodes")
         if nodes is None or _map_of(nodes):
             return _find_entry(_map_of(nodes), name)

@@ -54,7 +54,7 @@ def _settings(cluster: ClusterSpec) -> Iterator[tuple[str, str]]:
 
 
 def _access(client: ClientSpec) -> str:
-    """Return one word for each right, so that less access can be told from more."""
+    """Hash the client's kind and each of its rights separately, so that a comparison shows added and removed rights."""
     rights = (f"{access} {prefix}" for prefix in client.prefixes for access in {"read", client.access})
     return _hashed(client.kind, *rights)
 

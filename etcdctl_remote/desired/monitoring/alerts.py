@@ -37,13 +37,20 @@ _VOTERS = "up{JOB} unless on (instance) last_over_time(etcd_server_is_learner{JO
 _DAY = 86400
 _LEADERS = "etcd_server_leader_changes_seen_total{JOB}"
 _FLAPPING = f"increase({_LEADERS}[15m]) > 4 and ({_LEADERS} > 5 or increase({_LEADERS}[1h]) > 15)"
-"""A rolling restart counts twice: the transfer, and the first leader that a new process sees. But it also resets the
-counter, so one process must have seen all the changes. The one-hour window catches leaders that crash in turn."""
+"""The condition for a leader that changes too often.
+
+A rolling restart raises the counter too: for the transfer of leadership, and for the first leader that a new process sees.
+But a restart also resets the counter, so the condition requires that one process has counted more than five changes.
+Leaders that crash in turn reset their counters as well, so more than 15 changes in an hour are accepted instead.
+"""
 _GROWING = " and ".join(
     f"predict_linear(etcd_mvcc_db_total_size_in_bytes{{JOB}}[{window}], 4 * 3600) > etcd_server_quota_backend_bytes{{JOB}}"
     for window in ("4h", "20m")
 )
-"""In the long window alone, the one jump of a restore or a new member looks like growth for hours."""
+"""The condition for a database that will exceed its quota within four hours, predicted from two windows.
+
+A restore or a new member makes the size jump once. In the long window alone, that would look like growth for hours.
+"""
 
 ALERTS = (
     Alert(

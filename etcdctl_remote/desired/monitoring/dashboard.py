@@ -11,7 +11,7 @@ from .alerts import FSYNC, QUOTA_USED, ROUND_TRIP, for_cluster, job, quantile
 COLUMNS = 3
 WIDTH = 8
 HEIGHT = 8
-"""Grafana's grid is 24 wide."""
+"""The height of a panel, in units of Grafana's grid. The grid is 24 units wide."""
 
 
 class Panel(NamedTuple):

@@ -50,7 +50,7 @@ class OwnersCertificate:
     renew: str = ""
     """The command that renews it on its host, if we know one."""
     lacks: tuple[str, ...] = ()
-    """The addresses that the member advertises, if it was issued for another address."""
+    """The addresses that the member advertises, if the certificate was issued for another address."""
     extend: str = ""
     """The command that adds the lacking addresses, if we know one."""
 

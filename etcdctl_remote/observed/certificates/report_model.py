@@ -24,7 +24,7 @@ PEER_CA = "peer CA"
 APPLICATION = "application"
 CLIENT_INTERMEDIATE = "client intermediate CA"
 PEER_INTERMEDIATE = "peer intermediate CA"
-"""Roles besides `server`, `peer` and `client`."""
+"""The constants above are the roles that a row can have besides `server`, `peer` and `client`."""
 
 
 class Validity(StrEnum):

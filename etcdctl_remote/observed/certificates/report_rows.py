@@ -44,7 +44,7 @@ def judge(survey: Survey) -> tuple[Row, ...]:
 
 
 def _without_deploy_advice(survey: Survey, rows: list[Row]) -> list[Row]:
-    """If any node has something newer than the store, never advise a plain deploy: it would overwrite that."""
+    """Replace the advice to deploy if any node has newer files than the store, because a deploy would overwrite them."""
     newer_store_advice = leaf_checks.advise_newer_store(survey)
     if not any(fault.fix == newer_store_advice for row in rows for fault in row.faults):
         return rows

@@ -18,7 +18,7 @@ def with_unusable(
 ) -> ClusterState:
     """Add the paths of unusable files to an observation.
 
-    The observation itself does not read these files, so that it stays small enough for the gate.
+    The observation itself does not read these files, so that it stays small enough for the safety check.
     """
     hosts = {
         name: replace(

@@ -27,11 +27,11 @@ from ..member.member_state import Served, Wire
 from .tls import unverified_context
 
 LINK_SECONDS = 1.2
-"""The timeout when only a member's links are needed: a gate uses no observation older than two seconds."""
+"""The timeout when only a member's links are needed: a safety check uses no observation older than two seconds."""
 
 _ACTIVE = re.compile(r'^etcd_network_active_peers\{Local="\w+",Remote="(\w+)"\} (\d+)', re.M)
 _REQUEST = "GET {path} HTTP/1.1\r\nHost: etcd\r\nAccept-Encoding: gzip\r\nConnection: close\r\n\r\n"
-"""It asks for gzip: on a slow line, the uncompressed metrics of three members take longer than a gate allows."""
+"""The request asks for gzip. On a slow line, three members' uncompressed metrics take too long for a safety check."""
 
 
 def probe_ports(cluster: ClusterSpec, generation: Generation | None, host: Host) -> Wire:
