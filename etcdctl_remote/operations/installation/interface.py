@@ -131,7 +131,7 @@ class Installation(ABC):
 
     @abstractmethod
     def moved_aside(self, note: RestoreNote, state: ClusterState) -> dict[str, MovedAside]:
-        """Return what that run has moved aside. A host where it has moved nothing yet is left out."""
+        """Return what the run in `note` has moved aside. A host where it has moved nothing yet is left out."""
 
     def unfinished(self, state: ClusterState) -> RestoreNote | None:
         note = self.read_note(state)

@@ -52,7 +52,7 @@ class Joiner:
 
     @property
     def member(self) -> Member | None:
-        """Its entry, if it is already in the member list."""
+        """The node's entry in the member list; None if it is not listed yet."""
         return member_at_url(self.members, self.url)
 
     @property

@@ -17,7 +17,7 @@ class LeaderLeases:
 
     clock: Callable[[], float] = time.monotonic
     _expiries: dict[tuple[int, int], float] = field(default_factory=dict)
-    """By lease and raft term, because an election extends all leases too."""
+    """The latest time at which each lease would expire, by lease and raft term: an election extends all leases."""
 
     def renewed(self, etcd: MemberApi, scope: PatroniScope) -> bool:
         """Whether the lease of the leader key was renewed since the first call. Raises `gateway.ERRORS`."""

@@ -26,7 +26,10 @@ from ..session.session import Session
 Answer = TypeVar("Answer")
 
 _NEEDS_LOGIN = (Version(3, 4, 42), Version(3, 5, 28), Version(3, 6, 9))
-"""From these etcd patches on, the member list and lease renewals need a login. These three demand the role root."""
+"""The first etcd patches in which the member list and lease renewals need a login.
+
+In exactly these three patches, only root may list the members.
+"""
 _LOGS_IN = (Version(3, 3, 9), Version(4, 0, 8), Version(4, 1, 1))
 _KEEPS_LEASE = (Version(3, 3, 10), Version(4, 0, 9), Version(4, 1, 3))
 _RENEWS_TOKEN = Version(3, 2, 0)

@@ -15,9 +15,9 @@ from ...observed.data.keys import KeyValue, Selection
 OUR_PAUSE = "on"
 """Our value of `pause`, which Patroni reads as true. `patronictl` writes `true`, so an operator's pause differs."""
 RECORD = PAUSE_RECORD.encode()
-"""Followed by a scope's prefix, the key that lists its members until the pause has ended."""
+"""The start of the key that lists a paused scope's members. The scope's prefix completes the key."""
 _PRIMARY = RECORD + b"-primary"
-"""Followed by a scope's prefix, the key that names its leader. Versions before 0.5.0 neither write nor read it."""
+"""The start of the key that names a paused scope's leader. Versions before 0.5.0 neither write nor read that key."""
 
 
 @dataclass(frozen=True)
@@ -31,7 +31,7 @@ class PauseRecord:
 
     @classmethod
     def of(cls, *scopes: PatroniScope) -> PauseRecord:
-        """Take the members of all these states of one scope, and the leader of the first that has one."""
+        """Build a record from several states of one scope: the members of all, and the leader of the first that has one."""
         members = {name for scope in scopes for name in scope.members}
         for scope in scopes:
             if leader := scope.value(LEADER):

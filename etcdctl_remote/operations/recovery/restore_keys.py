@@ -49,7 +49,7 @@ PER_KEY = 300
 MAX_KEYS_SHOWN = 100
 """The most keys that a message names."""
 _PRESENT = 0
-"""The revision with which etcd returns the present keys."""
+"""The revision to ask for to get the present keys."""
 _REVISION_ERRORS = {
     "required revision has been compacted": "was compacted; take the keys from a backup, with `--from latest`",
     "required revision is a future revision": "has not been reached yet",

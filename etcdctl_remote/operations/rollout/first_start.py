@@ -65,14 +65,18 @@ def bootstrap(desired: DesiredState, state: ClusterState) -> Plan:
 
 
 def _needs_trial(desired: DesiredState, spec: HostSpec) -> bool:
-    """Whether a first start needs a trial: our own defaults are known to work, and no member is at stake."""
+    """Whether a first start needs a trial start, because the unit or the `pki` settings differ from our defaults.
+
+    The defaults are known to work, and a failed first start harms no existing member.
+    """
     return not spec.stock or desired.cluster.pki != PkiSpec()
 
 
 def _may_begin(desired: DesiredState, state: ClusterState, start: Iterable[Step]) -> Gate:
-    """No host would bootstrap beside members that do not wait for it, and no data has appeared or disappeared.
+    """Require that no data has appeared or disappeared, and that no host would bootstrap into a cluster too late.
 
-    A start made meanwhile by systemd, or left by a killed run, is fine: we were about to do the same.
+    A start is too late if the members have a leader and do not wait for that host. A start that systemd has made meanwhile,
+    or that a killed run has left, is accepted: the plan would make the same start.
     """
     stayed = data_unchanged(desired, state, tuple(state.hosts))
 
@@ -105,7 +109,7 @@ def awaits_first_start(desired: DesiredState, state: ClusterState, name: str) ->
 
 
 def still_awaited(desired: DesiredState, nodes: Collection[str]) -> Gate:
-    """The members still wait for the first start of every one of `nodes`, and none is marked."""
+    """Require that the members still wait for the first start of all `nodes`, and that none of these has a marker."""
 
     def gate(later: ClusterState) -> str | None:
         unseen = [f"{name}: {later.why_unseen(name)}" for name in nodes if name not in later.hosts]
@@ -141,7 +145,10 @@ def failing(state: ClusterState, waiting: Collection[str]) -> tuple[str, ...]:
 def set_aside_stages(
     cluster: ClusterSpec, state: ClusterState, stopping: Collection[str], may_stop: Gate
 ) -> tuple[Stage, ...]:
-    """Stop etcd on `stopping`. Then move unfinished first starts aside, there and where etcd is stopped already."""
+    """Plan to stop etcd on the nodes in `stopping`, and to move the files of unfinished first starts aside.
+
+    The files are moved on those nodes, and on hosts where etcd is already stopped and has no log.
+    """
     names = [
         name
         for name, host in state.hosts.items()

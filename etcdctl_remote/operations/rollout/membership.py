@@ -94,7 +94,7 @@ def why_unconfirmed(
 
 
 def absent(member: Member, name: str) -> Gate:
-    """A majority of the others no longer lists a member."""
+    """Require that a majority of the voters no longer lists `member`. The answer of its node `name` does not count."""
 
     def check(members: Sequence[Member]) -> str | None:
         listed = any(entry.id == member.id for entry in members)
@@ -104,7 +104,7 @@ def absent(member: Member, name: str) -> Gate:
 
 
 def voter_at(url: str, name: str) -> Gate:
-    """A majority lists a voter at a peer URL."""
+    """Require that a majority lists a voter at this peer URL."""
 
     def check(members: Sequence[Member]) -> str | None:
         member = member_at_url(members, url)
@@ -116,7 +116,10 @@ def voter_at(url: str, name: str) -> Gate:
 
 
 def listed_at(url: str, name: str, state: ClusterState) -> Gate:
-    """A majority lists a member at a peer URL. The member's own answer counts only if it is the only voter."""
+    """Require that a majority lists a member at this peer URL.
+
+    The member's own answer counts only if it is the only voter.
+    """
 
     def check(members: Sequence[Member]) -> str | None:
         return None if member_at_url(members, url) else f"{name} is not yet in the member list at {url}"
@@ -125,7 +128,7 @@ def listed_at(url: str, name: str, state: ClusterState) -> Gate:
 
 
 def not_leading(name: str, member: int | None) -> Gate:
-    """The members report a leader, and it is not `name`; the leader's own host may be out of reach."""
+    """Require that the members report a leader other than `member`, whose own host may be unreachable."""
 
     def gate(state: ClusterState) -> str | None:
         leaders = {endpoint.leader for endpoint in state.endpoints.values()} - {0}

@@ -99,7 +99,7 @@ def with_stalled(desired: DesiredState, plan: Plan, state: ClusterState) -> Plan
 
 
 def with_unsigned(plan: Plan, desired: DesiredState, *later: Generation) -> Plan:
-    """Add notes on the stand-in certificates of this and `later` states, and on what will sign them.
+    """Add notes on how the placeholder certificates in `desired` and in the `later` generations will be signed.
 
     Also warn of CA keys that are not protected as they should be.
     """

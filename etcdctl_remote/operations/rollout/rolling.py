@@ -27,7 +27,7 @@ from .restart_member import RESTART_DEADLINE, order, peer_url_stages, restart_st
 
 
 def plan_rolling(desired: DesiredState, state: ClusterState) -> Plan:
-    """Write what needs no restart side by side; restart what does one by one, leader last.
+    """Plan the writes that need no restart on all hosts at once, and the restarts one by one, the leader last.
 
     Unhealthy members restart first. That costs no quorum, and the gate lets no other member restart
     while they are unhealthy.

@@ -1,4 +1,4 @@
-"""Look again, for a bounded time, before a task gives up or changes its mind.
+"""Observe again, for a limited time, before a task refuses or acts on a state that may be temporary.
 
 One late answer from a busy host, an election, or a start left by an earlier run must not be mistaken for a lost quorum,
 another cluster's data, or a hung member. So a task that judges members observes with `observe_stable`.

@@ -102,7 +102,7 @@ def restarting(plan: Plan) -> tuple[str, ...]:
 
 
 def shows(desired: DesiredState, node: str) -> Gate:
-    """The gate for a member that shows the wanted leaves."""
+    """Require that a member presents the desired certificates on both ports, and is connected to its peers."""
     return conditions.shows(node, *_fingerprints(desired, node))
 
 

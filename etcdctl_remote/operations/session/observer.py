@@ -136,7 +136,7 @@ class Observer:
         return state if generation is None else self._test_links(generation, state)
 
     def examine(self, state: ClusterState) -> ClusterState:
-        """Look deeper at the members that are unhealthy, unless they were stopped in order: see `examine`."""
+        """Diagnose the unhealthy members with `diagnosis/examine.py`, except those that were stopped cleanly."""
         unhealthy = (host for host in state.hosts.values() if host.installed and not host.health.ok)
         names = [
             host.node

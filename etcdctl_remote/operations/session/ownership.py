@@ -91,7 +91,10 @@ def refuse_other_store(cluster: ClusterSpec, generation: Generation | None, stat
 
 
 def store_is_wrong(cluster: ClusterSpec, token: str | None, hosts: Collection[HostState]) -> bool:
-    """Whether the certs folder is the wrong one: no host has its token, and the members with our name share another."""
+    """Whether the certificate store belongs to another cluster of the same name.
+
+    That is so if no host has the store's `token`, and the hosts with this cluster's name share one other token.
+    """
     rejected = [host for host in hosts if other_cluster_reason(cluster, host, token)]
     other_tokens = {host.token for host in rejected if has_our_name(cluster, host)}
     return len(other_tokens) == 1 and all(host.token != token for host in hosts)

@@ -14,7 +14,7 @@ from ...local import durable
 
 PREFIX = "etcdctl_remote"
 MODE = 0o644
-"""The collector runs as another user."""
+"""The file is readable by everyone, because the collector runs as another user."""
 
 Sample = tuple[str, Mapping[str, str], float]
 """The name without its prefix, the labels, the value."""
@@ -44,7 +44,7 @@ def _unwritable(path: Path, why: str) -> UsageError:
 
 
 def rendered(helps: Mapping[str, str], cluster: str, samples: Iterable[Sample]) -> str:
-    """Render every metric with its help and its type; each set of labels once, with the lowest value."""
+    """Render every metric with its help and its type. Of samples with the same name and labels, the lowest is kept."""
     lines: list[str] = []
     metrics = {name: dict[str, float]() for name in helps}
     for name, labels, value in samples:

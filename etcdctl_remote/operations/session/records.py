@@ -18,7 +18,7 @@ class Records:
     silent: int = 0
     """How many hosts could not be asked."""
     backup: Mapping[str, HostRecord] = field(default_factory=dict)
-    """The manifest of a backup, by its name, if it votes in place of blank hosts."""
+    """The record in a backup's manifest, by the backup's name. It gets a vote if most hosts are blank."""
 
     @property
     def voters(self) -> dict[str, HostRecord]:
@@ -47,5 +47,5 @@ class Records:
         return next((copy for copy in credible if self.majority(copies.count(copy))), None)
 
     def majority(self, count: int) -> bool:
-        """Whether so many voters outnumber the others, even if all silent hosts are against them."""
+        """Whether `count` votes are a majority, even if all hosts that could not be asked voted against them."""
         return 2 * count > len(self.voters) + self.silent

@@ -58,7 +58,10 @@ def members(session: Session) -> Members:
 
 
 def _unconfirmed_rows(cluster: ClusterSpec, state: ClusterState) -> Iterator[MemberRow]:
-    """List what a member has without a quorum. No task can change the list then, so nothing is advised."""
+    """List the members from a member list that no quorum confirms.
+
+    The rows have no advice, because no task can change the list without a quorum.
+    """
     nodes = {peer_url(cluster, node): node.name for node in cluster.nodes}
     for member in state.last_members:
         node = next((nodes[url] for url in member.peer_urls if url in nodes), None)

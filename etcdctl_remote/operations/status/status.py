@@ -158,7 +158,10 @@ def _list_unfinished(session: Session, state: ClusterState, *, paused: bool) -> 
 
 
 def _urgent_changes(state: ClusterState, unfinished: Iterable[Coded]) -> list[Coded]:
-    """Select the unfinished changes that come before all other advice. An adoption does not if a member lost its data."""
+    """Select the unfinished changes that are reported before all other advice.
+
+    An unfinished adoption is among them only if no member has lost its data.
+    """
     urgent = {"restore-unfinished", "patroni-paused"}
     if not any(host.marker and host.data is not Data.MEMBER for host in state.hosts.values()):
         urgent.add("adoption-unfinished")
@@ -231,7 +234,10 @@ def _without_tls(cluster: ClusterSpec) -> Iterator[Coded]:
 
 
 def _rotation_reminders(generation: Generation | None) -> tuple[str, ...]:
-    """Remind the user that the new CAs do not sign yet. Once they do, the old ones may be kept on purpose."""
+    """Remind the operator of a CA replacement in which the new CAs are trusted, but do not sign yet.
+
+    There is no reminder once the new CAs sign, because the old ones may be kept on purpose.
+    """
     return (
         unfinished_ca_notes(generation)
         if generation and generation.rotation and generation.rotation.state is State.TRUST_BOTH

@@ -147,7 +147,7 @@ def _is_upgrade(revert: Revert) -> bool:
 
 
 def matched_runs(our_values: Mapping[str, str], applied: Mapping[str, Entry]) -> list[str]:
-    """Name the runs of which this inventory has every value."""
+    """Name the recorded runs whose applied values all equal those in this inventory."""
     runs = {entry.by.run for entry in applied.values() if entry.by}
     differing = {
         entry.by.run for key, entry in applied.items() if entry.by and entry.value != our_values.get(key, "")

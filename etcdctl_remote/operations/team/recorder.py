@@ -156,7 +156,10 @@ class Recorder:
             self._record = replace(self._record, shared=self._share(state, again=again))
 
     def _inventory_entries(self) -> Mapping[str, Entry]:
-        """Take the keys that this task applies. Another folder's change is reverted only by a confirmed plan."""
+        """Return the record's inventory entries, updated with the values that this task applies.
+
+        An entry that another folder has changed is overwritten only once a confirmed plan has started.
+        """
         entries = dict(self._record.inventory)
         for key in {*entries, *self._summary}:
             value = self._summary.get(key, "")
@@ -248,7 +251,10 @@ class Recorder:
 
 
 def _inherited(session: Session, blank: Record) -> Record:
-    """Continue the hosts' record. This run writes it to all hosts, so drop what a single host could have forged."""
+    """Return the record that this run starts from: the hosts' last one, or else `blank`.
+
+    The run writes it to all hosts, so the parts that a single host could have forged are dropped.
+    """
     last = session.records.last or blank
     plausible = last.store and last.store.number < PLAUSIBLE
     return replace(last, by=blank.by, store=last.store if plausible else None, shared=session.records.shared)

@@ -149,9 +149,9 @@ def _trusted_copy(duties: Duties, records: Records) -> SharedCopy | None:
 
 
 def _is_needed(session: Session, records: Records, copy: SharedCopy) -> bool:
-    """Whether the file is new here, or another folder has undone this folder's destroy.
+    """Whether to fetch the shared file: this folder never had it, or another folder has undone this folder's destroy.
 
-    Hosts record nothing once they are destroyed, so after the undo they name the file from before.
+    Destroyed hosts record nothing, so after the undo their record still names the file from before the destroy.
     """
     if copy.name not in history.read(session.certs.store().root).copies:
         return True

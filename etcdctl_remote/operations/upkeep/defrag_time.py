@@ -14,9 +14,12 @@ from ...plan.journal_entries import Entry
 from ...values.quantities import seconds, size
 
 MIN_BYTES_PER_SECOND = 40e6
-"""Bytes a second. Seen with 3.4.23, 3.5.33, 3.6.14 and 3.7.1, 50 to 350 MB, on two busy cores: 44 to 168 million, the
-least with values of 200 bytes. Others saw 17 to 21 s for 2.1 GB (gardener/etcd-backup-restore#1061), and 2 to 2.6 s for
-950 MB (#1052)."""
+"""The speed that is assumed until a defragmentation of this cluster has been measured.
+
+With 3.4.23, 3.5.33, 3.6.14 and 3.7.1, databases of 50 to 350 MB and two busy cores, we measured 44 to 168 MB/s, the least
+with values of 200 bytes. Others saw 17 to 21 s for 2.1 GB (gardener/etcd-backup-restore#1061), and 2 to 2.6 s for 950 MB
+(#1052).
+"""
 MARGIN = 1.5
 """The factor on the last measurement, because the load may differ now."""
 START = 1.0

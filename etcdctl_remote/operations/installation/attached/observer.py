@@ -82,7 +82,10 @@ class AttachedObserver(Observer):
         return replace(state, hosts={**state.hosts, **examined})
 
     def explain(self, state: ClusterState, reason: str) -> Problem:
-        """Quote the members' logs in the error, because `status` reports only the unfinished restore during one."""
+        """Return a timeout error with the symptom from each failing member's messages.
+
+        The error has to name the symptoms itself: while a restore is unfinished, `status` reports only that restore.
+        """
         causes = {
             name: host.failure.symptom for name, host in self.examine(state).hosts.items() if host.failure
         }

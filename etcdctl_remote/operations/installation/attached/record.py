@@ -37,7 +37,7 @@ class RestoreRun:
 
     task: Literal["restore", "recover", "restore --undo"]
     source: Message
-    """Its last word is `RestoreNote.source`."""
+    """What the data was restored from. Only the last word is read, as `RestoreNote.source`."""
     stamp: Stamp
     nodes: tuple[NodeName, ...]
     ids: Annotated[tuple[Hex, ...], Field(min_length=2)]

@@ -46,9 +46,9 @@ def find_attached(session: Session, *, for_change: bool) -> Session:
 
 
 def _ids_of_empty_members(session: Session, unfinished: RestoreRun | None) -> set[int]:
-    """Find the cluster IDs of the empty members that hosts have started, by booting in the middle of a swap of data.
+    """Find the cluster IDs of the empty members that started because their host booted during a swap of data.
 
-    The records may lack these IDs.
+    The records of the restore may lack these IDs.
     """
     if unfinished is None:
         return set()
@@ -98,7 +98,10 @@ def find_members(session: Session) -> tuple[Session, dict[str, AttachedMember]]:
 
 
 def _read_own_host(cluster: ClusterSpec, member: Located, host: Host) -> HostState:
-    """Read a host. Raises NotOurs if it has another cluster's data, and names the cause if it kept its first identity."""
+    """Read a host. Raises NotOurs if it has another cluster's data.
+
+    If the member once started alone and has kept the identity of that start, the error names this cause.
+    """
     try:
         return read_host(cluster, member, host)
     except NotOurs as problem:
@@ -143,7 +146,11 @@ def is_denied(connections: AttachedConnections, fleet: Fleet) -> bool:
 
 
 def _with_owners_settings(cluster: ClusterSpec, members: Mapping[str, AttachedMember]) -> ClusterSpec:
-    """Give each node its owner's settings instead of our defaults. We bind nothing, so a name will do as an address."""
+    """Return the cluster with each member's own etcd settings in place of our defaults.
+
+    A node without an IP address gets its DNS name or SSH host as its address. A name is enough, because we never tell an
+    attached member where to listen.
+    """
 
     def with_settings(node: NodeSpec) -> NodeSpec:
         flags = members[node.name].etcd.flags if node.name in members else {}

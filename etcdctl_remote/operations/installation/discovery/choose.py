@@ -30,7 +30,7 @@ def choose(cluster: ClusterSpec, node: str, candidates: Sequence[FoundEtcd]) -> 
 
 
 def fellow_members(etcd: FoundEtcd, candidates: Sequence[FoundEtcd]) -> Iterator[FoundEtcd]:
-    """Find the other members of its cluster on the same host."""
+    """Find the candidates that are other members of the same cluster as `etcd`."""
     for other in candidates:
         if other.flags["name"] != etcd.flags["name"] and (_lists(etcd, other) or _lists(other, etcd)):
             yield other
@@ -82,9 +82,10 @@ def _has_endpoint(cluster: ClusterSpec, etcd: FoundEtcd) -> bool:
 
 
 def _is_ambiguous(cluster: ClusterSpec, fitting: Sequence[FoundEtcd]) -> bool:
-    """Whether several different etcd fit, and the first cannot simply be taken.
+    """Whether several different etcd installations fit, and the first cannot simply be taken.
 
-    If none runs, kubeadm's pod wins over what a package has left. So does a unit, if the cluster's ID can confirm it.
+    The first is taken only if it is stopped, and is either a static pod or an etcd without a container whose data can be
+    checked against the inventory's cluster ID.
     """
     if len({(etcd.pid, etcd.data, etcd.flags["name"]) for etcd in fitting}) < 2:
         return False

@@ -59,7 +59,10 @@ class ContainerService:
         return self.command.engine == "podman" and self.service.shown("User") not in ("", "0", "root")
 
     def around(self, container: FoundContainer) -> FoundEtcd:
-        """Return the member in one of the unit's containers."""
+        """Describe the etcd in a container that this unit starts, with the unit as its runner.
+
+        If the container is stopped and the unit would create one with other data, describe that next container instead.
+        """
         runner = replace(
             self._runner, container=container.runner.name, engine_has_log=container.engine_has_log
         )
@@ -101,7 +104,7 @@ class ContainerService:
         )
 
     def without_settings(self) -> FoundEtcd:
-        """Return a member of which only this unit is known."""
+        """Return an etcd that this unit runs, with no flags and no volumes because they are unknown."""
         return FoundEtcd(
             self._runner,
             {},

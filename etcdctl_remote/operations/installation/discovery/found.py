@@ -37,7 +37,7 @@ class FoundEtcd:
     config_file: str = ""
     """The host's path of its `--config-file`, once `flags` are those of that file."""
     environment_files: Mapping[str, str] = field(default_factory=dict)
-    """The `EnvironmentFile=` of each flag that one sets."""
+    """For each flag that is set in an `EnvironmentFile=`, the path of that file."""
     missing_files: tuple[str, ...] = ()
     """The `EnvironmentFile=` that its unit names, and that do not exist."""
     unit_files: tuple[str, ...] = ()
@@ -58,7 +58,7 @@ class FoundEtcd:
     fellow_members: tuple[str, ...] = ()
     """The names of the other members of its cluster on the same host."""
     former_data: str = ""
-    """The data directory in the inventory, if it is stopped and its settings name another one."""
+    """The inventory's data directory, if this etcd is stopped and its settings name another directory."""
     remembered: bool = False
     """Whether only the inventory says where its data is."""
 
@@ -93,7 +93,10 @@ class FoundEtcd:
         return self.environment_files.get(flag) or str(self.runner)
 
     def on_host(self, path: str) -> str:
-        """Translate a path that etcd sees. A file in no volume can be reached only while it runs."""
+        """Translate a path that etcd sees into a path on the host.
+
+        A container's file that is in no volume can be reached only while the container runs.
+        """
         if self.mounts is None:
             return path
         for inside in sorted(self.mounts, key=len, reverse=True):

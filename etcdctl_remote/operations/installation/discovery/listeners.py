@@ -24,7 +24,7 @@ def metrics_endpoint_of(etcd: FoundEtcd) -> SplitResult | None:
 
 
 def _nearest(etcd: FoundEtcd, urls: str) -> SplitResult | None:
-    """Prefer the loopback, which works without a network."""
+    """Choose a listener among `urls`, preferably on the loopback address, which works without a network."""
     return min(
         _listeners(etcd, urls), key=lambda parts: parts.hostname not in _LOOPBACK.values(), default=None
     )

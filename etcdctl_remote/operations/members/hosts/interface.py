@@ -63,7 +63,7 @@ class MemberHosts(ABC):
         return ()
 
     def completed(self, session: Session, state: ClusterState, change: Replacement, plan: Plan) -> Plan:
-        """Return the plan as the operator confirms it."""
+        """Add this installation's own notes and steps to the plan, before the operator confirms it."""
         return plan
 
     def preflight(self, session: Session, state: ClusterState, plan: Plan, turnover: Turnover) -> None:

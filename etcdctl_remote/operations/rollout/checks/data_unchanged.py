@@ -13,7 +13,7 @@ from ..desired_state import DesiredState
 def data_unchanged(
     desired: DesiredState | None, state: ClusterState, nodes: Collection[str], also: Gate | None = None
 ) -> Gate:
-    """No data of `nodes` has appeared or disappeared since the plan was made, and `also` holds.
+    """Require that no data of `nodes` has appeared or disappeared since the plan was made, and that `also` holds.
 
     The operator may take minutes to confirm, so the data is checked again right before the step. `desired` is needed only
     to recognise the data that a first start creates. It may be None if all of `nodes` have their data.

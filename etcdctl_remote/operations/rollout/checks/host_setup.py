@@ -69,7 +69,7 @@ def data_directory_faults(cluster: ClusterSpec, host: HostState) -> Iterator[str
 
 
 def digest_cleared(desired: DesiredState, state: ClusterState) -> dict[str, str]:
-    """Find drop-ins that clear the digest. Without it, we cannot know what a process was started with.
+    """Find drop-ins that clear `ETCDCTL_REMOTE_DIGEST`, the variable that shows what a process was started with.
 
     Only a ready process counts: one that keeps failing may have exited before its environment was read.
     """

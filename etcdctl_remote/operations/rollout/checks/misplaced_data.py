@@ -89,7 +89,10 @@ def _advise_replacement(cluster: ClusterSpec, state: ClusterState, host: HostSta
 
 
 def _outdated_data(host: HostState, place: str) -> str:
-    """Advise a member that has run in another directory. Its old data lacks acknowledged writes, so it cannot return."""
+    """Say what to do about a member that has run with its data in `place`, outside the inventory's directories.
+
+    The data in any other directory lacks acknowledged writes, so the member must not go back to that data.
+    """
     problem = (
         f"etcd has been running with its data in {place}, so any data in other directories is out of date"
     )
@@ -144,7 +147,8 @@ def _differences(cluster: ClusterSpec, host: HostState, *, links: bool) -> Itera
 def _effective_user(cluster: ClusterSpec, host: HostState, data: str) -> str:
     """Return the user in the host's unit, or the inventory's user if a deploy can switch to that one.
 
-    It can if the inventory's user owns the data, so that only the unit was edited. It also hands root's data over.
+    A deploy can switch if the inventory's user already owns the data, which means that only the unit was edited. It can
+    also switch if the unit's user is root, because it then changes the owner of the data.
     """
     unit = host.paths.get(Layout.UNIT)
     user_line = re.search(r"^User=(\S+)$", unit.text or "", re.M) if unit else None

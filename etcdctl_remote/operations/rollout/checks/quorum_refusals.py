@@ -25,7 +25,10 @@ def denied(desired: DesiredState, state: ClusterState) -> Refused:
 
 
 def stop_by_hand(desired: DesiredState, state: ClusterState, names: Collection[str]) -> Refused:
-    """Ask the operator to stop members. While there may be a quorum, the gate stops none, even if it never came up."""
+    """Return a refusal that asks the operator to stop these members by hand.
+
+    While the quorum is unknown, a deploy stops no member, not even one that has never served.
+    """
     return Refused(
         f"{desired.cluster.name}: etcd must be stopped on {', '.join(names)} to fix its unit, but deploy stops no member "
         f"while the quorum is unknown (no clear response from {', '.join(state.uncertain)}); nothing was changed",

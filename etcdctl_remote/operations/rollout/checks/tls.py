@@ -23,7 +23,10 @@ def tls_differs(desired: DesiredState, state: ClusterState) -> dict[str, str]:
 
 
 def tls_differs_everywhere(desired: DesiredState, state: ClusterState) -> dict[str, str]:
-    """Report differences only if all healthy members have one, so a lost host can be replaced in mid-deploy."""
+    """Report the hosts whose TLS differs from the inventory's, but only if every serving member differs.
+
+    So a lost host can still be replaced while a deploy has turned TLS on for only some members.
+    """
     reasons = tls_differs(desired, state)
     return reasons if all(reasons[name] for name in state.serving) else {}
 
