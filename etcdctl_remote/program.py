@@ -72,7 +72,10 @@ class EtcdctlRemote(Program):
         sys.dont_write_bytecode = bool(sys.flags.dont_write_bytecode)
 
     def parse_tasks(self) -> None:
-        """Parse with the subjects that the first task needs. Help, mistakes and further tasks may need them all."""
+        """Parse the command line, and load only the task modules up to the one that has the first task.
+
+        All task modules are loaded for help, listing and completion, or if that parse fails.
+        """
         self.core.unparsed = rewritten(self.core.unparsed)
         if self.core.unparsed:
             with suppress(ParseError):

@@ -37,7 +37,10 @@ TITLES = {
 
 
 class Stamp(NamedTuple):
-    """The name of one state of a store. After `rotate-certs --back` an old content has a new number."""
+    """The name of one state of a store: a number, and a hash of the content.
+
+    After `rotate-certs --back`, an earlier hash appears again with a new number.
+    """
 
     number: int
     content: str

@@ -201,7 +201,7 @@ class Executor:
         )
 
     def _run_steps(self, host: Host, steps: list[Step], stage: Stage, state: ClusterState | None) -> None:
-        """Run one host's steps. The gate is asked again if the journal or an earlier step has delayed us."""
+        """Run one host's steps. The gate is asked again if the journal or an earlier step has made its answer too old."""
         for step in steps:
             self.tell(StepStarted(step.host, str(step), stops(step)))
             began = self.clock()

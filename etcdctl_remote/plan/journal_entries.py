@@ -57,7 +57,7 @@ class Baseline:
     accepted: bool = False
     """Whether it replaces the earlier baselines, as a sound backup does. If not, it can only raise them."""
     fell_from: int = 0
-    """As in the backup's manifest."""
+    """The revision that the cluster had reached before it lost its history; 0 if it has lost none."""
 
 
 def beside(inventory: Path) -> Path:

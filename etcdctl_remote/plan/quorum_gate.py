@@ -50,7 +50,10 @@ class Risk(Enum):
 
     @property
     def severe(self) -> bool:
-        """Whether the risk is a danger of its plan. `SPARE` is not: it comes with every restart among three members."""
+        """Whether the operator must confirm the risk with the cluster's name.
+
+        `SPARE` is not severe, because it comes with every restart among three members.
+        """
         return self is not Risk.SPARE
 
 

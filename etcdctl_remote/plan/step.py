@@ -38,7 +38,7 @@ def adding_up(progress: Callable[[int, int], None], total: int) -> Callable[[int
 
 
 class Transient(str):
-    """A reason that goes away by itself."""
+    """A reason for a closed gate that goes away by itself."""
 
     seconds: float
     code: str | None

@@ -1,4 +1,7 @@
-"""Connect from a node with its own bash: when SSH forwarding is forbidden, gives no reason for a failure, or is too slow."""
+"""Test connections from a node with the node's own bash.
+
+This is for when SSH forwarding is forbidden, gives no reason for a failure, or is too slow.
+"""
 
 from __future__ import annotations
 

@@ -71,8 +71,8 @@ def among(cluster: ClusterSpec, nodes: Collection[str]) -> Iterator[Connection]:
 def split(conns: Sequence[Connection], nodes: Sequence[str]) -> tuple[list[Connection], list[Connection]]:
     """Split the connections into those to test over TLS, and the rest.
 
-    All are tested over TLS, unless there are many nodes. Then only those are that a node makes to itself, or that it
-    gets from the `WITNESSES` nodes before it.
+    Up to `MAX_HOSTS_FOR_ALL_PAIRS` nodes, all are tested over TLS. With more nodes, TLS is used only for a node's
+    connections to itself, and for those to it from the `WITNESSES` nodes before it in `nodes`.
     """
     if len(nodes) <= MAX_HOSTS_FOR_ALL_PAIRS:
         return list(conns), []

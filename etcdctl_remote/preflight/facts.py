@@ -105,7 +105,7 @@ class Facts:
     foreign: tuple[str, ...] = ()
     """Files that we did not install, at paths that we would use: the unit and the binaries."""
     occupied: tuple[OccupiedDirectory, ...] = ()
-    """`paths.config` and its `pki` if they hold other files, unless one of our links marks them as ours."""
+    """The directory `paths.config` and its `pki`, if they hold other programs' files and no link of this program."""
     token: str | None = None
     data_dir_overrides: tuple[DataDirOverride, ...] = ()
     marker: str | None = None

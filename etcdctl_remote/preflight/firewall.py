@@ -125,7 +125,8 @@ def _nft_commands(end: HostRules, side: Side, packet: Packet) -> Iterator[str]:
 def may_drop(end: HostRules, side: Side, packet: Packet) -> bool:
     """Whether a chain of iptables may drop a packet. Chains that ufw or firewalld manages do not count.
 
-    The conditions of a rule are not evaluated: one ACCEPT too many opens only what etcd needs anyway.
+    Most conditions of a rule are not evaluated. A false alarm is harmless: the ACCEPT rule that is then suggested opens
+    only what etcd needs anyway.
     """
     rules = end.rules.tables.get(packet.tables, ())
     for rule in (rule for rule in rules if rule.startswith(f"-A {side} ")):

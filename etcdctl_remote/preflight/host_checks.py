@@ -21,23 +21,29 @@ from .sockets import as_address
 from .storage import access, config, data, disk, mounts, sandbox_findings
 
 OLDEST_SYSTEMD = 239
-"""The version in RHEL 8. It ignores the options of our unit that it does not know: see `preflight.unit`."""
+"""The oldest supported systemd, as in RHEL 8. It ignores unit options that it does not know: see `preflight.unit`."""
 RECORDED = "sudo log"
-"""This check blocks only changes that upload keys: see `plan.key_uploads`."""
+"""The name of the check for sudo's recording. It blocks only changes that upload keys: see `plan.key_uploads`."""
 LISTENER = "systemd-socket-"
 """The name of the network probe's listener, cut to fifteen characters as the kernel does."""
 SKEW_WARN = 0.5
-"""Seconds off the median. etcd warns above one; two nodes may be off in opposite directions."""
+"""A warning is given if a clock is off the nodes' median by more seconds than this.
+
+etcd warns of a difference above one second, and two nodes may be off in opposite directions.
+"""
 SKEW_FAIL = 60.0
-"""Seconds off the median. Certificates are dated back five minutes, so a clock can drift further before they fail."""
+"""The check fails if a clock is off the nodes' median by more seconds than this.
+
+Certificates are dated back five minutes, so a clock can drift further before they are refused.
+"""
 MEMORY_FAIL = 128 * MIB
-"""An empty etcd takes 30 to 60 MiB."""
+"""The least available memory on a host that has no member yet. An empty etcd takes 30 to 60 MiB."""
 MEMORY_WARN = 2 * GIB
 NOFILE_FATAL = 150
 """etcd reserves this many descriptors, and exits if the limit is not higher."""
 NOFILE_WARN = 4096
 UNLIMITED = 1 << 30
-"""The kernel's own ceiling (fs.nr_open) for `infinity`."""
+"""The number of open files that a limit of `infinity` stands for: the kernel's own ceiling (fs.nr_open)."""
 
 
 def check_hosts(cluster: ClusterSpec, generation: Generation, facts: Mapping[str, Facts]) -> list[Finding]:
@@ -117,7 +123,7 @@ def commands(host: CheckedHost) -> Iterator[Finding]:
 
 
 def clock(host: CheckedHost) -> Iterator[Finding]:
-    """Compare with the other nodes, and with the certificates' dates."""
+    """Compare the host's clock with those of the other nodes, and with the certificates' dates."""
     now = datetime.fromtimestamp(host.facts.clock, UTC)
     fix = "synchronize the host's clock with NTP (chrony, systemd-timesyncd)"
     for kind in (Kind.PEER, Kind.SERVER):

@@ -20,9 +20,9 @@ from .facts import DataDirOverride, Facts, FileSystem
 from .facts_command import sandbox_paths, writable_paths
 
 INSTALL_SPACE = 256 * MIB
-"""Archive (25 MB) and unpacked release (80 MB), and the same again while a broken one is replaced."""
+"""Bytes needed to install etcd: the archive (25 MB) and the release (80 MB), twice while a broken one is replaced."""
 DATA_SPACE = 256 * MIB
-"""Two WAL segments of 64 MB, which are preallocated, a snapshot and a first database."""
+"""The least free bytes for etcd's data: two preallocated WAL segments of 64 MB, a snapshot and a first database."""
 QUOTA = 2 * GIB
 """etcd's default for quota-backend-bytes."""
 
@@ -86,7 +86,11 @@ def _other_data_dir(host: CheckedHost, override: DataDirOverride) -> Finding:
 
 
 def config(host: CheckedHost) -> Iterator[Finding]:
-    """A shared directory keeps its owner and mode, so root's files must be safe there and etcd must be able to read them."""
+    """Check the configuration directories that also hold other programs' files.
+
+    Such a directory keeps its owner and mode. So root must control this cluster's files there, and etcd's user must be
+    able to read them.
+    """
     path = host.cluster.paths.config
     user = host.cluster.user
     for place in host.facts.occupied:
@@ -122,7 +126,7 @@ def access(host: CheckedHost) -> Iterator[Finding]:
 
 
 def disk(host: CheckedHost) -> Iterator[Finding]:
-    """Free space where we install and where etcd writes."""
+    """Check the free space where etcd is installed and where it writes."""
     paths = host.cluster.paths
     places = host.facts.places
     quota = int(host.node.settings.get("quota-backend-bytes", "0") or 0) or QUOTA
@@ -144,7 +148,7 @@ def disk(host: CheckedHost) -> Iterator[Finding]:
 
 
 def room_to_join(cluster: ClusterSpec, facts: Facts, database: int) -> Iterator[Finding]:
-    """A new member receives the whole database. Without room for it, the leader sends it again and again."""
+    """Check that a new member has room for the whole database. Without room, the leader sends it again and again."""
     place = facts.places.get(cluster.paths.data)
     needed = database + DATA_SPACE
     if place and place.free < needed:

@@ -1,8 +1,8 @@
-"""Open SSH connections: the only module that knows fabric.
+"""Open SSH connections. This is the only module that uses fabric.
 
-fabric accepts every host key, reads ssh_config half-way, reverses jump hosts and can wait for
-an hour on a frozen peer. So everything is given to it explicitly: a socket that is already
-connected, a login of our own, a policy of our own, and a watchdog.
+fabric accepts every host key, reads only part of ssh_config, reverses the order of jump hosts and can wait for an hour
+on a frozen peer. So everything is given to it explicitly: a connected socket, this program's own login and host key
+policy, and a watchdog.
 """
 
 from __future__ import annotations

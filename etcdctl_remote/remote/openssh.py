@@ -32,7 +32,10 @@ QUIET = (
     "-o",
     "UpdateHostKeys=no",
 )
-"""No prompts, no local commands, no writes. INFO is needed: ssh does not log "no common algorithm" as an ERROR."""
+"""ssh options that turn off prompts, local commands and writes.
+
+The log level must be INFO, because ssh does not log "no common algorithm" as an ERROR.
+"""
 HELLO = 1
 VERSION = 4
 PROXY = 0x1000000F

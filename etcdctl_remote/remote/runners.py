@@ -58,7 +58,7 @@ class Stoppable(Runner):
 
     @abstractmethod
     def stop_command(self, *, kill: bool = False) -> Command:
-        """With `kill`, the process may be killed instead of waiting for its clients."""
+        """Return the command that stops etcd. With `kill`, etcd may be killed instead of waiting for its clients."""
 
     @abstractmethod
     def start_command(self) -> Command:

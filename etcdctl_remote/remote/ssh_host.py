@@ -272,7 +272,7 @@ class SshHost:
             raise
 
     def _require_input(self, command: Command, feeding: Feed) -> None:
-        """Fail if the input could not be read. We have then closed the channel ourselves, and the link is sound."""
+        """Fail if the local input could not be read. In that case we closed the channel, and the connection still works."""
         if feeding.error:
             raise Failed(f"{self.name}: {command.about}: cannot read the data to send: {feeding.error}")
 

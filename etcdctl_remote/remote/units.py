@@ -19,7 +19,7 @@ FIX = "fix it under `service` in the inventory (or in the drop-in file, if syste
 
 
 def start(unit: str = UNIT) -> Command:
-    """Start without waiting: a first member is ready only once the others are."""
+    """Start a unit without waiting for it: the first member becomes ready only once there is a quorum."""
     return Command(scripts.load("systemd/start"), (unit,), about=f"start {unit}")
 
 

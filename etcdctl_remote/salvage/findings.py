@@ -29,7 +29,7 @@ class Examination:
     log: MemberLog
     extent: LogExtent
     cut_off: MemberLog | None = None
-    """The log before etcd cut off readable entries, and went on without them."""
+    """The original log, if etcd has cut readable entries off it and continued without them; otherwise None."""
     bases: list[Base] = field(default_factory=list)
     lines: list[str] = field(default_factory=list)
     """A sentence about each state that was examined."""
@@ -154,7 +154,10 @@ def _is_foreign(applied: AppliedPosition, log: MemberLog) -> bool:
 
 
 def _may_precede_restore(applied: AppliedPosition, extent: LogExtent) -> bool:
-    """Whether the log can show that someone has copied an older snapshot over the member's database."""
+    """Whether the database's last put can be checked against a log that did not begin with an empty database.
+
+    That check shows whether someone has copied an older snapshot over the member's database.
+    """
     return applied.ends_with_put and not extent.began_empty and extent.end_after(0) >= applied.index
 
 

@@ -72,7 +72,7 @@ class Salvaged:
     had_all_writes: bool
     """Whether no other member can have acknowledged a write without this one."""
     is_committed: bool = True
-    """Whether the cluster is known to have accepted the last entry. A leader that was cut off has logged more."""
+    """Whether the last entry is known to be committed. A leader that was cut off may log entries that never are."""
 
     @property
     def amount(self) -> str:

@@ -21,7 +21,7 @@ from pathlib import Path
 from typing import NewType
 
 Script = NewType("Script", str)
-"""The text of a file in this folder. Only this module makes one, so no other text can be a `Command`'s."""
+"""The text of a script in this folder. Only this module creates the type, so a `Command` can run no other text."""
 
 FOLDER = Path(__file__).parent
 
@@ -38,7 +38,7 @@ def load(name: str) -> Script:
 
 
 def joined(first: Script, then: Script) -> Script:
-    """Run two scripts in one shell: the first shifts its own arguments away, or exits."""
+    """Join two scripts to run in one shell. The first must remove its own arguments with `shift`, or exit."""
     return Script(first + then)
 
 

@@ -31,7 +31,7 @@ SUBJECTS = (
 
 @cache
 def all_tasks() -> Collection:
-    """Load every subject."""
+    """Load all task modules, and return their tasks."""
     from .completion import completion
     from .help import help_
 
@@ -44,7 +44,7 @@ def all_tasks() -> Collection:
 
 
 def tasks_up_to(name: str) -> Collection:
-    """Load the subjects until one has this task or its family. If none has, return all tasks."""
+    """Load the modules of `SUBJECTS` until one has this task or its family. If none has, return all tasks."""
     family = name.partition(".")[0]
     tasks = Collection("etcdctl_remote")
     for subject in SUBJECTS:

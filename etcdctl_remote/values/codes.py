@@ -9,7 +9,10 @@ _P = ParamSpec("_P")
 
 
 class Coded(str):
-    """A sentence whose code stands beside it in JSON. Write the code out: `tests/unit/values/test_codes.py` pins it."""
+    """A sentence with a code, which JSON output shows beside it.
+
+    Write the code as a string literal, so that `tests/unit/values/test_codes.py` finds and pins it.
+    """
 
     code: str
 

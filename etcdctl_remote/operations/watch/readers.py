@@ -36,12 +36,12 @@ AFTER_REFUSAL = 120.0
 
 
 class NodeReader:
-    """Keeps `latest` and `certificate_days` current until `stop` is set."""
+    """A reader of one node's member. It keeps `latest` and `certificate_days` current until `stop` is set."""
 
     def __init__(
         self, session: Session, name: str, stop: threading.Event, password: Callable[[str], Secret]
     ) -> None:
-        """`password` repeats what was typed for the first connection."""
+        """Prepare the reader. On a reconnect, `password` returns what was typed for the first connection."""
         self._session = session
         self._name = name
         self._stop = stop

@@ -63,7 +63,10 @@ class MemberReading:
 
 @dataclass(frozen=True)
 class MemberNow:
-    """One row of the view. A series ends with the present; None where nothing was measured."""
+    """One member's row of the view.
+
+    The series `writes` and `fsync` end with the newest value, and hold None where nothing was measured.
+    """
 
     name: str
     status: Endpoint | None

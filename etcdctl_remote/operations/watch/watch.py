@@ -73,7 +73,7 @@ class Passwords:
 
 @contextmanager
 def watch_members(session: Session, password: Callable[[str], Secret]) -> Iterator[Watch]:
-    """Watch until the block ends. It begins once every member has answered, or has had the time to."""
+    """Watch the members during a `with` block. The block begins once every member has answered, or the wait is over."""
     stop = threading.Event()
     cluster = session.cluster
     watch = Watch(

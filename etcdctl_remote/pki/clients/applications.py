@@ -32,7 +32,7 @@ class AppKind:
     stem: str = ""
     """The file name without its suffix; empty: the value of `--name`."""
     named: bool = True
-    """Whether it may carry names and addresses of its own."""
+    """Whether its certificate may have host names and addresses of its own."""
     nameless: bool = False
     """Whether it has no common name. After `auth enable`, etcd's JSON gateway refuses certificates with one."""
     user: str = ""

@@ -1,4 +1,4 @@
-"""Make requests through etcd's API, on a host that has no etcdctl of ours. `interface` describes them."""
+"""Make the requests of `interface` through etcd's API, on a host where this program has not installed etcdctl."""
 
 from __future__ import annotations
 
@@ -159,7 +159,11 @@ class ByApi:
 
     @contextmanager
     def _changing(self, wait: float = WAIT) -> Iterator[Grpc]:
-        """Connect for a change. First check that this is no dry run, that the lock is ours, and that the gate is recent."""
+        """Connect to the member for a request that changes something.
+
+        An empty script runs on the host before the request, so that the guards of writing commands apply. They refuse
+        in a dry run, if this run has lost the lock, or if the gate's observation is too old.
+        """
         with self._reading(wait) as etcd:
             self.host.run(Command(scripts.load("lock/check"), about=self.about))
             yield etcd

@@ -54,7 +54,7 @@ class Requests(Protocol):
     def defragment(self) -> None: ...
 
     def compact(self, revision: int) -> None:
-        """Wait until the history is removed. If it is compacted already, that is no error."""
+        """Compact the history up to `revision`, and wait until it is removed. An earlier compaction is not an error."""
         ...
 
     def disarm(self, never: str) -> None:
@@ -66,19 +66,22 @@ class Requests(Protocol):
         ...
 
     def pass_through_log(self, wait: int) -> None:
-        """List the alarms within `wait` seconds. That takes a log entry as a write does, but no lock or role."""
+        """Send a request through the raft log, and wait at most `wait` seconds for the answer.
+
+        The request lists the alarms. Like a write it takes a log entry, but it needs no lock and no role.
+        """
         ...
 
     def move_leader(self, member_id: int) -> None:
-        """Do nothing if the member is not the leader. May fail with `LEADERLESS` or `STILL_LEADER`."""
+        """Transfer leadership to `member_id`, if this member is the leader. May fail with `LEADERLESS` or `STILL_LEADER`."""
         ...
 
     def add_learner(self, name: str, peer_urls: Sequence[str]) -> None:
-        """Try for `LINK_SECONDS` seconds while etcd answers `UNHEALTHY`."""
+        """Add a learner to the member list. Retry for `LINK_SECONDS` seconds while etcd answers `UNHEALTHY`."""
         ...
 
     def promote_member(self, member_id: int) -> None:
-        """Try for `IN_SYNC` seconds while etcd answers `BEHIND`."""
+        """Promote a learner to voter. Retry for `IN_SYNC` seconds while etcd answers `BEHIND`."""
         ...
 
     def remove_member(self, member_id: int) -> None: ...

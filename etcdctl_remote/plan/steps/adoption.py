@@ -81,7 +81,7 @@ class CopyRelease:
 
 @dataclass(frozen=True)
 class TakeOver:
-    """Replace the old unit by ours, and restart the member. Only a gated stage may carry it."""
+    """Replace the old unit with this program's unit, and restart the member. The stage's gate must be a `Permit`."""
 
     host: str
     unit: str
@@ -113,7 +113,7 @@ class ReplaceOldUnit:
 
 @dataclass(frozen=True)
 class GiveBack:
-    """Put the old unit back, and restart the member. Only a gated stage may carry it."""
+    """Put the old unit back, and restart the member. The stage's gate must be a `Permit`."""
 
     host: str
     unit: str

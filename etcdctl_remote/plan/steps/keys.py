@@ -24,7 +24,7 @@ _TOO_MUCH = ("too many operations", "request is too large", "larger than max")
 
 @dataclass(frozen=True)
 class WriteKeys:
-    """Write each key if its last write is still the one that `modified` names. Leave any other as it is."""
+    """Write each key, unless its revision in the cluster differs from the key's field `modified`."""
 
     host: str
     verb: str

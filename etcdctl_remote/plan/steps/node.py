@@ -135,7 +135,7 @@ class StartEtcd:
 
 @dataclass(frozen=True)
 class RestartEtcd:
-    """Restart etcd without waiting for readiness. Only a gated stage may carry it."""
+    """Restart etcd without waiting for readiness. The stage's gate must be a `Permit`."""
 
     host: str
     diff: str = ""
@@ -178,12 +178,12 @@ class RestartAsUser(RestartEtcd):
 
 @dataclass(frozen=True)
 class StopEtcd:
-    """Stop etcd and keep it enabled. Only a gated or confirmed stage may carry it."""
+    """Stop etcd and keep it enabled. The stage's gate must be a `Permit`."""
 
     host: str
     diff: str = ""
     after: tuple[str, ...] = ()
-    """Peer URLs of members that stop before it. It waits for them for `HEAD_START` at most."""
+    """Peer URLs of members that stop first. The step waits at most `HEAD_START` seconds until they no longer respond."""
     replaced: bool = False
     """Whether its data is replaced next. Then it is killed after a second, since clients' watch streams would delay
     it for seven more. As after a power loss, all that it has acknowledged is in its log."""

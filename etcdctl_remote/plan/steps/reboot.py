@@ -72,7 +72,7 @@ class RunCommand:
 
 @dataclass(frozen=True)
 class Reboot:
-    """Reboot a host, wait until it has another boot id, and take its lock again. Only a gated stage may carry it."""
+    """Reboot a host, wait until it has another boot id, and take its lock again. The stage's gate must be a `Permit`."""
 
     host: str
     within: float

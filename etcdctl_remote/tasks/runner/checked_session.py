@@ -107,10 +107,11 @@ def _guard_secrets(session: Session, duties: Duties) -> None:
 
 
 def _start_reading_records(session: Session, duties: Duties) -> Callable[[], Records]:
-    """Start reading the hosts' records, and return a function that gives them. Catch up with a shared store.
+    """Start reading the hosts' records, and return a function that gives them.
 
-    Without a shared store to catch up with, nothing is read here for a change, which reads the records under the lock,
-    or for a task that does not check the store.
+    If the store is shared and the task does not replace it, the records are read at once, and the local store is
+    brought up to date. Otherwise two kinds of task get empty records: a change, which reads them later under the lock,
+    and a task that does not check the store.
     """
     catches_up = session.cluster.pki.shared and duties.store is not StoreUse.REPLACES
     if not catches_up and (duties.mode == "change" or duties.store is StoreUse.UNCHECKED):

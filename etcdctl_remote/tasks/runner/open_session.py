@@ -142,7 +142,7 @@ def changing_store(
 
 
 def catch_up(path: Path, ui: UserInterface) -> None:
-    """Take a newer shared store, for a task that reads the store before it connects."""
+    """Update the local store from the shared one, if there is one, for a task that reads the store before it connects."""
     if reader.load(path).pki.shared:
         with open_session(path, looking("catch up", store=StoreUse.UNCHECKED), ui=ui):
             pass

@@ -1,4 +1,4 @@
-"""Which inventory the commands that a task prints must name."""
+"""Add the running task's inventory to the commands that the task prints."""
 
 from __future__ import annotations
 
