@@ -126,7 +126,7 @@ class HostState:
     written_by: tuple[int, int] | None = None
     """The ids of cluster and member that its log names; only looked for where no marker has them, or no etcd is ready."""
     copy_of: str = ""
-    """The node of whose data this host runs a copy. Its answers are then left out."""
+    """The other node, if this host runs a copy of another node's data. This host's answers are then left out."""
     endpoint: Endpoint | None = None
     endpoint_error: str = ""
     members: tuple[Member, ...] | None = None

@@ -67,17 +67,17 @@ class Sequel:
         self._part: Plan | None = None
         self._extend = consent.extend
         self.consent = replace(consent, extend=self._show)
-        """The consent for the task's own plan. It shows the addition too."""
+        """The consent for the task's own plan. It also shows the steps of this sequel to the operator."""
         self.asked = False
 
     def part(self, own_plan: Plan) -> Plan:
-        """Plan the addition, once."""
+        """Return the plan of this sequel. It is computed only at the first call."""
         if self._part is None:
             self._part = self._forecast(own_plan)
         return self._part
 
     def after(self, own_plan: Plan) -> Plan:
-        """Return the task's own plan, followed by the addition."""
+        """Return the task's own plan, followed by the steps of this sequel."""
         return own_plan.then(self.part(own_plan))
 
     def _show(self, own_plan: Plan) -> Plan:
@@ -85,7 +85,7 @@ class Sequel:
         return self._extend(self.after(own_plan))
 
     def confirm(self, session: Session, own_plan: Plan) -> Session:
-        """Return a session that may run the addition. Do not call this in a dry run.
+        """Return a session that may run the steps of this sequel. Do not call this in a dry run.
 
         If the task's own plan needed no confirmation, the operator is asked now.
         """

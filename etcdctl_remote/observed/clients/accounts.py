@@ -36,7 +36,7 @@ class Permission:
 
     @property
     def prefix(self) -> str:
-        """Its first key, in words."""
+        """The first key of the range as text, or "all keys" if the range has no lower limit."""
         return decoded(self.key).strip("\0") or "all keys"
 
 

@@ -28,7 +28,10 @@ def read_client_addresses(host: Host, port: int, pid: int) -> set[str]:
 
 
 def is_this_computer(address: str) -> bool:
-    """Whether an IP address is this computer's: only then does the route to it start at it. Nothing is sent."""
+    """Whether an IP address belongs to this computer.
+
+    Only for such an address does the kernel choose the same address as the source. No packet is sent.
+    """
     try:
         with socket.socket(socket.AF_INET6 if ":" in address else socket.AF_INET, socket.SOCK_DGRAM) as route:
             route.connect((address, 1))
@@ -38,7 +41,7 @@ def is_this_computer(address: str) -> bool:
 
 
 def own_ends(connections: Connections, pid: int) -> set[Socket]:
-    """Return the ends that are no client's: those of etcd itself, and ours through sshd."""
+    """Return the local ends of the connections held by etcd (`pid`) or by sshd, which forwards our own requests."""
     return {
         local
         for (local, _), process in connections.items()

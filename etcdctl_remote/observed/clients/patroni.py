@@ -104,7 +104,7 @@ def position(report: Mapping[str, Any]) -> Position:
 
 
 def document(value: bytes) -> dict[str, Any]:
-    """Read a JSON object; empty if the value is none."""
+    """Read a JSON object; return an empty one if the value is anything else."""
     try:
         parsed = json.loads(value)
     except (ValueError, RecursionError):
@@ -119,7 +119,7 @@ def prefixes(all_keys: Iterable[bytes], names: Iterable[bytes] = (INITIALIZE, LE
 
 
 def selection(prefix: bytes) -> Selection:
-    """Select the keys that Patroni would have there."""
+    """Select the keys that Patroni would have below this prefix."""
     return Selection((prefix + MEMBERS,), tuple(prefix + name for name in NAMES))
 
 

@@ -49,7 +49,7 @@ def _place(lines: Sequence[str]) -> DataLocation:
 def find_real_data(
     locations: Sequence[DataLocation], marked: tuple[int, int] | None, drop_in: str
 ) -> tuple[DataLocation | None, WrongDataDir | None]:
-    """Return where the data is, and where the unit points instead; twice None if they agree or there is no data.
+    """Return where the data is, and where the unit points instead. Both are None if they agree or there is no data.
 
     `marked` has the cluster id and member id in the host's marker. `drop_in` is the file that sets the directories, if any.
     """

@@ -20,7 +20,7 @@ from ...values import untrusted
 from ..state import ClusterState, HostState
 
 SNAPSHOT_COUNT = 100
-"""What members run with while `upgrade` clears them of the v2 API."""
+"""The `snapshot-count` that members run with temporarily while `upgrade` takes them off the v2 API."""
 _MALFORMED = (ValueError, LookupError, TypeError, AttributeError, RecursionError)
 _WRITES = ("sets", "create", "update", "delete", "compareAndSwap", "compareAndDelete")
 
@@ -48,7 +48,7 @@ class V2Files:
 
 
 def serves_v2(host: HostState) -> bool:
-    """Whether its member runs with the v2 API."""
+    """Whether the host's member runs with the v2 API."""
     return "--enable-v2=true" in (host.unit.flags or ())
 
 

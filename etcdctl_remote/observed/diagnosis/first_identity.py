@@ -22,7 +22,7 @@ CAUSE = (
 
 
 def started_alone(host: HostState) -> bool:
-    """Whether its settings list several members, but its cluster ID derives from its own member ID alone.
+    """Whether the settings of the host's etcd list several members, but its cluster ID derives from its member ID alone.
 
     Such a cluster may have grown since. Only its member list shows that.
     """
@@ -60,7 +60,7 @@ class FirstIdentity:
         )
 
     def advice(self, state: ClusterState) -> str:
-        """Say how it joins the observed cluster. A member that has run there must never start without its data."""
+        """Advise how this etcd can join the observed cluster. A former member of that cluster must never start empty."""
         entry = next((member for member in state.last_members if member.name == self.member), None)
         if self.keys is None:
             return f"{CAUSE}. Keep its data. If it is down, {self.runner.advise_start(self.node)}; then run `status`"

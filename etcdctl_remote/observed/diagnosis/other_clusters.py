@@ -93,7 +93,7 @@ def describe_clone(state: ClusterState, name: str) -> str:
 
 
 def describe_other_data(state: ClusterState, host: HostState) -> str:
-    """Warn if a host has the data of another member or cluster: with it, there would be two of them."""
+    """Warn if a host has the data of another member or cluster, and say what to do."""
     if host.copy_of:
         return describe_copy(state, host)
     serving_ids = {other.cluster_id for other in state.serving.values()}

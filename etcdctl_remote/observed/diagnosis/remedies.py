@@ -77,7 +77,7 @@ class Remedy(Enum):
 
 @dataclass(frozen=True)
 class Wording:
-    """Words remedies for a cluster that we have installed."""
+    """Puts remedies into words for a cluster that we have installed."""
 
     def say(self, remedy: Remedy, node: str = "", confirm: str = "", **values: object) -> str:
         """Word a remedy for a `node`, or else for all members. `confirm` is the cluster's name for `--confirm`."""
@@ -86,7 +86,7 @@ class Wording:
 
 @dataclass(frozen=True)
 class AttachedWording(Wording):
-    """Words remedies for a cluster that another tool has installed. The words depend on what runs each member."""
+    """Puts remedies into words for a cluster that another tool has installed. They depend on what runs each member."""
 
     hosts: tuple[HostState, ...] = ()
 
@@ -116,7 +116,7 @@ def wording_of(cluster: ClusterSpec, state: ClusterState | None = None) -> Wordi
 
 
 def wording_on(*hosts: HostState) -> Wording:
-    """Choose by the observation alone, for code that has no inventory."""
+    """Return the wording that fits the installation on these hosts. This is for code that has no inventory."""
     attached = any(host.installed and host.installed.connect for host in hosts)
     return AttachedWording(hosts) if attached else OURS
 

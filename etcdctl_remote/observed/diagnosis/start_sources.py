@@ -66,7 +66,7 @@ class Launch:
     """What one start would give etcd. Both maps are by the name of the flag."""
 
     command: StartSource | None
-    """What gives the command line; None if nothing does yet."""
+    """The source that sets the command line; None if no source sets one yet."""
     runs_etcd: bool
     flags: Mapping[str, SourcedValue]
     variables: Mapping[str, SourcedValue]

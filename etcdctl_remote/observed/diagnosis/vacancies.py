@@ -25,7 +25,7 @@ class Vacancy:
 
     @property
     def command(self) -> str:
-        """The command that replaces it."""
+        """The command that replaces the lost member with the new node."""
         return f"`replace-node --name {self.lost} --with {self.new}`"
 
     def __str__(self) -> str:

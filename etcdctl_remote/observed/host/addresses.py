@@ -24,14 +24,14 @@ _SETTINGS = (*_LISTENERS, CLIENT_URLS, PEER_URLS, "initial-cluster")
 
 @dataclass(frozen=True)
 class AddressFault:
-    """Something that still has a host's former address."""
+    """A setting, certificate, member list entry or inventory entry that still has a host's former address."""
 
     node: str
     advice: Coded
     failing_url: str = ""
-    """The URL at which clients fail because of it; empty if they do not."""
+    """The URL at which clients fail because of this fault; empty if they do not."""
     present_url: str = ""
-    """The member's URL for clients, if the inventory leads to a former one."""
+    """The member's client URL at its new address. Only set if the inventory still has the former address."""
 
 
 @dataclass(frozen=True)
@@ -73,7 +73,11 @@ class Addresses:
         return set() if self.network.binds_any else self.absent(self.in_settings(*_LISTENERS))
 
     def doubtful(self, known_by: Iterable[str]) -> set[str]:
-        """Find absent peer addresses that NAT hardly explains: in the host's own subnet, or replaced in the settings."""
+        """Find the member's peer addresses that the host does not have, and that are unlikely to be addresses of a NAT.
+
+        If the host has every peer address that the settings advertise, all absent addresses in `known_by` count.
+        Otherwise only the absent addresses in one of the host's own subnets count.
+        """
         advertised = self.in_settings(PEER_URLS)
         absent = self.absent({*known_by, *advertised})
         if advertised and not self.absent(advertised):
@@ -95,7 +99,10 @@ class Addresses:
         return candidates.pop() if len(candidates) == 1 else ""
 
     def uncertified(self, flag: str, names: Collection[str]) -> tuple[str, ...]:
-        """List the addresses of a setting, if a certificate with these names is for another address instead."""
+        """List the host's addresses in the https URLs of `flag`, if a certificate with these `names` is for another address.
+
+        That is so if `names` include an address that the host lacks, and match none of the URLs except the loopback.
+        """
         urls = [url for url in self.urls(flag) if urlsplit(url).scheme == "https"]
         hosts = {urlsplit(url).hostname for url in urls} - {"localhost", "127.0.0.1", "::1"}
         advertised = addresses_in(urls)

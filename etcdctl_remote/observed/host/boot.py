@@ -22,7 +22,7 @@ class Boot:
 
 
 def read_boot(host: Host, directories: tuple[str, ...] = ()) -> Boot:
-    """Ask a host. Without the directories of its data, only `id` and `booting` are complete, but the answer is quick."""
+    """Ask a host about its boot. Without data `directories` this is quick, but only `id` and `booting` are complete."""
     command = Command(scripts.load("reboot/look"), directories, "read the boot id", writes=False)
     first, *lines = host.run(command).text.split("\n")
     in_memory = not {"filesystem tmpfs", "filesystem ramfs"}.isdisjoint(lines)

@@ -106,7 +106,7 @@ class Record:
         return not (self.shared and self.store and self.shared.number == self.store.number)
 
     def encode(self) -> str:
-        """Write it as one line of ASCII."""
+        """Return the record as one line of JSON, in ASCII."""
         return json.dumps(asdict(self), sort_keys=True)
 
 

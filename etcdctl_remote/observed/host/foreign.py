@@ -59,7 +59,7 @@ class Foreign:
         return " runs ".join(filter(None, (self.unit, self.program)))
 
     def in_the_way(self, cluster: ClusterSpec) -> bool:
-        """Whether our etcd would need its unit, its data directory or one of its ports."""
+        """Whether our etcd would need the unit, the data directory or one of the ports of this foreign etcd."""
         our_ports = {cluster.ports.client, cluster.ports.peer}
         within = any(f"{self.data}/".startswith(f"{path}/") for path in cluster.paths.directories)
         return self.unit == UNIT or (within and not self.elsewhere) or not our_ports.isdisjoint(self.ports)

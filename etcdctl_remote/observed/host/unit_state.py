@@ -15,9 +15,9 @@ if TYPE_CHECKING:
     from ...etcd_api.grpc import Grpc
 
 Connect = Callable[[Host, float], "Grpc"]
-"""Connects from a host to its member, and takes the seconds to wait for each answer."""
+"""A function that connects from a host to its member. Its second argument is the timeout of each answer, in seconds."""
 Client = tuple[str, ...] | Connect
-"""How requests reach a member: by our etcdctl on its host, given up to the sub-command, or by a connection."""
+"""How to reach a member: either the command line of our etcdctl on its host, without a sub-command, or a `Connect`."""
 
 YOUNG = 30.0
 """A process younger than this many seconds can be in a crash loop. systemd never resets its count of restarts."""
@@ -132,7 +132,7 @@ class UnitConfig:
 
     @property
     def argv(self) -> tuple[str, ...]:
-        """etcdctl against this member as it runs now, up to the sub-command."""
+        """The etcdctl command line that reaches this member as it runs now, without a sub-command."""
         return self.paths.argv(self.endpoint, self.etcdctl)
 
 
@@ -146,7 +146,7 @@ class WrongDataDir:
     """The drop-in that gives them; empty where the unit itself was edited."""
 
     def __str__(self) -> str:
-        """Name it as an entry of `HostState.missing`, next to binaries and certificates."""
+        """Word the fault as an entry of `HostState.missing`, which also lists missing binaries and certificates."""
         return f"the right --data-dir or --wal-dir in {self.by or 'etcd.service'}"
 
 

@@ -45,7 +45,7 @@ if TYPE_CHECKING:
 SECONDS = 0.5
 """How long to wait for the answers once the rest of the host has been observed. Then `etcdctl` gets one second."""
 TIMEOUT = 2.0
-"""Seconds for each answer of a busy member. A later one would be too old for a gate."""
+"""Seconds to wait for each answer of a busy member. A later answer would be too old for the safety check."""
 MEMBERS = "/v3/cluster/member/list"
 READ = "/v3/kv/range"
 _IDS = {"ID", "cluster_id", "member_id", "leader"}

@@ -224,5 +224,5 @@ def _unwrapped(cause: str) -> str:
 
 
 def argv(cluster: ClusterSpec, node: NodeSpec) -> tuple[str, ...]:
-    """Return etcdctl on its node: own endpoint and certificates, up to the sub-command."""
+    """Return the etcdctl command line for a node, with its own endpoint and certificates but without a sub-command."""
     return cluster.paths.argv(cluster.endpoint(node.bind))

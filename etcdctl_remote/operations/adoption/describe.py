@@ -87,7 +87,10 @@ def _urls(etcd: RunningEtcd, kind: str) -> list[SplitResult]:
 
 
 def _address(etcd: RunningEtcd, advertised: str) -> str:
-    """Return the address that the member binds. If it listens everywhere, the advertised address or name will do."""
+    """Return the address that the member binds. If it binds no specific address but the loopback, return the advertised one.
+
+    If the member advertises `localhost`, the result is always 127.0.0.1.
+    """
     bound = [url.hostname or "" for kind in ("peer", "client") for url in _urls(etcd, kind)]
     specific = [host for host in bound if host not in (*LOCAL, *_EVERYWHERE)]
     if advertised == "localhost":

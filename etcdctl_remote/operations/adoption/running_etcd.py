@@ -90,7 +90,7 @@ class RunningEtcd:
 
     @property
     def etcdctl(self) -> tuple[str, ...]:
-        """Its own etcdctl, with its certificates and the URL that its clients use."""
+        """The command line of the old installation's etcdctl, with certificates and the first advertised client URL."""
         url = self.flags.get("advertise-client-urls", "http://localhost:2379").partition(",")[0].rstrip("/")
         return (
             self.tools.get("etcdctl", "etcdctl"),
@@ -122,7 +122,7 @@ class RunningEtcd:
         return [value.partition(" (")[0] for value in self.shown("EnvironmentFiles")]
 
     def files(self) -> list[str]:
-        """List all files that decide how it starts."""
+        """List the files that decide how this etcd starts: its unit, drop-ins, environment files and config file."""
         units = " ".join((*self.shown("FragmentPath"), *self.shown("DropInPaths"))).split()
         return list(filter(None, (*units, *self.environment_files(), self.config_file)))
 

@@ -41,7 +41,7 @@ from ..session.user_interface import UserInterface
 
 HEAD = "# Another tool runs this cluster; tasks read its settings from the hosts each time. See `help attached`.\n"
 Members = Mapping[str, AttachedMember]
-"""By `HOST[:PORT]`."""
+"""The member on each host, by `HOST[:PORT]`."""
 
 
 @dataclass(frozen=True)
@@ -149,7 +149,10 @@ def _read_stored_version(session: Session, members: Members) -> Version:
 
 
 def _find_first_identities(session: Session, members: Members, state: ClusterState) -> dict[str, Problem]:
-    """Find the hosts that stayed alone while others formed the cluster. They must not decide on its ID."""
+    """Find the hosts whose etcd stayed a cluster of one while the others formed the cluster.
+
+    These hosts must not count when the cluster's ID is chosen.
+    """
     cluster_ids = {name: host.written_by[0] for name, host in state.hosts.items() if host.written_by}
     formed_ids = {id for name, id in cluster_ids.items() if not started_alone(state.hosts[name])}
     if not formed_ids:

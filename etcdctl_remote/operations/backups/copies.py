@@ -116,7 +116,7 @@ class Catalog:
     journal_order: Sequence[str] = ()
     """The backups recorded in the local journal, in order."""
     manifests: dict[str, Manifest] = field(default_factory=dict)
-    """All backups with a manifest. Of several manifests for one name, a proven one."""
+    """The manifest of each backup that has one, by name. If a backup has several, one of proven origin is preferred."""
     drilled: dict[str, Manifest] = field(default_factory=dict)
     """The backups that passed their drill and count, by name."""
     proven_names: set[str] = field(default_factory=set)

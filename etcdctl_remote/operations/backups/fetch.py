@@ -71,7 +71,7 @@ class FetchedBackup:
 
     @cached_property
     def checksum(self) -> str:
-        """The start of its SHA-256. Its name would not identify it: many files are called snapshot.db."""
+        """The start of the backup's SHA-256. A name would not identify the backup: many files are called snapshot.db."""
         if self.manifest:
             return self.manifest.sha256[:12]
         with self.path.open("rb") as file:

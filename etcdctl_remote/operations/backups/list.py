@@ -47,7 +47,10 @@ class StoreListing:
     versioned: bool = False
     """Whether deleting what the policy does not keep would free no space."""
     too_new: Manifest | None = None
-    """The `latest`, if the inventory's etcd is too old for it. `restore` then refuses, and takes no older one by itself."""
+    """The newest backup that passed its drill, if the inventory's etcd version is too old to restore it.
+
+    `restore` then refuses, and does not fall back to an older backup.
+    """
 
     @property
     def newest(self) -> Manifest | None:

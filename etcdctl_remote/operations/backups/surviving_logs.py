@@ -49,7 +49,7 @@ class Survivor:
 
     @property
     def had_leader(self) -> bool:
-        """Whether its cluster elected a leader since it was restored: only then can it hold a new write."""
+        """Whether the log shows an election since its cluster was restored. Only then can the log hold a new write."""
         return self.tail.term > RESTORED
 
     def __str__(self) -> str:

@@ -156,7 +156,10 @@ class _Run:
         return replace(result, manifest=manifest)
 
     def _site(self, saved_by: Version) -> DrillSite:
-        """Choose the version that saved a backup, or the cluster's if that version is gone."""
+        """Return where to test-restore a backup, with the etcd version that saved it.
+
+        If that version is not available anywhere, the inventory's version is used, provided that it is newer.
+        """
         site = DrillSite(self.session, self.state, saved_by)
         return site if site.possible else replace(site, version=max(saved_by, self.session.cluster.version))
 

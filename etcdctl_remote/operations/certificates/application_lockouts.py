@@ -70,7 +70,10 @@ class Applications:
     """Whether `--confirm` was given: then no application is waited for."""
 
     def route(self, requested: tuple[Generation, ...]) -> Transition:
-        """Keep the states up to the first one that cannot be left without cutting off an application."""
+        """Decide which of the `requested` states this run goes through.
+
+        The run stops before the first state that would cut off an application, unless `--confirm` overrules that.
+        """
         cutoffs = {}
         for number, current in enumerate(requested[:-1], 1):
             if lockout := self.cutoff(current):

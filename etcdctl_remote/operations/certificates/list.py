@@ -21,9 +21,9 @@ from ..session.session import Session
 
 
 def certs(session: Session, within: timedelta | None = None) -> CertReport:
-    """Check all places at once, and judge. Unreachable hosts are included, with the reason.
+    """Read and judge the cluster's certificates. Unreachable hosts are included in the report, with the reason.
 
-    `within`: what counts as expiring; None: the last third of a certificate's lifetime.
+    A certificate counts as expiring if it ends `within` this time, or by default in the last third of its lifetime.
     """
     if not has_store(session.cluster):
         return _report_attached(session, within)

@@ -256,7 +256,7 @@ def _ca_notes(generation: Generation, now: datetime) -> Iterator[str]:
 
 
 def verify(session: Session, desired: DesiredState, now: datetime) -> None:
-    """Observe again: nothing may be left to do, and every member that runs shows what it was given."""
+    """Observe again, and fail if any step is left or a running member does not serve its new certificates."""
 
     def not_shown(state: ClusterState) -> dict[str, str]:
         running = (name for name, host in state.hosts.items() if host.unit.running)

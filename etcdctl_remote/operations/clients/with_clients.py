@@ -109,7 +109,7 @@ def _advise_finishing(job: Job) -> str:
 
 
 def _without_served(shown: Plan, behind: Mapping[Place, str]) -> Plan:
-    """Correct the forecast for the places that have got their files after all."""
+    """Correct the `shown` plan: a place that it left out, but that is not `behind`, has got its files after all."""
     still_behind = {str(place) for place in behind}
     notes = [
         Fact(f"{place} has got its files after all") for place in shown.left_out if place not in still_behind

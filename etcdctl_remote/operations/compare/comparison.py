@@ -101,7 +101,7 @@ def advise(comparison: Comparison) -> str:
 
 
 def advise_replacement(comparison: Comparison, names: Group) -> str:
-    """Say how these odd members get the data of a majority that serves."""
+    """Advise replacing these differing members, so that they get the data of the serving majority."""
     commands = [comparison.wording.say(Remedy.REPLACE, name, comparison.cluster) for name in names]
     if len(comparison.differing) > 1 and comparison.leader in comparison.differing:
         # A new member copies the leader's data.

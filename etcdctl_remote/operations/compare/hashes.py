@@ -18,7 +18,7 @@ from .comparison import Comparison
 from .stall import prepare_hash
 
 NEWEST = 0
-"""The revision that a member has when it is asked."""
+"""The revision number that asks a member for the hash at its current revision."""
 ROUNDS = 3
 """How often the members are asked. A compaction between two answers spoils a round."""
 OVERRUN = 5.0

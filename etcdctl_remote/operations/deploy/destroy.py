@@ -69,7 +69,10 @@ def destroy(session: Session, consent: Consent, *, delete_data: bool, outdated: 
 
 
 def _with_dangers(cluster: ClusterSpec, destroy_plan: Plan, *, delete_data: bool) -> Plan:
-    """Make the plan ask for the cluster's name. A deletion of data stands last, just above the question."""
+    """Add the dangers that make the plan ask for the cluster's name.
+
+    The warning that data is deleted comes last, so that it is shown just above the question.
+    """
     dangers = [Coded("destroys", f"this permanently stops {cluster.name} and removes it from all its hosts")]
     if delete_data and destroy_plan.stages:
         dangers.append(Coded("destroys", DATA_DELETED))

@@ -183,7 +183,7 @@ def _grouped_gaps(evidence: Evidence, down: tuple[str, ...]) -> list[str]:
 
 
 def _gaps(evidence: Evidence, member: MemberEvidence) -> Iterator[str]:
-    """Say which rules have had nothing to read."""
+    """Describe the evidence that is missing or incomplete for this member."""
     settings = evidence.cluster.node(member.node).settings
     host = member.host
     if only_files(settings) or (evidence.cluster.version.line == "3.4" and settings.get("logger") != "zap"):

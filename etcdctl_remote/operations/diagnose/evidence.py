@@ -38,11 +38,11 @@ class Samples:
         return max(0.0, self[name] - self.first.get(name, 0.0))
 
     def ratio(self, name: str, other: str) -> float:
-        """Return the rise of one counter for each unit of another's."""
+        """Return the rise of the counter `name` divided by the rise of `other`; 0 if `other` did not change."""
         return self.rise(name) / self.rise(other) if self.rise(other) else 0.0
 
     def rate(self, name: str) -> float:
-        """Return the rise in a second."""
+        """Return by how much a counter has grown per second."""
         return self.ratio(name, "uptime")
 
     def items(self, counter: str) -> Iterator[str]:
@@ -50,7 +50,7 @@ class Samples:
         return (name.partition(":")[2] for name in self.second if name.startswith(f"{counter}:"))
 
     def fastest(self, counter: str) -> tuple[str, float]:
-        """Return the item whose counter has grown most, and its rise in a second."""
+        """Return the item whose counter has grown most, and its rise per second."""
         rates = ((item, self.rate(f"{counter}:{item}")) for item in self.items(counter))
         return max(rates, key=lambda pair: pair[1], default=("", 0.0))
 

@@ -32,7 +32,10 @@ SYMPTOMS = (NO_QUORUM, NO_RESPONSE)
 
 
 def with_outages(cluster: ClusterSpec, state: ClusterState, slow: Sequence[FoundCause]) -> list[FoundCause]:
-    """Add the outages to the causes of slowness: outages first, and mere symptoms after the causes that last."""
+    """Merge the outages with the causes of slowness.
+
+    The order is: outages other than `SYMPTOMS`, causes that still last, `SYMPTOMS`, and causes that have ended.
+    """
     outages = list(_outages(cluster, state))
     return [
         *(cause for cause in outages if cause.rule not in SYMPTOMS),

@@ -168,7 +168,7 @@ def read_certificates(host: Host, etcd: FoundEtcd) -> tuple[OwnersCertificate, .
 def read_other_clients(
     host: Host, user: str, member_files: Sequence[OwnersCertificate]
 ) -> tuple[OwnersCertificate, ...]:
-    """Find the client certificates of the member's CA that lie beside its own. Their role is their file's name."""
+    """Find the client certificates of the member's CA that lie beside the member's files. Each file's name is its role."""
     authority = next((file.path for file in member_files if file.role == CLIENT_CA), "")
     if not authority:
         return ()
@@ -195,7 +195,7 @@ def read_other_clients(
 
 
 def _issued_alone(file: tuple[Leaf, ...], ca: tuple[Leaf, ...]) -> bool:
-    """Whether the first CA in its file signed the certificate, and no chain would be lost by signing it again."""
+    """Whether `file` holds a single certificate, signed by the first CA in `ca`. Signing it again then loses no chain."""
     return len(file) == 1 and chain.leads_to(file[0].certificate, [], [each.certificate for each in ca[:1]])
 
 

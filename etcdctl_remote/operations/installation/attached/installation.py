@@ -42,9 +42,9 @@ class AttachedInstallation(Installation):
     """
 
     archives: Mapping[str, Archive] = field(default_factory=dict)
-    """By architecture."""
+    """The archives of the official etcd release, by architecture."""
     peer_urls: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
-    """By node, as the member list had them before the first run of this rebuild."""
+    """Each node's peer URLs, as the member list had them before the first run of this rebuild."""
 
     @property
     def observer(self) -> AttachedObserver:
@@ -66,7 +66,10 @@ class AttachedInstallation(Installation):
         return replace(self, session=replace(self.session, cluster=cluster), peer_urls=peer_urls), state
 
     def member(self, state: ClusterState, node: str) -> MemberSettings:
-        """Prefer the cluster's member list to the settings, which no member change updates."""
+        """Return the settings of a node's member.
+
+        Its peer URLs come from the member list if possible, because a member change does not update etcd's flags.
+        """
         located = self.members[node]
         flags = located.etcd.flags
         advertised = flags.get("initial-advertise-peer-urls", "http://localhost:2380").split(",")
