@@ -22,7 +22,15 @@ NAMES = {"title", "hint", "note", "advice", "reason", "why"}
 PRINTABLE = {"step", "stage", "problem", "refusal", "change", "renewal"}
 """What `str()` turns into a text of ours."""
 KEYS = {"title", "step", "message"}
-FUNCTIONS = {"bare", "in_full", "name_unhealthy", "why_unhealthy", "describe_unhealthy", "not_shown", "gate"}
+FUNCTIONS = {
+    "message_without_host",
+    "in_full",
+    "name_unhealthy",
+    "why_unhealthy",
+    "describe_unhealthy",
+    "not_shown",
+    "gate",
+}
 METHODS = {
     "startswith", "endswith", "find", "rfind", "index", "rindex", "count", "replace", "removeprefix", "removesuffix",
     "split", "rsplit", "splitlines", "partition", "rpartition",
