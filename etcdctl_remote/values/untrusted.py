@@ -7,6 +7,7 @@ names the host. Text that is only shown to a person is shortened and cleaned ins
 from __future__ import annotations
 
 import base64
+import codecs
 import ipaddress
 import os
 import re
@@ -118,8 +119,10 @@ def clean(value: object, most: int = LINE) -> str:
 
 def key(name: bytes, most: int = 200) -> str:
     r"""Write the name of an etcd key as one word that is safe to show. Odd bytes become `\xNN`."""
-    text = name[:most].decode("utf-8", "surrogateescape")
-    return "".join(map(_in_key, text)) + ("…" if len(name) > most else "")
+    is_cut = len(name) > most
+    # Unless its input is final, this decoder leaves out a last character that is incomplete.
+    text = codecs.getincrementaldecoder("utf-8")("surrogateescape").decode(name[:most], final=not is_cut)
+    return "".join(map(_in_key, text)) + ("…" if is_cut else "")
 
 
 def _in_key(character: str) -> str:

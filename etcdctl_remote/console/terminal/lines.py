@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import re
+import unicodedata
+from itertools import accumulate
 
 _COLOUR = re.compile(r"(\x1b\[[0-9;]*m)")
 _WORD = re.compile(r"""(?:`[^`]*`|"[^"]*"|(?<![^ =])'[^']*'|[^ ])+ *""")
@@ -11,7 +13,14 @@ _WORD = re.compile(r"""(?:`[^`]*`|"[^"]*"|(?<![^ =])'[^']*'|[^ ])+ *""")
 
 def visible(text: str) -> int:
     """Count the cells that a text takes on the screen."""
-    return len(_COLOUR.sub("", text))
+    uncoloured = _COLOUR.sub("", text)
+    return len(uncoloured) if uncoloured.isascii() else sum(map(_cells, uncoloured))
+
+
+def _cells(character: str) -> int:
+    if unicodedata.combining(character):
+        return 0
+    return 2 if unicodedata.east_asian_width(character) in ("W", "F") else 1
 
 
 def clipped(line: str, width: int) -> str:
@@ -42,9 +51,10 @@ def wrapped(line: str, width: int, indent: int) -> list[str]:
 def broken_path(path: str, width: int) -> list[str]:
     """Break a path into lines, after a slash unless that leaves a line nearly empty. Later lines are indented."""
     lines = []
-    while len(path) > width:
-        slash = path.rfind("/", width // 4, width)
-        end = width if slash == -1 else slash + 1
+    while visible(path) > width:
+        fitting = sum(cells <= width for cells in accumulate(map(_cells, path)))
+        slash = path.rfind("/", fitting // 4, fitting)
+        end = fitting if slash == -1 else slash + 1
         lines.append(path[:end])
         path = f"  {path[end:]}"
     return [*lines, path]

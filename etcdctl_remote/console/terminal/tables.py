@@ -12,7 +12,7 @@ from functools import cached_property
 from statistics import median_low
 
 from .clean import one_line
-from .lines import broken_path, wrapped
+from .lines import broken_path, visible, wrapped
 from .style import Paint
 
 GAP = "  "
@@ -95,7 +95,7 @@ class _Column:
 
     @cached_property
     def width(self) -> int:
-        return max(len(cell.text) for cell in self.cells)
+        return max(visible(cell.text) for cell in self.cells)
 
     @property
     def usual_width(self) -> int:
@@ -104,7 +104,7 @@ class _Column:
         return self.width if self.heading.startswith(">") else max(heading, median_low(filter(None, cells)))
 
     def padded(self, cell: Cell, paint: Paint) -> str:
-        blank = " " * (self.width - len(cell.text))
+        blank = " " * (self.width - visible(cell.text))
         text = paint(cell.text, cell.style)
         return blank + text if self.heading.startswith(">") else text + blank
 
@@ -119,7 +119,7 @@ def _cell(cell: Cell | str) -> Cell:
 
 
 def _narrowest(text: str) -> int:
-    return max(map(len, wrapped(text, NARROWEST, 0)))
+    return max(map(visible, wrapped(text, NARROWEST, 0)))
 
 
 def _start_of_last(columns: list[_Column]) -> int:
@@ -145,7 +145,7 @@ def _row(columns: list[_Column], row: int, paint: Paint, width: int | None) -> I
     indent = _start_of_last(columns)
     start = "".join(column.padded(column.cells[row], paint) + GAP for column in leading)
     parts = wrapped(cell.text, max(width - indent, NARROWEST), 0) if width else [cell.text]
-    if width and leading and indent + max(map(len, parts)) > width:
+    if width and leading and indent + max(map(visible, parts)) > width:
         yield from (start.rstrip(), _below(last, row, paint))
         return
     for part in parts:

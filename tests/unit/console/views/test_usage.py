@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import pytest
+from rich.cells import cell_len
 
 from etcdctl_remote.console.terminal.style import plain
 from etcdctl_remote.console.views.usage import UsageView
@@ -29,6 +30,21 @@ def test_a_long_key_continues_within_its_column(name, width):
     headings, *rows = largest.splitlines()
     start = headings.index("LARGEST KEYS")
     assert "".join(row[start:].strip() for row in rows) == f"{untrusted.key(name)}/a"
+
+
+@pytest.mark.parametrize("width", [60, 80])
+@pytest.mark.parametrize("word", ["日本語", "e\u0301"], ids=["wide", "combining"])
+def test_columns_are_aligned_by_cells_instead_of_characters(word, width):
+    text = shown(f"/{word * 20}".encode(), width)
+    assert max(map(cell_len, text.splitlines())) <= width
+    rows = [row for row in text.split("\n\n")[1].splitlines() if "MiB" in row]
+    assert len(rows) == 3
+    assert len({cell_len(row.partition("MiB")[0]) for row in rows}) == 1
+
+
+def test_a_name_is_not_cut_inside_a_character():
+    assert untrusted.key("/日本".encode(), 5) == "/日…"
+    assert untrusted.key("/日本".encode()[:5]) == "/日\\xe6"
 
 
 def test_a_pipe_gets_a_long_key_on_one_line():
