@@ -132,6 +132,8 @@ def _beginning(lines: list[str]) -> str:
 def losses(plan: Plan) -> list[str]:
     """List what can be lost, each once: first the quorum, and last the plan's own dangers, such as lost writes."""
     severe = [risk.value for risk in risks(plan) if risk.severe]
+    if any(code_of(danger) == "destroys" for danger in plan.dangers):  # which says that the cluster stops
+        severe = [risk for risk in severe if code_of(risk) != "outage"]
     notes = [note for note in plan.notes if isinstance(note, LossNote)]
     standalone = [note for note in notes if note.restates not in dangers(plan)]
     destruction_last = sorted(plan.dangers, key=lambda danger: code_of(danger) == "destroys")

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.console.run.plans import losses
+from etcdctl_remote.console.run.plans import PlanView, document, losses
 from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.errors import Refused, Unreachable
 from etcdctl_remote.observed.host.file_state import PathState
@@ -73,6 +73,14 @@ def test_data_is_deleted_only_with_delete_data(tmp_path: Path) -> None:
     assert "DELETED" not in str(losses(_with_dangers(want.cluster, planned(want, world), delete_data=False)))
     run(todo, world)
     assert all(machine.deleted == [["first"]] and not machine.aside for machine in world.machines.values())
+
+
+def test_the_plan_says_only_once_that_the_cluster_stops(tmp_path):
+    desired = desired_cluster(tmp_path)
+    plan = _with_dangers(desired.cluster, planned(desired, deployed_world(desired)), delete_data=False)
+    assert losses(plan) == ["this permanently stops demo and removes it from all its hosts"]
+    assert "unavailable" not in PlanView(plan, diffs=False).text()
+    assert "outage" in document(plan)["danger_codes"]
 
 
 def test_the_log_stays_and_the_plan_says_so(tmp_path: Path) -> None:
