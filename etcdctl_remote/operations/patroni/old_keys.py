@@ -50,7 +50,7 @@ class OldKeys:
                 f"time, until each lease expires: {names}"
             )
         else:
-            yield Fact("no key with a lease (a lock, a leader) comes back")
+            yield Fact("the data has no key with a lease (a lock, a leader) that could come back")
         if left_out := len(self.leased) - len(returning):
             yield Fact(f"left out as Patroni's: {counted(left_out, 'key')} with a lease")
 
