@@ -57,7 +57,7 @@ DataDir = Annotated[str, AfterValidator(check_data_dir)]
 
 
 class AttachMember(Section):
-    """Where a member was found. It counts when the host no longer tells."""
+    """Where a member was found. Tasks use these values if they cannot find them on the host."""
 
     run_by: RunBy | None = Field(
         None, description="what starts it: NAME.service, docker:NAME, podman:NAME, or a manifest"

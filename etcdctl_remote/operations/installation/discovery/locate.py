@@ -1,7 +1,7 @@
 """Find the cluster's member on one host: what runs it, its settings, and its endpoint. Only reads.
 
 What the host shows takes precedence. The inventory's `attach.members` chooses among several etcd, and fills in what
-the host no longer tells.
+cannot be found on the host.
 """
 
 from __future__ import annotations
