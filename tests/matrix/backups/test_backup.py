@@ -221,8 +221,10 @@ def _refused_if_damaged(lab: Lab, name: str, folder: Path) -> None:
     assert "is a backup of another" in str(refused(good, cluster="another"))
     assert "of another.db" in str(refused(good, name="another.db"))
 
-    path.write_bytes(good)
-    manifest.write_text(json.dumps(document | {"version": "3.7.5"}), "utf-8")
+    newer = _with_newer_cluster_version(good)
+    checksums = dict.fromkeys(("sha256", "stored_sha256"), hashlib.sha256(newer).hexdigest())
+    path.write_bytes(newer)
+    manifest.write_text(json.dumps(document | checksums | {"version": "3.7.5"}), "utf-8")
     done = drive.run(lab, "restore", "--from", str(path), "--confirm", lab.name)
     assert (done.code, "was saved by etcd 3.7.5" in done.err) == (2, True), done
     lie = {"content": document["content"] | {"keys": document["content"]["keys"] + 1}}
@@ -231,6 +233,13 @@ def _refused_if_damaged(lab: Lab, name: str, folder: Path) -> None:
     with drive.untouched(lab, "/var/lib/etcd/member"):
         done = drive.run(lab, "restore", "--from", str(path), "--confirm", lab.name)
         assert (done.code, "does not match its manifest: it has" in done.err) == (4, True), done
+
+
+def _with_newer_cluster_version(snapshot: bytes) -> bytes:
+    """A newer version in the manifest is not enough for a refusal: during an upgrade, the data is still the old."""
+    database = snapshot[:-32].replace(b"clusterVersion3.6.0", b"clusterVersion3.7.0")
+    assert database != snapshot[:-32]
+    return database + hashlib.sha256(database).digest()
 
 
 def _never_taken_in(lab: Lab) -> None:
