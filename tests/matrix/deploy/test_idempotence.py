@@ -11,6 +11,7 @@ from etcdctl_remote.lab.model import Lab, each
 from tests.cluster import drive, saved_cluster
 
 pytestmark = pytest.mark.cluster
+REVISION = """etcdctl.sh get a -w fields | grep '^"Revision"'"""
 
 
 def test_planning_a_first_deploy_touches_nothing(lab3: Lab) -> None:
@@ -42,6 +43,7 @@ def test_planning_a_first_deploy_touches_nothing(lab3: Lab) -> None:
 def test_looking_at_a_running_cluster_touches_nothing(lab3: Lab) -> None:
     saved_cluster.restore(lab3)
     drive.put(lab3.nodes[0], "a", "b")
+    revision = execute(lab3.nodes[0], REVISION)
     term = drive.document(lab3, "status")["members"][0]["raft_term"]
     nodes = at_rest(lab3)
     here = drive.folder(lab3.state)
@@ -50,7 +52,6 @@ def test_looking_at_a_running_cluster_touches_nothing(lab3: Lab) -> None:
         ["plan"],
         ["plan", "-o", "json"],
         ["deploy", "-n"],
-        ["status"],
         ["logs"],
         ["audit"],
         ["stop", "-n"],
@@ -65,8 +66,10 @@ def test_looking_at_a_running_cluster_touches_nothing(lab3: Lab) -> None:
         after = without_data(after)
     assert not drive.differences(nodes, after)
 
-    # `etcdctl endpoint health` lists the alarms, and that goes through the log of raft.
+    # The test write of these two tasks lists the alarms. That goes through the log of raft, but changes no key.
+    drive.must(lab3, "status")
     drive.must(lab3, "health")
+    assert execute(lab3.nodes[0], REVISION) == revision
     assert not drive.differences(without_data(nodes), without_data(drive.all_files(lab3)))
     assert not drive.differences(here, drive.folder(lab3.state))
     assert drive.pids(lab3) == running
