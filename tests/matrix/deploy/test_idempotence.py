@@ -67,8 +67,11 @@ def test_looking_at_a_running_cluster_touches_nothing(lab3: Lab) -> None:
     assert not drive.differences(nodes, after)
 
     # The test write of these two tasks lists the alarms. That goes through the log of raft, but changes no key.
+    before_test_writes = drive.all_files(lab3)
     drive.must(lab3, "status")
     drive.must(lab3, "health")
+    written = drive.changed(before_test_writes, drive.all_files(lab3))
+    assert [path for path in written if not path.endswith((".wal", "/member/snap/db"))] == []
     assert execute(lab3.nodes[0], REVISION) == revision
     assert not drive.differences(without_data(nodes), without_data(drive.all_files(lab3)))
     assert not drive.differences(here, drive.folder(lab3.state))
