@@ -15,6 +15,7 @@ from invoke.parser.argument import Argument
 from invoke.program import Program
 
 from . import __version__
+from .command_line.executor import WholeLineExecutor, refuse_remainder
 from .command_line.rewriting import rewritten
 from .console.terminal.std_streams import handle_write_errors, note
 from .tasks import all_tasks, tasks_up_to
@@ -54,6 +55,10 @@ class EtcdctlRemote(Program):
         """Apply only `--dry`: Invoke's method expects the options that `core_args` leaves out."""
         dry = {"run": {"dry": True}} if self.args["dry"].value else {}
         self.config.load_overrides(dry, merge=merge)
+
+    def no_tasks_given(self) -> None:
+        refuse_remainder(self.core, [])
+        super().no_tasks_given()
 
     def print_help(self) -> None:
         from .tasks.help import print_tasks
@@ -116,6 +121,7 @@ def main() -> None:
     program = EtcdctlRemote(
         version=__version__,
         namespace=Collection(),  # `parse_tasks` loads the tasks
+        executor_class=WholeLineExecutor,
         name="etcdctl-remote",
         binary="etcdctl-remote",
         binary_names=["etcdctl-remote"],

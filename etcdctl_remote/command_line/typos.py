@@ -34,6 +34,9 @@ def _advice(word: str, task: str) -> str | None:
     """Say where a word belongs, or which word was meant."""
     if not task and word in _flags(None):
         return f"put {word} after the task"
+    namesake = f"certs.{task.partition('.')[0]}"
+    if word in _flags(namesake):
+        return f"{word} is a flag of `{namesake}`, which is written with a dot"
     if meant := _meant(word, task):
         return f"did you mean `{meant}`?"
     if task == "etcdctl":

@@ -63,7 +63,10 @@ def _add_subject(tasks: Collection, subject: str) -> None:
 
 
 def __getattr__(name: str) -> Collection:
-    """Offer all tasks as `namespace`, which users import in their `tasks.py`."""
+    """Offer all tasks as `namespace`, which users import in their `tasks.py`. Their lines are judged like ours."""
     if name == "namespace":
+        from ..command_line.executor import use_under_invoke
+
+        use_under_invoke()
         return all_tasks()
     raise AttributeError(f"module {__name__!r} has no attribute {name!r}")

@@ -5,7 +5,6 @@ from __future__ import annotations
 import inspect
 import re
 import shutil
-import sys
 import textwrap
 from collections.abc import Iterator
 from pathlib import Path
@@ -18,6 +17,7 @@ from ..errors import UsageError
 from ..local.installed import manual
 from . import all_tasks
 from .runner.flags import command, helps
+from .runner.printed_commands import program_name
 
 GROUPS = {
     "Start": ("init", "attach", "adopt", "check", "plan", "deploy", "destroy"),
@@ -202,7 +202,7 @@ def help_(context: Context, topic: list[str] = []) -> None:  # noqa: B006 (`help
     from ..desired.inventory.suggest import nearest
 
     name = ".".join(topic)
-    program = "etcdctl-remote" if Path(sys.argv[0]).stem not in ("invoke", "inv", "__main__") else "invoke"
+    program = program_name()
     if not name:
         print_tasks(program)
     elif name == "topics":

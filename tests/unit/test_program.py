@@ -123,6 +123,7 @@ def test_the_checkout_has_the_same_tasks() -> None:
         (("--yes", "deploy"), "put --yes after the task"),
         (("etcdctl", "get", "greeting"), "in quotes after -c"),
         (("restart", "n1"), "a name needs its flag: `--node n1`"),
+        (("certs", "backup", "--out", "ca.age"), "--out is a flag of `certs.backup`"),
         (("remove-node", "n1"), "a name needs its flag: `--name n1`"),
         (("bakup",), "did you mean `backup`?"),
         (("backup", "lst"), "did you mean `backup.list`?"),

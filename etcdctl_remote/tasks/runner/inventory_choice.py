@@ -47,6 +47,11 @@ def choose_inventory(given: str) -> Path:
     return path
 
 
+def default_inventory() -> str:
+    """Return the inventory of a task that has no `-i`."""
+    return os.environ.get(ENVIRONMENT) or os.environ.get(FORMER_ENVIRONMENT) or DEFAULT
+
+
 def inventory_flag(given: str) -> str:
     """Return the ` -i PATH` that a printed command needs to use the chosen inventory; "" for the default one.
 

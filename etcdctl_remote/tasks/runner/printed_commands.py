@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Collection, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 from functools import cache
+from pathlib import Path
 from typing import TYPE_CHECKING
 
 from .. import all_tasks
@@ -15,6 +17,11 @@ if TYPE_CHECKING:
     from ...console.terminal.commands import Commands
 
 _FLAG = ContextVar("inventory_flag", default="")
+
+
+def program_name() -> str:
+    """Return the first word of a command line that starts this program."""
+    return "invoke" if Path(sys.argv[0]).stem in ("invoke", "inv", "__main__") else "etcdctl-remote"
 
 
 @contextmanager

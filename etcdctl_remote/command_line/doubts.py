@@ -1,0 +1,126 @@
+"""Judge a whole command line: would it do something other than what its author meant?
+
+Invoke gives each flag to one task, and takes any task's name for a further task. Each rule here finds one such
+misreading and corrects the line, and the next rule judges the corrected line. All of this is pure.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from itertools import pairwise
+
+from .calls import Call, TaskFacts
+
+Line = Sequence[Call]
+
+_ACTS = {
+    "restart": "restart",
+    "stop": "stop",
+    "promote": "promote",
+    "move-leader": "move-leader",
+    "remove-node": "remove",
+    "defrag": "defragment",
+}
+"""The tasks that `may` can be asked about, each with its value of `--act`."""
+
+
+@dataclass(frozen=True)
+class Surroundings:
+    """What a line's meaning depends on, besides its words."""
+
+    find_task: Callable[[str], TaskFacts | None]
+    default_inventory: str
+    """The inventory of a task without `-i`."""
+    default_spellings: frozenset[str]
+    """The line's values of `-i` that name that same file."""
+
+
+@dataclass(frozen=True)
+class Doubt:
+    """Why a line may be a mistake, and the line that was probably meant."""
+
+    reasons: tuple[str, ...]
+    meant: Line
+
+
+def judge(typed: Line, surroundings: Surroundings) -> Doubt | None:
+    """Return the doubts about a line. A line that cannot change anything has none."""
+    if not any(call.changes for call in typed):
+        return None
+    line = typed
+    reasons: list[str] = []
+    for rule in (_help_with_change, _split_name, _act_after_may, _partial_dry_run, _partial_inventory):
+        while doubt := rule(line, surroundings):
+            reasons += doubt.reasons
+            line = doubt.meant
+    if not reasons:
+        return None
+    # As in all advice, a risky plan must ask for the cluster's name.
+    return Doubt(tuple(reasons), [call.without_flag("--confirm") for call in line])
+
+
+def _help_with_change(line: Line, surroundings: Surroundings) -> Doubt | None:
+    """Find `restart -y help`."""
+    for place, call in enumerate(line):
+        if call.task.name == "help" and len(line) > 1:
+            neighbour = line[place + 1] if place + 1 < len(line) else line[place - 1]
+            meant = call if call.flags else call.with_flag("--topic", neighbour.task.name)
+            return Doubt(("`help` is a task of its own, and does not keep the others from running",), [meant])
+    return None
+
+
+def _split_name(line: Line, surroundings: Surroundings) -> Doubt | None:
+    """Find `certs backup`."""
+    for place, (first, second) in enumerate(pairwise(line)):
+        joined = surroundings.find_task(f"{first.task.name}.{second.task.name}")
+        if joined and second.changes:
+            typed_flags = {**first.flags, **second.flags}
+            flags = {flag: values for flag, values in typed_flags.items() if flag in joined.flags}
+            reason = f"`{first.task.name} {second.task.name}` is two tasks, and neither is `{joined.name}`"
+            return Doubt((reason,), [*line[:place], Call(joined, flags), *line[place + 2 :]])
+    return None
+
+
+def _act_after_may(line: Line, surroundings: Surroundings) -> Doubt | None:
+    """Find `may --node n1 restart`."""
+    for place, (question, act) in enumerate(pairwise(line)):
+        if question.task.name == "may" and act.task.name in _ACTS and act.changes:
+            for_may = {flag: values for flag, values in act.flags.items() if flag in question.task.flags}
+            flags = {"--act": (_ACTS[act.task.name],), **for_may, **question.flags}
+            reason = f"`{act.task.name}` is not a part of the question `{question.task.name}`, but a task that runs after it"
+            return Doubt((reason,), [*line[:place], Call(question.task, flags), *line[place + 2 :]])
+    return None
+
+
+def _partial_dry_run(line: Line, surroundings: Surroundings) -> Doubt | None:
+    """Find `restart -y deploy -n`. The corrected line leaves out the changes that have no dry run."""
+    dry = [call for call in line if "-n" in call.flags and call.task.writes]
+    real = [call for call in line if call.changes]
+    if dry and real:
+        kept = [call for call in line if "-n" in call.task.flags or not call.changes]
+        meant = [call.with_flag("-n") if call.changes else call for call in kept]
+        return Doubt((f"-n applies only to {_names(dry)}, and not to {_names(real)}",), meant)
+    return None
+
+
+def _partial_inventory(line: Line, surroundings: Surroundings) -> Doubt | None:
+    """Find `restart -y health -i staging.yaml`. A task gets the next `-i` of the line, or else the last one."""
+    named = [call for call in line if call.inventory and call.inventory not in surroundings.default_spellings]
+    unnamed = [call for call in line if _falls_back(call)]
+    if named and unnamed:
+        meant = []
+        for place, call in enumerate(line):
+            nearest = next((later for later in line[place:] if later in named), named[-1])
+            meant.append(call.with_flag("-i", nearest.inventory) if _falls_back(call) else call)
+        reason = f"-i applies only to {_names(named)}; {_names(unnamed)} would use {surroundings.default_inventory}"
+        return Doubt((reason,), meant)
+    return None
+
+
+def _falls_back(call: Call) -> bool:
+    return "-i" in call.task.flags and not call.inventory
+
+
+def _names(calls: Line) -> str:
+    return " and ".join(dict.fromkeys(f"`{call.task.name}`" for call in calls))

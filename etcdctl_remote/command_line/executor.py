@@ -1,0 +1,107 @@
+"""Run the tasks of a command line, but only after the whole line has been read."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Sequence
+from typing import Any
+
+from invoke.executor import Executor
+from invoke.parser.context import ParserContext
+from invoke.parser.parser import ParseResult
+from invoke.program import Program
+from invoke.tasks import Call as InvokeCall
+
+from ..console.terminal.std_streams import ensure_streams, note
+from ..errors import UsageError
+from ..tasks.runner.flags import ShortFlagTask, report_problems
+from ..tasks.runner.inventory_choice import default_inventory
+from .calls import Call, TaskFacts, call_of, task_of
+from .doubts import Line, Surroundings, judge
+
+_EXECUTE = Program.execute
+
+
+class WholeLineExecutor(Executor):
+    """Invoke's executor, which drops no word in silence, and runs a doubtful line only after a question or a warning."""
+
+    reads: Sequence[InvokeCall] = ()
+    """The line's calls of our tasks that change nothing."""
+
+    def execute(self, *tasks: Any) -> dict[Any, Any]:
+        ours = [context for context in tasks if isinstance(self.collection[context.name], ShortFlagTask)]
+        if ours and self.core is not None:
+            ensure_streams()
+            self.reads = self.normalize(tuple(each for each in ours if not self._call(each).changes))
+            self._check(self.core, tasks)
+        return super().execute(*tasks)
+
+    def dedupe(self, calls: list[InvokeCall]) -> list[InvokeCall]:
+        """Skip a repeated task as Invoke does, unless it only reads."""
+        return [call for place, call in enumerate(calls) if call in self.reads or call not in calls[:place]]
+
+    def _check(self, core: ParseResult, contexts: Sequence[ParserContext]) -> None:
+        refuse_remainder(core, [self._call(context) for context in contexts])
+        line = self._without_repeated_changes(contexts)
+        # With `--dry` before the first task, no task changes anything.
+        doubt = None if self.config.run.dry else judge(line, self._surroundings(line))
+        if doubt:
+            from .question import ask_or_warn
+
+            with report_problems(_output_format(line)):
+                ask_or_warn(line, doubt)
+
+    def _without_repeated_changes(self, contexts: Sequence[ParserContext]) -> Line:
+        """Return the calls that will run, and warn of each change that `dedupe` will skip."""
+        parsed = self.normalize(tuple(contexts))
+        line = []
+        for place, call in enumerate(map(self._call, contexts)):
+            if call.changes and self.config.tasks.dedupe and parsed[place] in parsed[:place]:
+                note(
+                    f"warning: `{call.task.name}` is repeated with the same flags, and runs only once; "
+                    "to run it again, use a second command line"
+                )
+            else:
+                line.append(call)
+        return line
+
+    def _call(self, context: ParserContext) -> Call:
+        return call_of(context, self.collection, self.core.unparsed if self.core else ())
+
+    def _surroundings(self, line: Line) -> Surroundings:
+        default = default_inventory()
+        spellings = (call.inventory for call in line if _real_path(call.inventory) == _real_path(default))
+        return Surroundings(self._find_task, default, frozenset(spellings))
+
+    def _find_task(self, name: str) -> TaskFacts | None:
+        return task_of(name, self.collection) if name in self.collection.task_names else None
+
+
+def refuse_remainder(core: ParseResult, line: Line) -> None:
+    """Refuse words after `--`, which Invoke would drop."""
+    if not core.remainder:
+        return
+    hint = "leave out `--`"
+    if line and "-c" in line[-1].task.flags:
+        hint = "put all arguments for etcdctl in quotes after -c, for example `etcdctl -c 'get KEY'`"
+    with report_problems(_output_format(line)):
+        raise UsageError(f"no task reads the words after `--` ({core.remainder}); nothing was run", hint)
+
+
+def use_under_invoke() -> None:
+    """Make `invoke` use this executor, unless it has one of the user's. Lines without our tasks run as before."""
+    Program.execute = _execute  # type: ignore[method-assign,assignment]
+
+
+def _execute(program: Program) -> None:
+    if program.executor_class is Executor:
+        program.executor_class = WholeLineExecutor
+    _EXECUTE(program)
+
+
+def _output_format(line: Line) -> str:
+    return "json" if any(call.flags.get("-o") == ("json",) for call in line) else "text"
+
+
+def _real_path(path: str) -> str:
+    return os.path.realpath(os.path.expanduser(path))  # noqa: PTH111 (Path's raises for an unknown user)

@@ -1,0 +1,79 @@
+"""Show what a doubtful line would do. A person is asked; a script gets the same text as a warning."""
+
+from __future__ import annotations
+
+import os
+import sys
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager, suppress
+from pathlib import Path
+from typing import TextIO
+
+from ..console.terminal.ask import TerminalAsker
+from ..console.terminal.output import Output
+from ..desired.inventory import reader
+from ..errors import Problem
+from ..operations.session.consent import Declined
+from ..tasks.runner.inventory_choice import default_inventory
+from ..tasks.runner.printed_commands import program_name
+from .calls import Call
+from .doubts import Doubt, Line
+
+
+def ask_or_warn(line: Line, doubt: Doubt) -> None:
+    """Return if the line is to run as typed. Raise Declined if a person says no."""
+    with _terminal_of_person() as terminal:
+        output = Output(stderr=terminal or sys.stderr)
+        output.warn("this line may not do what you meant")
+        for text in _explanation(line, doubt):
+            output.note(text)
+        if terminal and not TerminalAsker(output).confirm("Run the line as you typed it?"):
+            raise Declined("not confirmed; nothing was changed")
+
+
+def _explanation(line: Line, doubt: Doubt) -> Iterator[str]:
+    for reason in doubt.reasons:
+        yield f"  {reason}"
+    yield "As typed, it runs these tasks:"
+    for number, call in enumerate(line, 1):
+        yield f"  {number}. `{call}` {_effect(call)}".rstrip()
+        if call.task.summary:
+            yield f"     {call.task.summary}"
+    yield "You probably meant:"
+    yield f"  `{program_name()} {' '.join(map(str, doubt.meant))}`"
+
+
+def _effect(call: Call) -> str:
+    """Say whether a call changes something, and on which cluster."""
+    if "-i" not in call.task.flags:
+        return "changes something on this computer" if call.changes else ""
+    cluster = _cluster_in(call.inventory or default_inventory())
+    return f"acts on {cluster}" if call.changes else f"only reads {cluster}"
+
+
+def _cluster_in(inventory: str) -> str:
+    """Name an inventory and, if it can be read, its cluster. A pipe is left for the task to read."""
+    with suppress(Problem, OSError, RuntimeError):
+        path = Path(inventory).expanduser()
+        if path.is_file():
+            return f"the cluster {reader.load(path).name} ({inventory})"
+    return inventory
+
+
+@contextmanager
+def _terminal_of_person() -> Iterator[TextIO | None]:
+    """Yield the terminal at which a person typed this line, also if the output goes to a pipe; None for a script.
+
+    A shell that reads from a person makes each command the leader of a process group. A script's commands stay in the
+    script's group, although they share its terminal.
+    """
+    with ExitStack() as opened:
+        terminal = None
+        if sys.stdin.isatty() and os.getpgrp() == os.getpid():
+            with suppress(OSError):
+                terminal = sys.stderr if sys.stderr.isatty() else opened.enter_context(_open_terminal())
+        yield terminal
+
+
+def _open_terminal() -> TextIO:
+    return Path("/dev/tty").open("w", encoding="utf-8")

@@ -1,0 +1,293 @@
+"""The whole line is read before the first task runs. The tasks are the real ones, but are only recorded."""
+
+from __future__ import annotations
+
+import io
+import json
+import os
+import re
+import shlex
+import shutil
+import sys
+from dataclasses import dataclass
+from itertools import pairwise
+
+import pytest
+from hypothesis import HealthCheck, given, settings
+from hypothesis import strategies as st
+from invoke.collection import Collection
+from invoke.executor import Executor
+from invoke.program import Program
+
+from etcdctl_remote.command_line.calls import task_of
+from etcdctl_remote.command_line.executor import WholeLineExecutor
+from etcdctl_remote.program import EtcdctlRemote
+from etcdctl_remote.tasks import all_tasks
+from etcdctl_remote.tasks.runner.flags import ShortFlagTask
+from etcdctl_remote.tasks.runner.inventory_choice import ENVIRONMENT, FORMER_ENVIRONMENT
+from tests.cluster.screen import screen
+from tests.unit.program import CHECKOUT, LOADED, run
+
+QUESTION = "Run the line as you typed it? [y/N]"
+WARNING = "warning: this line may not do what you meant"
+CONTEXTS = {name: each for each in all_tasks().to_contexts() for name in (each.name, *each.aliases)}
+NAMES = {id(all_tasks()[name]): name for name in all_tasks().task_names}
+READERS = {
+    "health", "status", "may", "logs", "audit", "check", "plan", "overview", "diagnose", "usage", "compare",
+    "members", "versions", "help", "completion", "backup.list", "certs", "certs.list", "alarms", "alarms.list",
+    "lab.list",
+}  # fmt: skip
+ACTS = {"restart", "stop", "promote", "move-leader", "remove-node", "defrag"}
+
+
+class Terminal(io.StringIO):
+    def isatty(self):
+        return True
+
+
+@dataclass
+class Outcome:
+    ran: list[tuple[str, dict]]
+    code: int
+    text: str
+
+    @property
+    def names(self):
+        return [name for name, _ in self.ran]
+
+    @property
+    def meant(self):
+        return " ".join(re.search(r"You probably meant:\s+`\S+ ([^`]*)`", self.text)[1].split())
+
+
+@pytest.fixture
+def folder(tmp_path, monkeypatch):
+    for file, cluster in (("inventory.yaml", "prod"), ("staging.yaml", "staging"), ("test.yaml", "test")):
+        (tmp_path / file).write_text(f'cluster: {cluster}\nversion: "3.6.18"\nnodes: {{n1: 10.0.0.11}}\n')
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.delenv(ENVIRONMENT, raising=False)
+    monkeypatch.delenv(FORMER_ENVIRONMENT, raising=False)
+    return tmp_path
+
+
+def enter(line, answer=None, *, plain_invoke=False):
+    """Run a line as a script does, or as a person who gives this answer."""
+    ran = []
+    stream = io.StringIO if answer is None else Terminal
+    stderr = stream()
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(
+            ShortFlagTask, "__call__", lambda task, _, **flags: ran.append((NAMES[id(task)], flags))
+        )
+        patch.setattr(sys, "stdin", stream(f"{answer}\n"))
+        patch.setattr(sys, "stderr", stderr)
+        patch.setattr(sys, "dont_write_bytecode", sys.dont_write_bytecode)
+        patch.setattr(os, "getpgrp", os.getpid)
+        program = EtcdctlRemote(namespace=Collection(), executor_class=WholeLineExecutor)
+        if plain_invoke:
+            program = Program(namespace=all_tasks(), executor_class=PlainExecutor)
+        try:
+            program.run(["etcdctl-remote", *shlex.split(line)])
+        except SystemExit as ended:
+            return Outcome(ran, ended.code, stderr.getvalue())
+    return Outcome(ran, 0, stderr.getvalue())
+
+
+class PlainExecutor(Executor):
+    """Invoke's own, as released versions used it."""
+
+
+@pytest.mark.parametrize(
+    ("typed", "meant"),
+    [
+        ("restart -y health -i staging.yaml", "restart -y -i staging.yaml health -i staging.yaml"),
+        ("deploy health -i staging.yaml", "deploy -i staging.yaml health -i staging.yaml"),
+        ("deploy -i staging.yaml health", "deploy -i staging.yaml health -i staging.yaml"),
+        (
+            "stop --confirm prod plan -i staging.yaml start health -i test.yaml",
+            "stop -i staging.yaml plan -i staging.yaml start -i test.yaml health -i test.yaml",
+        ),
+        ("etcdctl -c 'del a' plan -i test.yaml", "etcdctl -c 'del a' -i test.yaml plan -i test.yaml"),
+        ("restart -y help", "help --topic restart"),
+        ("restart -y help restore", "help --topic restore"),
+        ("restart -y deploy -n", "restart -y -n deploy -n"),
+        ("backup --no-drill deploy -n", "deploy -n"),
+        ("certs backup", "certs.backup"),
+        ("certs -i test.yaml restore --from ca.age", "certs.restore -i test.yaml --from ca.age"),
+        ("may --node n1 restart", "may --act restart --node n1"),
+        ("may --node n1 defrag -y -i test.yaml", "may --act defragment -i test.yaml --node n1"),
+        ("may --act restart --node n1 stop", "may --act restart --node n1"),
+    ],
+)
+def test_a_person_gets_the_line_that_was_meant_and_nothing_runs(folder, typed, meant):
+    outcome = enter(typed, "n")
+    assert (outcome.ran, outcome.code, outcome.meant) == ([], 4, meant)
+
+
+def test_the_question_names_the_cluster_of_each_task(folder):
+    text = enter("restart -y health -i staging.yaml", "").text
+    assert "1. `restart -y` acts on the cluster prod (inventory.yaml)" in text
+    assert "2. `health -i staging.yaml` only reads the cluster staging (staging.yaml)" in text
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        "deploy -y health",
+        "deploy -y health -i ./inventory.yaml",
+        "deploy -y -i staging.yaml health -i test.yaml",
+        "deploy -n health -i staging.yaml",
+        "status health -i staging.yaml",
+        "certs.list backup",
+        "--dry restart deploy -n",
+    ],
+)
+def test_a_plain_chain_asks_nothing(folder, line):
+    outcome = enter(line, "n")
+    assert (len(outcome.ran), outcome.text) == (2, "")
+
+
+def test_the_environment_decides_which_inventory_is_the_default(folder, monkeypatch):
+    monkeypatch.setenv(ENVIRONMENT, "staging.yaml")
+    assert enter("restart -y health -i staging.yaml", "n").names == ["restart", "health"]
+    assert "acts on the cluster staging" in enter("restart -y health -i inventory.yaml", "n").text
+
+
+def test_an_inventory_in_a_pipe_is_left_for_its_task(folder):
+    os.mkfifo("pipe.yaml")
+    assert "only reads pipe.yaml" in enter("restart -y health -i pipe.yaml").text
+
+
+def test_a_repeated_read_runs_again_and_a_repeated_change_is_skipped_with_a_warning(folder):
+    outcome = enter("health deploy -y health deploy -y")
+    assert outcome.names == ["health", "deploy", "health"]
+    assert "`deploy` is repeated with the same flags, and runs only once" in outcome.text
+
+
+@pytest.mark.slow
+def test_a_repeated_change_runs_again_if_invoke_is_configured_so(folder):
+    (folder / "tasks.py").write_text("from etcdctl_remote.tasks import namespace\n")
+    done = run("--no-dedupe", *2 * ["monitoring", "--out", "files"], folder=folder, program=CHECKOUT[:3])
+    once = run("monitoring", "--out", "files", folder=folder)
+    assert (done.stdout, "repeated" in done.stderr) == (2 * once.stdout, False)
+    assert "files" in once.stdout
+
+
+def test_only_the_listed_tasks_count_as_reading():
+    assert {name for name in CONTEXTS if not task_of(name, all_tasks()).writes} == READERS
+
+
+@pytest.mark.parametrize("program", [LOADED, CHECKOUT], ids=["installed", "invoke"])
+def test_words_after_two_dashes_exit_2(folder, program):
+    done = run(
+        "monitoring", "--out", "files", "-o", "json", "--", "--dry-run", folder=folder, program=program
+    )
+    assert (done.returncode, json.loads(done.stdout)["error_code"]) == (2, "usage")
+    assert not (folder / "files").exists()
+
+
+def test_words_after_two_dashes_exit_2_without_a_task_too(folder):
+    assert enter("-- restart").code == 2
+
+
+@pytest.mark.slow
+def test_a_tasks_file_of_the_user_is_judged_and_its_own_tasks_run_as_before(folder):
+    (folder / "tasks.py").write_text(
+        "from invoke import task\n"
+        "from etcdctl_remote.tasks import namespace\n"
+        "namespace.add_task(task(lambda context: print('hello')), 'greet')\n"
+    )
+    own = run("greet", "greet", "--", "word", folder=folder, program=CHECKOUT[:3])
+    assert (own.returncode, own.stdout, own.stderr) == (0, "hello\n", "")
+    words = shlex.split("greet monitoring --out files audit -i staging.yaml")
+    assert WARNING in run(*words, folder=folder, program=CHECKOUT[:3]).stderr
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("program", ["etcdctl-remote", shlex.join(CHECKOUT)], ids=["installed", "invoke"])
+def test_a_real_shell_asks_for_a_typed_line_and_only_warns_in_a_script(folder, program):
+    if not shutil.which("tmux"):
+        pytest.skip("`scripts/setup test` installs tmux")
+    line = f"{program} monitoring --out files audit -i staging.yaml"
+    with screen(folder, 200, 50) as shown:
+        for typed in (line, f"{line} 2>&1 | cat"):
+            shown.type(f"clear; {typed}; echo end''ed", "Enter")
+            shown.wait_for(QUESTION)
+            shown.type("n", "Enter")
+            shown.wait_for("ended")
+            shown.run("true")
+            assert not (folder / "files").exists()
+        (folder / "script").write_text(f"{line}\necho done\n")
+        text = shown.run("sh script")
+    assert (WARNING in text, QUESTION in text, (folder / "files").exists()) == (True, False, True)
+
+
+FLAGS = {
+    "inventory": ["-i staging.yaml", "--inventory=test.yaml", "-i ./inventory.yaml"],
+    "dry_run": ["-n", "--dry-run"],
+    "yes": ["-y"],
+    "confirm": ["--confirm prod"],
+    "node": ["--node n1"],
+    "output": ["-o text"],
+}
+LIKELY = ["certs", "backup", "restore", "may", "restart", "stop", "help", "health", "deploy"]
+
+
+@st.composite
+def calls(draw):
+    """A real task, with some of the flags that it takes."""
+    name = draw(st.sampled_from(LIKELY) | st.sampled_from(sorted(CONTEXTS)))
+    offered = [flag for flag in FLAGS if flag in CONTEXTS[name].args]
+    flags = {flag: draw(st.sampled_from(FLAGS[flag])) for flag in offered if draw(st.booleans())}
+    return name, flags
+
+
+def is_doubtful(chain):
+    """The rule again, over what was generated instead of what was parsed."""
+
+    def changes(name, flags):
+        return name not in READERS and "dry_run" not in flags
+
+    inventories = [flags.get("inventory") for name, flags in chain if "inventory" in CONTEXTS[name].args]
+    return any(changes(*call) for call in chain) and any(
+        [
+            None in inventories and any(given and "./" not in given for given in inventories),
+            any("dry_run" in flags for _, flags in chain),
+            any(name == "help" for name, _ in chain),
+            *(
+                changes(*second)
+                and (f"{first}.{second[0]}" in CONTEXTS or (first == "may" and second[0] in ACTS))
+                for (first, _), second in pairwise(chain)
+            ),
+        ]
+    )
+
+
+def has_no_repeat(chain):
+    return len({CONTEXTS[name].name for name, _ in chain}) == len(chain)
+
+
+# As the first task, these four take the following words as their values.
+chains = st.lists(calls(), min_size=2, max_size=4).filter(
+    lambda chain: has_no_repeat(chain) and chain[0][0] not in ("help", "overview", "completion", "may")
+)
+
+
+@pytest.mark.slow
+@settings(max_examples=3 * settings.default.max_examples, suppress_health_check=list(HealthCheck))
+@given(chain=chains)
+def test_a_doubtful_line_changes_nothing_before_the_question(folder, chain):
+    line = " ".join(word for name, flags in chain for word in (name, *flags.values()))
+    released = enter(line, plain_invoke=True)
+    script = enter(line)
+    declined = enter(line, "n")
+    assert len(released.ran) == len(chain)
+    assert (script.ran, WARNING in script.text) == (released.ran, is_doubtful(chain))
+    if not is_doubtful(chain):
+        assert (declined.ran, declined.text) == (released.ran, "")
+        return
+    assert (declined.ran, declined.code) == ([], 4)
+    accepted = enter(line, "y")
+    assert (accepted.ran, accepted.text.count(QUESTION)) == (released.ran, 1)
+    corrected = enter(declined.meant, "n")
+    assert (corrected.code, QUESTION in corrected.text, "--confirm" in declined.meant) == (0, False, False)
