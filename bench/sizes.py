@@ -9,10 +9,10 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
 from etcdctl_remote.backups.programs import unpack_local_programs
+from etcdctl_remote.engine.session.cache import cache_dir
 from etcdctl_remote.errors import Failed
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import each
-from etcdctl_remote.operations.session.cache import cache_dir
 from tests.lab import faults, writer
 
 from .rounds import Bench

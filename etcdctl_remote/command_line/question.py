@@ -12,8 +12,8 @@ from typing import TextIO
 from ..console.terminal.ask import TerminalAsker
 from ..console.terminal.output import Output
 from ..desired.inventory import reader
+from ..engine.session.consent import Declined
 from ..errors import Problem
-from ..operations.session.consent import Declined
 from ..tasks.runner.inventory_choice import default_inventory
 from ..tasks.runner.printed_commands import program_name
 from .calls import Call

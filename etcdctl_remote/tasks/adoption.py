@@ -10,9 +10,9 @@ from typing import TYPE_CHECKING
 
 from invoke.context import Context
 
+from ..engine.session.cache import work_folder
+from ..engine.session.duties import Duties
 from ..errors import Failed, UsageError
-from ..operations.session.cache import work_folder
-from ..operations.session.duties import Duties
 from .certificate_store import passphrase_from
 from .runner.flags import choose_inventory, command, helps
 from .runner.inventory_choice import DEFAULT
@@ -21,9 +21,9 @@ from .runner.running import ChangeFlags, change, changing, screen, user_interfac
 
 if TYPE_CHECKING:
     from ..desired.inventory.model import ClusterSpec
+    from ..engine.session.session import Session
     from ..operations.adoption.write_inventory import LookRequest
     from ..operations.certificates.init import Imports
-    from ..operations.session.session import Session
     from ..pki.keyring import Passphrase
 
 ADOPT = Duties("adopt", clients=None, keeps_schedule=False, needs_users=False, adopts=True)

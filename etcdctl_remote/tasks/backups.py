@@ -9,8 +9,8 @@ from invoke.collection import Collection
 from invoke.context import Context
 from invoke.exceptions import Exit
 
-from ..operations.session.cache import work_folder
-from ..operations.session.duties import looking
+from ..engine.session.cache import work_folder
+from ..engine.session.duties import looking
 from .runner.flags import choose_inventory, command, helps
 from .runner.running import changing_without_question, screen, user_interface
 from .schedule import backup_schedule
@@ -137,8 +137,8 @@ def backup_list(
     from ..backups.open import open_backup_stores
     from ..console.views.backup_list import BackupsView, document
     from ..desired.inventory.reader import load
+    from ..engine.session.prometheus import require_writable
     from ..operations.backups.list import read_listings, write_metrics
-    from ..operations.session.prometheus import require_writable
 
     out = screen(output)
     metrics_file = Path(metrics).expanduser() if metrics else None

@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING
 
 from invoke.context import Context
 
+from ..engine.session.duties import StoreUse, looking
+from ..engine.session.user_interface import UserInterface
 from ..errors import UsageError
-from ..operations.session.duties import StoreUse, looking
-from ..operations.session.user_interface import UserInterface
 from ..values.quantities import counted
 from .runner.flags import choose_inventory, helps
 from .runner.running import changing_without_question, exit_if_undone, screen, user_interface
@@ -47,9 +47,9 @@ def certs_init(
 
     Example: `etcdctl-remote certs.init --import ca.crt,ca.key`
     """
+    from ..engine.rollout.lost_certificates import was_deployed
     from ..operations.certificates.init import Imports, refuse_second_ca
     from ..operations.certificates.init import certs_init as operation
-    from ..operations.rollout.lost_certificates import was_deployed
     from ..pki.store import Store
     from .runner.open_session import changing_store, open_session
 

@@ -12,9 +12,9 @@ from invoke.context import Context
 from invoke.exceptions import Exit
 
 from ..desired.inventory.durations import parse_duration
+from ..engine.session.duties import Duties, StoreUse, looking, refuse_attached
+from ..engine.session.user_interface import UserInterface
 from ..errors import UsageError, collecting, refuse_mistakes
-from ..operations.session.duties import Duties, StoreUse, looking, refuse_attached
-from ..operations.session.user_interface import UserInterface
 from .certificate_store import certs_backup, certs_init, certs_restore
 from .runner.flags import choose_inventory, command, helps
 from .runner.running import (
@@ -79,7 +79,7 @@ def _parse_list_flags(
     within: str | None, fail_within: str | None, metrics: str
 ) -> tuple[timedelta | None, timedelta | None, Path | None]:
     """Parse the flags of `certs`, and report all mistakes at once."""
-    from ..operations.session.prometheus import require_writable
+    from ..engine.session.prometheus import require_writable
 
     metrics_file = Path(metrics).expanduser() if metrics else None
     mistakes: list[UsageError] = []

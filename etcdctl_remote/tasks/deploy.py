@@ -10,8 +10,8 @@ from invoke.context import Context
 from invoke.exceptions import Exit
 
 from ..desired.inventory.durations import parse_duration
+from ..engine.session.duties import Duties, Job, StoreUse, looking, rebuilding, upkeep
 from ..errors import UsageError
-from ..operations.session.duties import Duties, Job, StoreUse, looking, rebuilding, upkeep
 from .runner.deferred import Deferred
 from .runner.flags import choose_inventory, command, helps
 from .runner.printed_commands import naming

@@ -9,9 +9,9 @@ from invoke.context import Context
 from invoke.exceptions import Exit
 
 from ..desired.inventory.durations import parse_duration
+from ..engine.session.cache import work_folder
+from ..engine.session.duties import looking
 from ..errors import Problem, UsageError
-from ..operations.session.cache import work_folder
-from ..operations.session.duties import looking
 from .recovery import fetch_backup
 from .runner.flags import choose_inventory, command, helps
 from .runner.running import look, screen, user_interface
@@ -125,8 +125,8 @@ def compare(context: Context, inventory: str = "", output: str = "text") -> None
     Example: `etcdctl-remote compare`
     """
     from ..console.views.comparison import document, table
+    from ..engine.rollout.stability import observe_stable
     from ..operations.compare.compare import compare as operation
-    from ..operations.rollout.stability import observe_stable
     from .runner.open_session import open_session
 
     out = screen(output)

@@ -8,13 +8,13 @@ from typing import TYPE_CHECKING
 from invoke.context import Context
 from invoke.exceptions import Exit
 
-from ..operations.session.duties import Duties, Job, upkeep
+from ..engine.session.duties import Duties, Job, upkeep
 from .runner.flags import choose_inventory, command, helps
 from .runner.running import ChangeFlags, change, changing, look, screen
 
 if TYPE_CHECKING:
-    from ..operations.session.consent import Consent
-    from ..operations.session.session import Session
+    from ..engine.session.consent import Consent
+    from ..engine.session.session import Session
     from ..plan.step import Plan
 
 

@@ -9,8 +9,8 @@ from pathlib import Path
 from invoke.context import Context
 from invoke.exceptions import Exit
 
+from ..engine.session.duties import looking, refuse_attached
 from ..errors import Problem, UsageError
-from ..operations.session.duties import looking, refuse_attached
 from .runner.flags import choose_inventory, command, helps
 from .runner.printed_commands import commands, naming
 from .runner.running import screen, user_interface

@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING
 
 from invoke.context import Context
 
+from ..engine.session.cache import work_folder
+from ..engine.session.duties import rebuilding, upkeep
 from ..errors import UsageError
-from ..operations.session.cache import work_folder
-from ..operations.session.duties import rebuilding, upkeep
 from .runner.flags import choose_inventory, helps
 from .runner.running import ChangeFlags, change, changing, consent_on, screen, user_interface
 

@@ -7,14 +7,14 @@ from typing import TYPE_CHECKING
 
 from invoke.context import Context
 
+from ..engine.session.duties import Duties
 from ..errors import UsageError
-from ..operations.session.duties import Duties
 from .runner.flags import choose_inventory, command, helps
 from .runner.running import ChangeFlags, change, changing, look, screen
 
 if TYPE_CHECKING:
-    from ..operations.session.consent import Consent
-    from ..operations.session.session import Session
+    from ..engine.session.consent import Consent
+    from ..engine.session.session import Session
     from ..plan.step import Plan
 
 

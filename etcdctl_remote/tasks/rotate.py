@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING
 from invoke.context import Context
 
 from ..desired.inventory.durations import parse_duration
+from ..engine.session.duties import Duties, Job
 from ..errors import UsageError, collecting, refuse_mistakes
-from ..operations.session.duties import Duties, Job
 from .runner.deferred import Deferred
 from .runner.flags import choose_inventory, helps
 from .runner.running import ChangeFlags, change, changing

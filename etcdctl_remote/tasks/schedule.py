@@ -9,13 +9,13 @@ from typing import TYPE_CHECKING
 from invoke.context import Context
 from invoke.exceptions import Exit
 
-from ..operations.session.duties import upkeep
+from ..engine.session.duties import upkeep
 from .runner.flags import choose_inventory, command, helps
 from .runner.running import ChangeFlags, change, look, screen
 
 if TYPE_CHECKING:
-    from ..operations.session.consent import Consent
-    from ..operations.session.session import Session
+    from ..engine.session.consent import Consent
+    from ..engine.session.session import Session
     from ..plan.step import Plan
 
 

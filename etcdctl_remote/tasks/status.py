@@ -11,8 +11,8 @@ from invoke.context import Context
 from invoke.exceptions import Exit
 
 from ..desired.inventory.durations import parse_duration
+from ..engine.session.duties import StoreUse, looking
 from ..errors import UsageError
-from ..operations.session.duties import StoreUse, looking
 from .runner.deferred import Deferred
 from .runner.flags import choose_inventory, command, helps
 from .runner.last_lines import leave_out
@@ -21,9 +21,9 @@ from .runner.running import look, screen, user_interface
 if TYPE_CHECKING:
     from ..console.terminal.output import Output
     from ..console.views.logs import LogLine
+    from ..engine.session.session import Session
     from ..observed.health import HealthReport
     from ..observed.report import Status
-    from ..operations.session.session import Session
 
 
 @command

@@ -9,8 +9,8 @@ from invoke.context import Context
 from invoke.exceptions import Exit
 
 from ..desired.inventory.durations import parse_duration
+from ..engine.session.duties import upkeep
 from ..errors import UsageError
-from ..operations.session.duties import upkeep
 from .runner.flags import choose_inventory, command, helps
 from .runner.running import ChangeFlags, change, changing, look, screen
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 import json
 from typing import Any
 
+from etcdctl_remote.engine.rollout.canary import PREFIX
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab
-from etcdctl_remote.operations.rollout.canary import PREFIX
 
 from . import matrix
 from .killing import last_run

@@ -13,8 +13,8 @@ import sys
 from collections import Counter
 from pathlib import Path
 
-from etcdctl_remote.operations.rollout import stability
-from etcdctl_remote.operations.session.session import Session
+from etcdctl_remote.engine.rollout import stability
+from etcdctl_remote.engine.session.session import Session
 from etcdctl_remote.plan import execute
 from etcdctl_remote.program import main
 from etcdctl_remote.remote.ssh_host import SshHost

@@ -10,7 +10,7 @@ from collections.abc import Callable
 from dataclasses import replace
 from typing import Any
 
-from etcdctl_remote.operations import carry_out
+from etcdctl_remote.engine import carry_out
 from etcdctl_remote.operations.deploy import restart
 from etcdctl_remote.operations.members import remove
 from etcdctl_remote.plan import execute, permit

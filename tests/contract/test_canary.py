@@ -12,12 +12,12 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.desired.inventory.model import ClusterSpec, PortsSpec, Version
+from etcdctl_remote.engine.rollout import canary as operation
+from etcdctl_remote.engine.rollout.canary import PREFIX, Canary, with_canary
+from etcdctl_remote.engine.session.session import Session
+from etcdctl_remote.engine.session.user_interface import UserInterface
 from etcdctl_remote.etcd_api.gateway import Gateway
 from etcdctl_remote.lab.releases import FOR_TESTS
-from etcdctl_remote.operations.rollout import canary as operation
-from etcdctl_remote.operations.rollout.canary import PREFIX, Canary, with_canary
-from etcdctl_remote.operations.session.session import Session
-from etcdctl_remote.operations.session.user_interface import UserInterface
 from etcdctl_remote.plan.canary import CanaryReport
 from etcdctl_remote.plan.events import Event, Watched
 from etcdctl_remote.plan.step import Plan, Stage

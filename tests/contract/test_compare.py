@@ -13,6 +13,7 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.backups.differences import Difference
+from etcdctl_remote.engine.session.user_interface import UserInterface
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.etcd_files.wal import Tail
 from etcdctl_remote.lab.releases import FOR_TESTS
@@ -23,7 +24,6 @@ from etcdctl_remote.operations.compare import stall
 from etcdctl_remote.operations.compare.compare import compare, compare_for_backup
 from etcdctl_remote.operations.compare.refusals import refuse_different
 from etcdctl_remote.operations.recovery.other_sides import find_sides
-from etcdctl_remote.operations.session.user_interface import UserInterface
 from etcdctl_remote.plan.steps import snapshot
 from tests.contract.plain_member import running_etcd, wait_for_leader
 from tests.lab.fixture_types import NEWEST

@@ -10,8 +10,8 @@ import subprocess
 import pytest
 
 from etcdctl_remote import scripts
+from etcdctl_remote.engine.installation.attached.next_start import one_setting_a_line
 from etcdctl_remote.lab.releases import FOR_TESTS
-from etcdctl_remote.operations.installation.attached.next_start import one_setting_a_line
 from tests.shells import runs, sh
 from tests.waiting import PATIENCE
 

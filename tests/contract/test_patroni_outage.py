@@ -8,6 +8,9 @@ from dataclasses import dataclass, field, replace
 
 import pytest
 
+from etcdctl_remote.engine.session.contact import Contact
+from etcdctl_remote.engine.session.session import Session
+from etcdctl_remote.engine.session.user_interface import UserInterface
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.etcd_api.grpc import Grpc
 from etcdctl_remote.lab.releases import FOR_TESTS
@@ -16,9 +19,6 @@ from etcdctl_remote.observed.data.keys import text
 from etcdctl_remote.operations.patroni import outage_pause, patroni, resume
 from etcdctl_remote.operations.patroni.record import read_records
 from etcdctl_remote.operations.patroni.with_patroni import with_patroni
-from etcdctl_remote.operations.session.observer import Contact
-from etcdctl_remote.operations.session.session import Session
-from etcdctl_remote.operations.session.user_interface import UserInterface
 from etcdctl_remote.operations.unfinished.in_etcd import has_our_pause
 from etcdctl_remote.plan.events import Waiting
 from etcdctl_remote.plan.permit import permit_for_steps

@@ -18,10 +18,10 @@ from etcdctl_remote import scripts
 from etcdctl_remote.desired.etcd import settings
 from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, Version
 from etcdctl_remote.desired.layout import Layout
+from etcdctl_remote.engine.rollout.desired_state import DesiredState
+from etcdctl_remote.engine.rollout.trials.new_settings import trial_starts
 from etcdctl_remote.lab.releases import FOR_TESTS
 from etcdctl_remote.observed.state import ClusterState, HostState
-from etcdctl_remote.operations.rollout.desired_state import DesiredState
-from etcdctl_remote.operations.rollout.trials.new_settings import trial_starts
 from etcdctl_remote.pki.renewal import first_generation, renew_leaves
 from etcdctl_remote.plan.steps.snapshot import main_error_line
 from etcdctl_remote.plan.steps.trial_start import CLIENTS, MEMBERS, OTHERS

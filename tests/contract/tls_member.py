@@ -14,8 +14,8 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, PortsSpec, Version
-from etcdctl_remote.operations.session.session import Session
-from etcdctl_remote.operations.session.user_interface import UserInterface
+from etcdctl_remote.engine.session.session import Session
+from etcdctl_remote.engine.session.user_interface import UserInterface
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.plan.events import Event
 from etcdctl_remote.remote.fleet import Fleet

@@ -7,13 +7,13 @@ from pathlib import Path
 
 import pytest
 
+from etcdctl_remote.engine.rollout import apply
+from etcdctl_remote.engine.rollout import stability as settle
+from etcdctl_remote.engine.session.local_certificates import StoreAccess
+from etcdctl_remote.engine.session.session import Session
 from etcdctl_remote.operations.members import readdress_rebuild
 from etcdctl_remote.operations.members.readdress import follow_inventory
 from etcdctl_remote.operations.recovery import other_members, rebuild, recover, resume
-from etcdctl_remote.operations.rollout import apply
-from etcdctl_remote.operations.rollout import stability as settle
-from etcdctl_remote.operations.session.local_certificates import StoreAccess
-from etcdctl_remote.operations.session.session import Session
 from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.releases.acquire import Archive as Release
 from tests.simulation.consent import unattended_consent

@@ -8,16 +8,16 @@ from urllib.parse import urlsplit
 
 from etcdctl_remote import scripts
 from etcdctl_remote.desired.host.identity import cluster_id, member_id
+from etcdctl_remote.engine.installation.attached.certificates import Access
+from etcdctl_remote.engine.installation.attached.connections import AttachedConnections, AttachedMember
+from etcdctl_remote.engine.installation.attached.observer import AttachedObserver
+from etcdctl_remote.engine.installation.discovery.found import FoundEtcd
+from etcdctl_remote.engine.session.local_certificates import StoreAccess
+from etcdctl_remote.engine.session.user_interface import UserInterface
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.observed.host.file_state import Marker
 from etcdctl_remote.observed.host.unit_state import UnitConfig
 from etcdctl_remote.observed.state import Data, HostState
-from etcdctl_remote.operations.installation.attached.certificates import Access
-from etcdctl_remote.operations.installation.attached.connections import AttachedConnections, AttachedMember
-from etcdctl_remote.operations.installation.attached.observer import AttachedObserver
-from etcdctl_remote.operations.installation.discovery.found import FoundEtcd
-from etcdctl_remote.operations.session.local_certificates import StoreAccess
-from etcdctl_remote.operations.session.user_interface import UserInterface
 from etcdctl_remote.plan.steps.api_server import StartApiServer, StopApiServer
 from etcdctl_remote.plan.steps.install import InstallRelease
 from etcdctl_remote.plan.steps.next_start import TryNextStart

@@ -7,8 +7,8 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 from etcdctl_remote.desired.inventory import reader
-from etcdctl_remote.operations.rollout.desired_state import DesiredState
-from etcdctl_remote.operations.rollout.planner import plan
+from etcdctl_remote.engine.rollout.desired_state import DesiredState
+from etcdctl_remote.engine.rollout.planner import plan
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.releases.acquire import Archive

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+from etcdctl_remote.engine.session.consent import Consent
 from etcdctl_remote.errors import UsageError
-from etcdctl_remote.operations.session.consent import Consent
 from etcdctl_remote.plan.step import Plan
 
 

@@ -12,10 +12,10 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, fields, replace
 from typing import Any
 
+from etcdctl_remote.engine.session.user_interface import UserInterface
 from etcdctl_remote.errors import CommandFailed
 from etcdctl_remote.observed.member.member_state import Endpoint
 from etcdctl_remote.observed.state import ClusterState
-from etcdctl_remote.operations.session.user_interface import UserInterface
 from etcdctl_remote.plan.events import StepDone
 from etcdctl_remote.plan.journal import Journal
 from etcdctl_remote.plan.journal_entries import beside

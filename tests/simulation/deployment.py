@@ -13,16 +13,16 @@ from typing import Any
 from etcdctl_remote import errors, scripts
 from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.desired.inventory.model import ClusterSpec
+from etcdctl_remote.engine.rollout import planner
+from etcdctl_remote.engine.rollout.desired_state import DesiredState
+from etcdctl_remote.engine.session.session import Session
+from etcdctl_remote.engine.session.user_interface import UserInterface
 from etcdctl_remote.errors import CommandFailed, Problem, Unreachable
 from etcdctl_remote.observed.member.member_state import Served
 from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.operations.certificates.replace_ca import CaRequest, replace_ca
 from etcdctl_remote.operations.certificates.roll_back import roll_back
 from etcdctl_remote.operations.certificates.rotate import rotate
-from etcdctl_remote.operations.rollout import planner
-from etcdctl_remote.operations.rollout.desired_state import DesiredState
-from etcdctl_remote.operations.session.session import Session
-from etcdctl_remote.operations.session.user_interface import UserInterface
 from etcdctl_remote.pki.authority import Credential
 from etcdctl_remote.pki.generation import Due, Generation, State
 from etcdctl_remote.pki.store import Store

@@ -9,12 +9,12 @@ from pathlib import Path
 
 from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, Version
 from etcdctl_remote.desired.layout import Layout
+from etcdctl_remote.engine.rollout.desired_state import DesiredState
+from etcdctl_remote.engine.session.observer import Observer
+from etcdctl_remote.engine.session.session import Session
+from etcdctl_remote.engine.session.user_interface import UserInterface
 from etcdctl_remote.errors import CommandFailed, Problem
 from etcdctl_remote.observed.state import ClusterState
-from etcdctl_remote.operations.rollout.desired_state import DesiredState
-from etcdctl_remote.operations.session.observer import Observer
-from etcdctl_remote.operations.session.session import Session
-from etcdctl_remote.operations.session.user_interface import UserInterface
 from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.remote.host import Command, Host, Result
 from tests.shells import sh

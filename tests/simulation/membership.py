@@ -13,10 +13,10 @@ from pathlib import Path
 
 from etcdctl_remote.desired.host.identity import Identity, cluster_id, member_id
 from etcdctl_remote.desired.host.spec import FileSpec
+from etcdctl_remote.engine.rollout.desired_state import DesiredState
+from etcdctl_remote.engine.rollout.planner import plan as deploy_plan
 from etcdctl_remote.observed.member.member_state import Member
 from etcdctl_remote.observed.state import HostState, quorum
-from etcdctl_remote.operations.rollout.desired_state import DesiredState
-from etcdctl_remote.operations.rollout.planner import plan as deploy_plan
 from etcdctl_remote.plan.step import Step
 from etcdctl_remote.plan.steps.membership import JoinAsLearner, MoveMember, PromoteMember, RemoveMember
 from tests.simulation.builders import desired_cluster

@@ -10,14 +10,14 @@ from pathlib import Path
 
 import pytest
 
+from etcdctl_remote.engine.installation.choice import installation_of
+from etcdctl_remote.engine.rollout import apply, stability
 from etcdctl_remote.operations.backups import drill
 from etcdctl_remote.operations.backups.fetch import FetchedBackup
 from etcdctl_remote.operations.deploy.restart import restart
 from etcdctl_remote.operations.deploy.start_stop import start
-from etcdctl_remote.operations.installation.choice import installation_of
 from etcdctl_remote.operations.patroni import old_keys
 from etcdctl_remote.operations.recovery import rebuild, recover, restore, resume, undo, undo_renames
-from etcdctl_remote.operations.rollout import apply, stability
 from etcdctl_remote.releases.acquire import Archive
 from tests.simulation.attached import AttachedWorld, attached_session
 from tests.simulation.cluster import Crash

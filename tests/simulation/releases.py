@@ -13,11 +13,11 @@ from etcdctl_remote.desired.etcd import settings
 from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.desired.inventory.model import Version
 from etcdctl_remote.desired.layout import Layout
+from etcdctl_remote.engine.rollout import planner
+from etcdctl_remote.engine.rollout.desired_state import DesiredState
 from etcdctl_remote.errors import CommandFailed, Refused
 from etcdctl_remote.observed.member.member_state import Endpoint, Wire
 from etcdctl_remote.observed.state import ClusterState, HostState
-from etcdctl_remote.operations.rollout import planner
-from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.plan.step import Step
 from etcdctl_remote.plan.steps.release import (

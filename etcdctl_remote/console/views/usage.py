@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 
+from ...engine.rollout.canary import PREFIX
 from ...observed.data.wal_size import advise_shrinking
 from ...observed.diagnosis.remedies import OURS, Wording
-from ...operations.rollout.canary import PREFIX
 from ...operations.status.usage import Share, Usage
 from ...values import untrusted
 from ...values.quantities import size

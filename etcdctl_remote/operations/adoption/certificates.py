@@ -9,6 +9,8 @@ from collections.abc import Mapping
 from dataclasses import replace
 from datetime import UTC, datetime
 
+from ...engine.installation.discovery.certificate_files import PORTS
+from ...engine.session.session import Session
 from ...errors import Refused, UsageError
 from ...observed.state import ClusterState
 from ...pki import from_nodes
@@ -24,8 +26,6 @@ from ...values.secret import Secret
 from ..certificates import from_hosts
 from ..certificates.init import Imports, read_imports
 from ..certificates.restore import signing_key_file, staged, swap_in
-from ..installation.discovery.certificate_files import PORTS
-from ..session.session import Session
 from .read_hosts import RunningMembers, refuse_unadoptable
 from .running_etcd import RunningEtcd, read_files
 

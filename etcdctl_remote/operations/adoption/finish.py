@@ -6,16 +6,16 @@ Certificate folders stay, because others may read them. So do etcdctl, which old
 from __future__ import annotations
 
 from ...desired.layout import Layout
+from ...engine.carry_out import carry_out
+from ...engine.rollout.checks.safety import refuse_unreachable
+from ...engine.session.consent import Consent
+from ...engine.session.session import Session
 from ...errors import Refused
 from ...plan import conditions
 from ...plan.step import LossNote, Plan, Stage
 from ...plan.steps.node import Remove
 from ...preflight.packages import with_package_warnings
 from ...values.codes import Coded
-from ..carry_out import carry_out
-from ..rollout.checks.safety import refuse_unreachable
-from ..session.consent import Consent
-from ..session.session import Session
 from .host_progress import observe_adoption, observe_old_files, old_unit, taken_over
 
 NOTE = LossNote(

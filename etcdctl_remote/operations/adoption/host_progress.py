@@ -11,15 +11,15 @@ from ...desired.host import schedule
 from ...desired.inventory.model import ClusterSpec
 from ...desired.inventory.value_checks import REMOTE_PATH
 from ...desired.layout import Layout
+from ...engine.rollout import verify
+from ...engine.rollout.checks.safety import refuse_unreachable
+from ...engine.rollout.desired_state import DesiredState
+from ...engine.rollout.restart_member import order
+from ...engine.rollout.stability import observe_stable
+from ...engine.session.session import Session
 from ...observed.state import AllLinks, ClusterState, HostState
 from ...remote.host import Command, Host
 from ...values import untrusted
-from ..rollout import verify
-from ..rollout.checks.safety import refuse_unreachable
-from ..rollout.desired_state import DesiredState
-from ..rollout.restart_member import order
-from ..rollout.stability import observe_stable
-from ..session.session import Session
 
 RECORD = (
     Layout.UNIT,

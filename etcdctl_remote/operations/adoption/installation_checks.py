@@ -13,6 +13,8 @@ from ...desired.inventory import reader
 from ...desired.inventory.init import SshFlags
 from ...desired.inventory.model import ClusterSpec
 from ...desired.layout import Layout
+from ...engine.installation.discovery.certificate_files import PORTS
+from ...engine.rollout.checks import host_setup
 from ...errors import BadInventory, Refused, message_without_host
 from ...observed.observe import Question, observe
 from ...observed.state import ClusterState, HostState
@@ -23,8 +25,6 @@ from ...remote.fleet import Fleet
 from ...remote.host import Host
 from ...values.codes import Coded, code_of
 from ..certificates.from_hosts import refuse_logged_output
-from ..installation.discovery.certificate_files import PORTS
-from ..rollout.checks import host_setup
 from .describe import LOCAL, describe, differences, own_entry
 from .forced_start import find_forced_start
 from .host_progress import log_linked, old_unit

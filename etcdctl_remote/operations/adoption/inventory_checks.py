@@ -10,12 +10,12 @@ from ...desired.host.build_host_spec import BOOTSTRAP_ONLY, Membership, flags
 from ...desired.inventory.init import SshFlags
 from ...desired.inventory.model import ClusterSpec, NodeSpec
 from ...desired.layout import Layout
+from ...engine.rollout.checks import host_setup
+from ...engine.rollout.checks.identity import look_command
+from ...engine.rollout.desired_state import DesiredState
 from ...errors import Refused
 from ...observed.state import ClusterState
 from ...values.codes import Coded
-from ..rollout.checks import host_setup
-from ..rollout.checks.identity import look_command
-from ..rollout.desired_state import DesiredState
 from .describe import describe
 from .host_progress import taken_over
 from .installation_checks import lacking_addresses

@@ -6,6 +6,8 @@ derive a user from them.
 
 from __future__ import annotations
 
+from ...engine.carry_out import allow_announced
+from ...engine.session.session import Session
 from ...errors import Failed
 from ...observed.clients.accounts import MARK
 from ...observed.state import ClusterState
@@ -14,8 +16,6 @@ from ...plan.steps.auth import ChangeAuth
 from ...values.secret import Login
 from ..auth import admin
 from ..auth.changes import Account, Change, plan_grants
-from ..carry_out import allow_announced
-from ..session.session import Session
 
 
 def create(session: Session, state: ClusterState, our_login: Login, root: Login) -> None:

@@ -7,11 +7,11 @@ from collections.abc import Iterable, Iterator, Mapping
 from ...desired.etcd import versions
 from ...desired.inventory.model import ClusterSpec, TlsSpec
 from ...desired.layout import Layout
+from ...engine.rollout.desired_state import DesiredState
 from ...pki.generation import Generation
 from ...pki.shared_secrets import USER
 from ...values.codes import Coded
 from ..patroni.patroni import PAUSE_FOR_3_4
-from ..rollout.desired_state import DesiredState
 from .read_hosts import RunningMembers
 from .running_etcd import RunningEtcd
 

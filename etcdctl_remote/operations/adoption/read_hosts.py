@@ -6,14 +6,14 @@ from collections.abc import Collection, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass
 
+from ...engine.installation.discovery.root_password import LOST_PASSWORD, root_login
+from ...engine.rollout.stability import look_again
 from ...errors import Refused, UsageError, gather, message_without_host, unchanged
 from ...pki.keyring import Passphrase
 from ...remote.fleet import Fleet
 from ...remote.host import Host
 from ...values.codes import Coded
 from ...values.secret import Login
-from ..installation.discovery.root_password import LOST_PASSWORD, root_login
-from ..rollout.stability import look_again
 from .running_etcd import RunningEtcd, read_running_etcd
 
 RunningMembers = Mapping[str, RunningEtcd]

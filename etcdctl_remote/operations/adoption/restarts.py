@@ -7,14 +7,14 @@ from dataclasses import replace
 from functools import partial
 
 from ...desired.host.spec import HostSpec
+from ...engine.rollout.desired_state import stale
+from ...engine.rollout.restart_member import RESTART_DEADLINE, move_leader_steps
 from ...observed.state import ClusterState
 from ...plan import conditions
 from ...plan.permit import planned_permit
 from ...plan.quorum_gate import Act, Intent
 from ...plan.step import Gate, Stage, Step
 from ...plan.steps.adoption import GiveBack, TakeOver
-from ..rollout.desired_state import stale
-from ..rollout.restart_member import RESTART_DEADLINE, move_leader_steps
 
 
 def take_over_stage(spec: HostSpec, unit: str, state: ClusterState, repaired: Collection[str] = ()) -> Stage:

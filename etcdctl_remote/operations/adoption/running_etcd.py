@@ -16,6 +16,16 @@ from ...desired.host.build_host_spec import programs
 from ...desired.inventory import value_checks
 from ...desired.inventory.model import Version
 from ...desired.layout import Layout
+from ...engine.installation.discovery import config
+from ...engine.installation.discovery.candidates import HostScan
+from ...engine.installation.discovery.certificate_files import (
+    IMPORT,
+    CertificateFiles,
+    key_names,
+    read_certificate_files,
+)
+from ...engine.installation.discovery.found import FoundEtcd
+from ...engine.installation.discovery.locate import search
 from ...errors import Refused
 from ...etcd_api.denial import DENIAL
 from ...observed.host.answer import BUILD, read_encoded_values, with_answers
@@ -27,16 +37,6 @@ from ...scripts import sections
 from ...values import untrusted
 from ...values.codes import Coded
 from ...values.secret import Login
-from ..installation.discovery import config
-from ..installation.discovery.candidates import HostScan
-from ..installation.discovery.certificate_files import (
-    IMPORT,
-    CertificateFiles,
-    key_names,
-    read_certificate_files,
-)
-from ..installation.discovery.found import FoundEtcd
-from ..installation.discovery.locate import search
 
 OLDEST = Version(3, 4, 0)
 _NO_UNIT = "etcd was not started by a systemd service of its own, so it could not be given back"

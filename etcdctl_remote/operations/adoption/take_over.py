@@ -20,6 +20,16 @@ from dataclasses import replace
 
 from ...desired.host.spec import FileSpec, HostSpec
 from ...desired.layout import Layout
+from ...engine.carry_out import carry_out, confirmed_session, take_back
+from ...engine.installation.discovery.root_password import root_login
+from ...engine.rollout import apply
+from ...engine.rollout.checks.safety import refuse_unreachable
+from ...engine.rollout.desired_state import DesiredState, stale
+from ...engine.rollout.install import release_steps
+from ...engine.rollout.restart_member import order
+from ...engine.rollout.trials.new_settings import refuse_unstartable
+from ...engine.session.consent import Consent
+from ...engine.session.session import Session, require_addresses
 from ...errors import Failed, Problem
 from ...observed.host.unit_state import UnitConfig
 from ...observed.state import ClusterState, Data, HostState
@@ -32,17 +42,7 @@ from ...plan.steps.install import InstallRelease
 from ...plan.steps.node import CreateUser, Remove
 from ...preflight.packages import with_package_warnings
 from ...values.quantities import counted
-from ..carry_out import carry_out, confirmed_session, take_back
 from ..certificates.init import Imports
-from ..installation.discovery.root_password import root_login
-from ..rollout import apply
-from ..rollout.checks.safety import refuse_unreachable
-from ..rollout.desired_state import DesiredState, stale
-from ..rollout.install import release_steps
-from ..rollout.restart_member import order
-from ..rollout.trials.new_settings import refuse_unstartable
-from ..session.consent import Consent
-from ..session.session import Session, require_addresses
 from . import certificates, installation_checks, inventory_checks, login, notes
 from .forced_start import refuse_forced_start
 from .host_progress import (

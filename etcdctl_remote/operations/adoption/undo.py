@@ -13,6 +13,12 @@ from posixpath import dirname
 from ...desired.host import schedule
 from ...desired.inventory.model import ClusterSpec, Version
 from ...desired.layout import Layout
+from ...engine.carry_out import carry_out
+from ...engine.rollout.checks.identity import advise_attached_repair
+from ...engine.rollout.checks.safety import refuse_unreachable
+from ...engine.rollout.restart_member import order
+from ...engine.session.consent import Consent
+from ...engine.session.session import Session
 from ...errors import Refused, unchanged
 from ...observed.host.disk import hidden_data
 from ...observed.state import ClusterState, Data, HostState
@@ -20,12 +26,6 @@ from ...plan.step import Plan, Stage, Step
 from ...plan.steps.adoption import EndRecord, RestorePrograms
 from ...plan.steps.node import Remove
 from ...values.codes import Coded
-from ..carry_out import carry_out
-from ..rollout.checks.identity import advise_attached_repair
-from ..rollout.checks.safety import refuse_unreachable
-from ..rollout.restart_member import order
-from ..session.consent import Consent
-from ..session.session import Session
 from . import login
 from .forced_start import refuse_forced_start
 from .host_progress import (

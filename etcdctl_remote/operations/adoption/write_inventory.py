@@ -16,13 +16,13 @@ from ...desired.inventory.init import SshFlags
 from ...desired.inventory.model import ClusterSpec, NodeSpec, SshSpec, Version
 from ...desired.inventory.ssh_target import SshTarget
 from ...desired.inventory.yamltree import mapping
+from ...engine.session.user_interface import UserInterface
 from ...errors import Refused, UsageError
 from ...observed.state import ClusterState
 from ...pki.keyring import Passphrase
 from ...remote.fleet import Fleet
 from ...values.codes import Coded
 from ..deploy.init import anchored, refuse_existing, write_new
-from ..session.user_interface import UserInterface
 from . import installation_checks
 from .describe import Data, merged, own_entry
 from .inventory_yaml import HEAD, inventory_text, parse_described, ssh_section

@@ -21,6 +21,12 @@ from ...desired.etcd import versions
 from ...desired.inventory import value_checks
 from ...desired.inventory.model import AttachSpec, ClusterSpec, MemberPlace, Version
 from ...desired.inventory.ssh_target import SshTarget
+from ...engine.installation.attached.connections import AttachedConnections, AttachedMember
+from ...engine.installation.attached.first_identity import KeepsFirstIdentity, examine_identity
+from ...engine.installation.attached.observer import AttachedObserver
+from ...engine.installation.attached.session import connect_members, find_members, is_denied
+from ...engine.session.session import Session
+from ...engine.session.user_interface import UserInterface
 from ...errors import Problem, Refused
 from ...observed.diagnosis.first_identity import keeps_first_identity, started_alone
 from ...observed.state import ClusterState
@@ -32,12 +38,6 @@ from ...values import untrusted
 from ..adoption.inventory_yaml import parse_described, ssh_section
 from ..adoption.write_inventory import LookRequest, parse_named_hosts
 from ..deploy.init import anchored, refuse_existing, write_new
-from ..installation.attached.connections import AttachedConnections, AttachedMember
-from ..installation.attached.first_identity import KeepsFirstIdentity, examine_identity
-from ..installation.attached.observer import AttachedObserver
-from ..installation.attached.session import connect_members, find_members, is_denied
-from ..session.session import Session
-from ..session.user_interface import UserInterface
 
 HEAD = "# Another tool runs this cluster; tasks read its settings from the hosts each time. See `help attached`.\n"
 Members = Mapping[str, AttachedMember]

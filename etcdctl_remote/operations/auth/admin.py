@@ -9,6 +9,8 @@ from datetime import UTC, datetime
 from functools import partial
 from typing import cast
 
+from ...engine.rollout.lost_certificates import require_certificates
+from ...engine.session.session import Session
 from ...errors import Failed, Refused, in_full
 from ...etcd_api.gateway import ERRORS, Denied, Gateway, MemberApi, Token, close_on_failure
 from ...etcd_api.grpc import Grpc
@@ -28,8 +30,6 @@ from ...plan.step import Stage
 from ...plan.steps.auth import ChangeAuth
 from ...values.codes import Coded
 from ...values.secret import Login
-from ..rollout.lost_certificates import require_certificates
-from ..session.session import Session
 from .changes import Change
 
 SECONDS = 10.0

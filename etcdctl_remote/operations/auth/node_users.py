@@ -12,17 +12,18 @@ from collections.abc import Collection
 from dataclasses import replace
 
 from ...desired.inventory.model import ClusterSpec
+from ...engine import tokens
+from ...engine.carry_out import allow_announced, carry_out
+from ...engine.rollout.stability import SHORT_SETTLE, observe_stable
+from ...engine.session.consent import Consent
+from ...engine.session.session import Session
 from ...observed.member import auth
 from ...observed.state import ClusterState
 from ...pki.generation import Generation
 from ...pki.profiles import Kind
 from ...plan.step import Plan
 from ...plan.steps.auth import ChangeAuth
-from ..carry_out import allow_announced, carry_out
-from ..rollout.stability import SHORT_SETTLE, observe_stable
-from ..session.consent import Consent
-from ..session.session import Session
-from . import admin, tokens
+from . import admin
 from .changes import Account, plan_grants
 
 

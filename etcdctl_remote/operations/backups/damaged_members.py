@@ -19,6 +19,9 @@ from ...desired.etcd import versions
 from ...desired.inventory.abilities import has_programs
 from ...desired.inventory.model import Version
 from ...desired.layout import Layout
+from ...engine.session.cache import cache_dir
+from ...engine.session.progress import LAPTOP, StageReporter
+from ...engine.session.session import Session
 from ...errors import Failed, Problem, Refused, unchanged
 from ...observed.diagnosis.data_loss import with_remains
 from ...observed.state import ClusterState, quorum
@@ -30,9 +33,6 @@ from ...salvage.method import Outcome
 from ...salvage.replay import replay_on_host
 from ...salvage.salvage import PARTIAL, Salvaged, TemporaryEtcd, describe, nothing_true, salvage
 from ...values.untrusted import line
-from ..session.cache import cache_dir
-from ..session.progress import LAPTOP, StageReporter
-from ..session.session import Session
 from .baselines import newest_backups
 from .drill import DrillSite
 from .fetch import Fetcher

@@ -16,13 +16,13 @@ from ...backups.store import Sent
 from ...desired.inventory.abilities import allows, has_programs
 from ...desired.inventory.model import Version
 from ...desired.layout import Layout
+from ...engine.session.cache import cache_dir, spool_dir
+from ...engine.session.progress import LAPTOP
+from ...engine.session.session import Session
 from ...errors import Failed, Refused, Unreachable
 from ...observed.state import ClusterState, HostState
 from ...values.quantities import counted
 from ..compare.stall import prepare_hash
-from ..session.cache import cache_dir, spool_dir
-from ..session.progress import LAPTOP
-from ..session.session import Session
 
 
 @dataclass(frozen=True)

@@ -25,13 +25,13 @@ from ...backups.spool import refuse_full
 from ...backups.store import BackupStore, Check, Sent, at_most
 from ...desired.inventory.backup_locations import is_address
 from ...desired.inventory.model import ClusterSpec
+from ...engine.session.duties import BackupRecord
 from ...errors import Damaged, Problem, Refused, UsageError, message_without_host, unchanged
 from ...etcd_files.stored_cluster import stored_cluster
 from ...pki.archive import MAX_BYTES
 from ...pki.keyring import decrypt
 from ...plan.steps import snapshot
 from ...values.untrusted import URL, line
-from ..session.duties import BackupRecord
 from .copies import NOTHING_WAS_CHANGED, Copy, find_latest, find_named
 
 LATEST = "latest"

@@ -15,10 +15,10 @@ from ...backups.retention import Decision, decide_retention
 from ...backups.store import BackupStore
 from ...backups.versioned_buckets import HiddenBackup, hidden_backups, keeps_deleted
 from ...desired.inventory.model import ClusterSpec
+from ...engine.session import prometheus
+from ...engine.session.prometheus import Sample
 from ...errors import Problem
 from ...remote.fleet import Fleet
-from ..session import prometheus
-from ..session.prometheus import Sample
 
 _HELP = {
     "backup_store_up": "1 if the backup location could be read, else 0.",

@@ -8,9 +8,9 @@ from dataclasses import dataclass
 
 from ...backups.manifest import Manifest
 from ...backups.store import BackupStore
+from ...engine.session.consent import Declined
 from ...errors import Problem
 from ...plan.events import Listener, StepDone, StepFailed, StepStarted
-from ..session.consent import Declined
 from .copies import newest_lines
 from .list import Listings, StoreListing
 

@@ -19,12 +19,12 @@ from ...backups.seal import SUFFIX as SEALED
 from ...backups.seal import seal
 from ...backups.spool import write
 from ...desired.inventory.summary import recipient_key
+from ...engine.session.progress import StageReporter
+from ...engine.session.session import Session
 from ...errors import Problem
 from ...local.background import start_in_background
 from ...pki.history import CAS
 from ...values.codes import Coded, coded
-from ..session.progress import StageReporter
-from ..session.session import Session
 from .signing import sign_and_record
 
 

@@ -34,6 +34,10 @@ from ...backups.open import open_backup_stores
 from ...desired.host.schedule import LOSS_DAYS
 from ...desired.inventory.abilities import has_programs, has_store
 from ...desired.inventory.model import ClusterSpec, Version
+from ...engine.rollout.stability import observe_stable
+from ...engine.session.cache import work_folder
+from ...engine.session.progress import StageReporter
+from ...engine.session.session import Session
 from ...errors import Damaged, Failed, Problem, Refused, UsageError
 from ...etcd_files.revisions import Revisions
 from ...local.background import start_in_background
@@ -46,10 +50,6 @@ from ...plan.requests.choice import member_on
 from ...values.codes import Coded
 from ...values.quantities import age
 from ...values.secret import Secret
-from ..rollout.stability import observe_stable
-from ..session.cache import work_folder
-from ..session.progress import StageReporter
-from ..session.session import Session
 from .baselines import baseline_of, newest_backups, observed_fall, read_baselines
 from .damaged_members import SalvageRequest
 from .drill import DrillSite, drill_and_compare

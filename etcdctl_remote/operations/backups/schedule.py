@@ -19,6 +19,12 @@ from ...desired.host import schedule
 from ...desired.host.schedule import Schedule
 from ...desired.inventory.durations import duration, parse_duration
 from ...desired.inventory.model import ClusterSpec
+from ...engine.carry_out import carry_out
+from ...engine.rollout.stability import observe_stable
+from ...engine.rollout.uninstall import unschedule_steps
+from ...engine.session.consent import Consent
+from ...engine.session.ownership import may_change, refuse_other_store
+from ...engine.session.session import Session
 from ...errors import Failed, Refused, UsageError, message_without_host, split_answers
 from ...observed.state import ClusterState, HostState
 from ...pki.store import Store
@@ -26,12 +32,6 @@ from ...plan.reconcile import differing, timer_step, writing
 from ...plan.step import Plan, Stage, Step
 from ...plan.steps.timer import TakeBackup
 from ...values.quantities import size
-from ..carry_out import carry_out
-from ..rollout.stability import observe_stable
-from ..rollout.uninstall import unschedule_steps
-from ..session.consent import Consent
-from ..session.ownership import may_change, refuse_other_store
-from ..session.session import Session
 
 LATE_AFTER_INTERVALS = 2
 """Intervals without a new backup that count as late. One node may miss its turn; then the next one takes over."""

@@ -7,10 +7,10 @@ from dataclasses import replace
 from ...backups.manifest import Manifest
 from ...backups.provenance import signed
 from ...desired.inventory.abilities import has_store
+from ...engine.session.session import Session
 from ...errors import Problem
 from ...pki.backup_key import FILE
 from ...plan.events import BackedUp
-from ..session.session import Session
 
 
 def sign_and_record(session: Session, manifest: Manifest) -> Manifest:

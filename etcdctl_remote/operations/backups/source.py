@@ -10,6 +10,7 @@ from ...backups.agreement import Agreement, Confirmation
 from ...backups.spool import refuse_full
 from ...desired.inventory.model import Version
 from ...desired.layout import Layout
+from ...engine.session.progress import StageReporter
 from ...errors import Refused
 from ...etcd_api.denial import DENIAL
 from ...observed.health import LAG
@@ -19,7 +20,6 @@ from ...plan.quorum_view import quorum_view
 from ...plan.steps import snapshot
 from ..compare.compare import compare_for_backup
 from ..compare.comparison import Comparison
-from ..session.progress import StageReporter
 
 
 @dataclass(frozen=True)

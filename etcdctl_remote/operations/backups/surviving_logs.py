@@ -11,6 +11,8 @@ from pathlib import Path
 from ... import scripts
 from ...desired.inventory.model import ClusterSpec, Version
 from ...desired.layout import Layout
+from ...engine.rollout.checks.release import version_of
+from ...engine.session.session import Session
 from ...errors import Failed, Refused, in_full
 from ...etcd_files.wal import FILE_NAME, Reading, Tail
 from ...observed.state import ClusterState, Data, HostState
@@ -20,8 +22,6 @@ from ...remote.host import Command, Host
 from ...values.untrusted import digits, line
 from ..compare.compare import compare_files
 from ..compare.refusals import refusal
-from ..rollout.checks.release import version_of
-from ..session.session import Session
 
 HEAD = 1 << 10
 """The maximum size of the two header lines that come before a file."""

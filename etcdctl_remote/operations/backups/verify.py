@@ -19,12 +19,12 @@ from ...backups.order import newest_first
 from ...backups.provenance import Provenance, read_provenance
 from ...backups.store import BackupStore, Sent
 from ...desired.inventory.model import Version
+from ...engine.rollout.stability import SHORT_SETTLE, observe_stable
+from ...engine.session.progress import LAPTOP, StageReporter
+from ...engine.session.session import Session
 from ...errors import Damaged, Problem, Refused, UsageError
 from ...observed.state import ClusterState
 from ...values.codes import Coded
-from ..rollout.stability import SHORT_SETTLE, observe_stable
-from ..session.progress import LAPTOP, StageReporter
-from ..session.session import Session
 from .copies import newest_lines
 from .drill import DrillSite, describe
 from .fetch import Fetcher

@@ -9,13 +9,13 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from ...backups.on_nodes import OnNode
+from ...engine.carry_out import Operation, Sequel, allow_announced
+from ...engine.session.consent import Consent
+from ...engine.session.session import Session
 from ...errors import Problem
 from ...plan.step import Fact, Plan
 from ...plan.steps.node import WriteFiles
 from ...plan.steps.timer import InstallTimer, TakeBackup
-from ..carry_out import Operation, Sequel, allow_announced
-from ..session.consent import Consent
-from ..session.session import Session
 from . import schedule
 
 AFTERWARDS = Fact(

@@ -14,6 +14,9 @@ from pathlib import Path
 
 from ...backups.agreement import Agreement, Confirmation
 from ...backups.differences import History
+from ...engine.rollout.checks.release import version_of
+from ...engine.session.cache import work_folder
+from ...engine.session.session import Session
 from ...errors import Failed, Problem, Refused, Unreachable, message_without_host
 from ...etcd_files.bbolt import Malformed
 from ...observed.diagnosis.data_loss import needs_salvage, with_remains
@@ -24,9 +27,6 @@ from ...plan.steps.recover import Unreadable
 from ...salvage.salvage import NothingTrue
 from ..compare.compare import compare_files
 from ..compare.comparison import Comparison
-from ..rollout.checks.release import version_of
-from ..session.cache import work_folder
-from ..session.session import Session
 from .damaged_members import SalvageRequest, salvage_best_member
 from .source import DownloadedSnapshot, agreement
 from .surviving_logs import Survivor, plan_snapshot, read_logs

@@ -9,6 +9,18 @@ from __future__ import annotations
 
 from datetime import UTC, datetime
 
+from ...engine.carry_out import carry_out
+from ...engine.rollout import apply
+from ...engine.rollout.checks.data_unchanged import data_unchanged
+from ...engine.rollout.checks.safety import refuse_non_members
+from ...engine.rollout.desired_state import DesiredState, stale
+from ...engine.rollout.plan_notes import with_unsigned
+from ...engine.rollout.restart_member import RESTART_DEADLINE
+from ...engine.rollout.switch_certificates import running_with_other_cas
+from ...engine.rollout.trials.new_certificates import refuse_invalid_leaves
+from ...engine.session.consent import Consent
+from ...engine.session.laptop_clock import refuse_wrong_clock
+from ...engine.session.session import Session
 from ...errors import Failed
 from ...observed.state import ClusterState
 from ...pki import rotation
@@ -20,18 +32,6 @@ from ...plan.quorum_gate import Act, Intent, Risk
 from ...plan.reconcile import files
 from ...plan.step import LossNote, Plan, Stage, Step
 from ...plan.steps.node import RestartEtcd, StartEtcd
-from ..carry_out import carry_out
-from ..rollout import apply
-from ..rollout.checks.data_unchanged import data_unchanged
-from ..rollout.checks.safety import refuse_non_members
-from ..rollout.desired_state import DesiredState, stale
-from ..rollout.plan_notes import with_unsigned
-from ..rollout.restart_member import RESTART_DEADLINE
-from ..rollout.switch_certificates import running_with_other_cas
-from ..rollout.trials.new_certificates import refuse_invalid_leaves
-from ..session.consent import Consent
-from ..session.laptop_clock import refuse_wrong_clock
-from ..session.session import Session
 
 COST = LossNote(
     "all members restart together: clients that are still connected lose service for some seconds",

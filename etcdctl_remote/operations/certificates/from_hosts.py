@@ -20,6 +20,10 @@ from datetime import datetime
 from ... import scripts
 from ...desired.inventory.model import ClusterSpec
 from ...desired.layout import Layout
+from ...engine.rollout import lost_certificates
+from ...engine.rollout.switch_certificates import other_secrets
+from ...engine.session.ownership import has_our_name
+from ...engine.session.session import Session
 from ...errors import Failed, Problem, Refused, gather, message_without_host
 from ...observed.state import ClusterState, HostState
 from ...pki import from_nodes, history, shared_secrets
@@ -30,10 +34,6 @@ from ...pki.generation import Generation
 from ...pki.store import Store
 from ...remote.host import Command, Host
 from ...remote.sudo_log import DETECT_RECORDING, recording
-from ..rollout import lost_certificates
-from ..rollout.switch_certificates import other_secrets
-from ..session.ownership import has_our_name
-from ..session.session import Session
 from .restore import signing_key_file, staged, swap_in
 
 UNKNOWN_CERTIFICATES = (

@@ -14,6 +14,9 @@ from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 
 from ...desired.inventory.model import ClusterSpec
+from ...engine.rollout import lost_certificates
+from ...engine.session.ownership import has_our_name
+from ...engine.session.session import Session
 from ...errors import Refused, UsageError
 from ...pki import importing
 from ...pki.authority import Authority
@@ -25,9 +28,6 @@ from ...pki.reading import change_marker
 from ...pki.renewal import new_authorities
 from ...pki.resealing import PROTECTION, plain_copies, reseal, wrongly_protected
 from ...pki.store import Store
-from ..rollout import lost_certificates
-from ..session.ownership import has_our_name
-from ..session.session import Session
 
 
 @dataclass(frozen=True)

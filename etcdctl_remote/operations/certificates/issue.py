@@ -17,6 +17,7 @@ from pathlib import Path
 
 from ...desired.inventory.encoding import read_bounded
 from ...desired.inventory.model import ClusterSpec
+from ...engine.rollout import lost_certificates
 from ...errors import Refused, UsageError
 from ...pki import rotation
 from ...pki.authority import Authority, Credential
@@ -30,7 +31,6 @@ from ...pki.keyring import Keyring
 from ...pki.outgoing_csr import Request, describe_subject
 from ...pki.renewal import refuse_other_nodes, refuse_other_signer
 from ...pki.store import Store
-from ..rollout import lost_certificates
 from .application_files import deliver
 
 

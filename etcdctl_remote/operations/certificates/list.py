@@ -6,6 +6,7 @@ from collections.abc import Iterator, Mapping
 from datetime import UTC, datetime, timedelta
 
 from ...desired.inventory.abilities import has_store
+from ...engine.session.session import Session
 from ...errors import Problem, message_without_host, split_answers
 from ...observed.certificates import attached
 from ...observed.certificates.on_node import NodeCertificates, read_certificates
@@ -17,7 +18,6 @@ from ...pki.resealing import protection_warnings
 from ...pki.rotation import unfinished_ca_notes
 from ..clients import certificate_rows
 from ..clients.deliver import departed
-from ..session.session import Session
 
 
 def certs(session: Session, within: timedelta | None = None) -> CertReport:

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 from pathlib import Path
 
+from ...engine.session import prometheus
+from ...engine.session.prometheus import Sample
 from ...observed.certificates.report_model import MILD, CertReport, Row
-from ..session import prometheus
-from ..session.prometheus import Sample
 
 _HELP = {
     "certificate_not_after_timestamp_seconds": "When the certificate seen at this place expires.",

@@ -22,6 +22,15 @@ from datetime import UTC, datetime
 from typing import Literal
 
 from ...desired.inventory.model import ClusterSpec
+from ...engine.carry_out import carry_out
+from ...engine.rollout import apply, planner, switch_certificates
+from ...engine.rollout.desired_state import DesiredState, as_deployed
+from ...engine.rollout.lost_certificates import refuse_lacking, require_certificates
+from ...engine.rollout.plan_notes import with_unsigned
+from ...engine.rollout.stability import look_again
+from ...engine.session.consent import Asker, Consent
+from ...engine.session.laptop_clock import refuse_wrong_clock
+from ...engine.session.session import Session, require_addresses
 from ...errors import Failed, Refused, UsageError
 from ...observed.state import ClusterState
 from ...pki import rotation
@@ -31,16 +40,7 @@ from ...pki.rotation import Which
 from ...plan.step import Detail, LossNote, Plan, Stage
 from ...values.codes import Coded
 from ..auth import node_users
-from ..carry_out import carry_out
 from ..clients import ca_replacement
-from ..rollout import apply, planner, switch_certificates
-from ..rollout.desired_state import DesiredState, as_deployed
-from ..rollout.lost_certificates import refuse_lacking, require_certificates
-from ..rollout.plan_notes import with_unsigned
-from ..rollout.stability import look_again
-from ..session.consent import Asker, Consent
-from ..session.laptop_clock import refuse_wrong_clock
-from ..session.session import Session, require_addresses
 from . import expired_ca
 from .application_lockouts import Applications, Transition
 

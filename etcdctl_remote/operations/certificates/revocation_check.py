@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from datetime import UTC, datetime
 
+from ...engine.rollout.stability import look_again
+from ...engine.session.session import Session
 from ...errors import Failed
 from ...observed.certificates.acceptance import Acceptance, Protocol, probe
 from ...pki.authority import Authority, Credential, key_pem, new_key
@@ -12,8 +14,6 @@ from ...pki.crl import Port, ToRevoke
 from ...pki.generation import Generation
 from ...pki.profiles import Kind, Profile
 from ...remote.host import Host
-from ..rollout.stability import look_again
-from ..session.session import Session
 
 PROTOCOLS: Mapping[Port, tuple[Protocol, ...]] = {"client": ("h2", "http/1.1"), "peer": ("http/1.1",)}
 """The protocols that each port speaks."""

@@ -16,6 +16,13 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from datetime import UTC, datetime
 
+from ...engine.carry_out import carry_out
+from ...engine.rollout import apply, planner, switch_certificates
+from ...engine.rollout.checks.quorum_refusals import lost_quorum
+from ...engine.rollout.desired_state import DesiredState
+from ...engine.rollout.plan_notes import SEALED, with_unsigned
+from ...engine.session.consent import Consent
+from ...engine.session.session import Session, require_addresses
 from ...errors import Refused
 from ...observed.state import ClusterState
 from ...pki import crl
@@ -24,14 +31,7 @@ from ...pki.generation import Generation
 from ...pki.keyring import Sealed
 from ...plan.step import Plan
 from ...values.codes import Coded
-from ..carry_out import carry_out
 from ..clients import endpoint_change
-from ..rollout import apply, planner, switch_certificates
-from ..rollout.checks.quorum_refusals import lost_quorum
-from ..rollout.desired_state import DesiredState
-from ..rollout.plan_notes import SEALED, with_unsigned
-from ..session.consent import Consent
-from ..session.session import Session, require_addresses
 from .revocation_check import verify_revocation
 from .revocation_targets import RevokeOptions, build_revocations, find_targets, with_listed_ports
 

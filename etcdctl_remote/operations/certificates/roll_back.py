@@ -13,20 +13,20 @@ from collections.abc import Iterator
 from dataclasses import replace
 from datetime import UTC, datetime
 
+from ...engine.carry_out import carry_out
+from ...engine.rollout import apply, planner
+from ...engine.rollout.desired_state import DesiredState
+from ...engine.rollout.lost_certificates import require_certificates
+from ...engine.rollout.plan_notes import with_unsigned
+from ...engine.rollout.switch_certificates import running_with_other_cas
+from ...engine.rollout.trials.new_certificates import refuse_rejected_leaves
+from ...engine.session.consent import Consent
+from ...engine.session.laptop_clock import refuse_wrong_clock
+from ...engine.session.session import Session, require_addresses
 from ...pki import chain
 from ...pki.authority import plain_name
 from ...pki.generation import Generation
 from ...plan.step import LossNote, Plan
-from ..carry_out import carry_out
-from ..rollout import apply, planner
-from ..rollout.desired_state import DesiredState
-from ..rollout.lost_certificates import require_certificates
-from ..rollout.plan_notes import with_unsigned
-from ..rollout.switch_certificates import running_with_other_cas
-from ..rollout.trials.new_certificates import refuse_rejected_leaves
-from ..session.consent import Consent
-from ..session.laptop_clock import refuse_wrong_clock
-from ..session.session import Session, require_addresses
 from . import expired_ca, rotate
 
 

@@ -19,6 +19,20 @@ from dataclasses import replace
 from datetime import UTC, datetime
 
 from ...desired.inventory.reader import refuse_unknown
+from ...engine.carry_out import carry_out
+from ...engine.rollout import apply, switch_certificates
+from ...engine.rollout.checks.data_unchanged import data_unchanged
+from ...engine.rollout.checks.safety import refuse_non_members
+from ...engine.rollout.desired_state import DesiredState
+from ...engine.rollout.lost_certificates import require_certificates
+from ...engine.rollout.plan_notes import with_unsigned
+from ...engine.rollout.restart_member import RESTART_DEADLINE, start_steps
+from ...engine.rollout.stability import look_again, observe_stable
+from ...engine.rollout.trials.new_certificates import refuse_rejected_leaves
+from ...engine.rollout.verify import paths_to_observe
+from ...engine.session.consent import Consent
+from ...engine.session.laptop_clock import refuse_wrong_clock
+from ...engine.session.session import Session, require_addresses
 from ...errors import Failed, Refused
 from ...local.background import start_in_background
 from ...observed.state import ClusterState, Data, HostState
@@ -29,20 +43,6 @@ from ...plan import conditions
 from ...plan.key_uploads import refuse_recorded
 from ...plan.step import Fact, Plan, Stage
 from ...plan.steps.node import WriteFiles
-from ..carry_out import carry_out
-from ..rollout import apply, switch_certificates
-from ..rollout.checks.data_unchanged import data_unchanged
-from ..rollout.checks.safety import refuse_non_members
-from ..rollout.desired_state import DesiredState
-from ..rollout.lost_certificates import require_certificates
-from ..rollout.plan_notes import with_unsigned
-from ..rollout.restart_member import RESTART_DEADLINE, start_steps
-from ..rollout.stability import look_again, observe_stable
-from ..rollout.trials.new_certificates import refuse_rejected_leaves
-from ..rollout.verify import paths_to_observe
-from ..session.consent import Consent
-from ..session.laptop_clock import refuse_wrong_clock
-from ..session.session import Session, require_addresses
 from . import expired_ca
 
 

@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 from ...desired.inventory.model import ClusterSpec
+from ...engine.carry_out import allow_announced
+from ...engine.session.duties import Job
+from ...engine.session.session import Session
 from ...errors import Failed
 from ...pki import rotation
 from ...pki.generation import Generation, State
 from ...plan.step import Plan
 from ...values.codes import Coded
-from ..carry_out import allow_announced
-from ..session.duties import Job
-from ..session.session import Session
 from .deliver import STEPS, deliver
 
 

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from ...engine.session.session import Session
 from ...errors import Problem, message_without_host
 from ...observed.host.findings import Finding, Grade
 from ...preflight.host_checks import RECORDED
 from ..patroni import patroni
-from ..session.session import Session
 from . import notes
 from .state import observe_directories, places_of
 

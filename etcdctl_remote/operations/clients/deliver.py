@@ -15,6 +15,9 @@ from dataclasses import replace
 from datetime import UTC, datetime
 from typing import NoReturn, cast
 
+from ...engine.session.duties import Job
+from ...engine.session.progress import LAPTOP
+from ...engine.session.session import Session
 from ...errors import Failed, Problem, UsageError
 from ...pki.clients import client_certificates
 from ...pki.clients.issued import read_register
@@ -26,9 +29,6 @@ from ...remote.this_computer import ThisComputer
 from ..auth.admin import Admin
 from ..auth.changes import DISABLE, ENABLE, Change
 from ..patroni import patroni
-from ..session.duties import Job
-from ..session.progress import LAPTOP
-from ..session.session import Session
 from . import notes, planner, state, trial
 from .desired import DesiredClients, issue_and_save, read_desired_clients, with_logins
 from .state import ClientState, Place

@@ -10,6 +10,8 @@ from datetime import UTC, datetime
 
 from ...desired.client_files import ClientFiles, ClientSecrets, client_files
 from ...desired.inventory.model import ClientSpec, ClusterSpec
+from ...engine.session.duties import Job
+from ...engine.session.session import Session
 from ...observed.clients.accounts import READ, READWRITE, ROLE_PREFIX, Accounts, Permission
 from ...pki import shared_secrets
 from ...pki.clients import client_certificates, passwords
@@ -19,8 +21,6 @@ from ...values import untrusted
 from ...values.secret import Login, Secret
 from ..auth import node_users
 from ..auth.changes import ROOT, Account
-from ..session.duties import Job
-from ..session.session import Session
 
 RETIRED = "@retired"
 """The suffix that marks a retired login in the file of passwords. No client's own name has an `@`."""

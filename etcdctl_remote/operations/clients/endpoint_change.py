@@ -16,6 +16,11 @@ from dataclasses import dataclass, field, replace
 from urllib.parse import urlsplit
 
 from ...desired.client_files import ENDPOINTS
+from ...engine.carry_out import allow_announced, confirmed_session
+from ...engine.rollout.stability import observe_stable
+from ...engine.session.duties import Job
+from ...engine.session.progress import StageReporter
+from ...engine.session.session import Session
 from ...errors import Failed, Refused, unchanged
 from ...observed.clients.connections import read_client_addresses
 from ...observed.clients.delivered import Delivered
@@ -27,12 +32,7 @@ from ...plan.steps.membership import MoveMember, RemoveMember
 from ...plan.steps.node import InstallUnit, RestartEtcd, StartEtcd
 from ...plan.steps.restore import SwapData
 from ...values.codes import Coded
-from ..carry_out import allow_announced, confirmed_session
 from ..patroni import patroni
-from ..rollout.stability import observe_stable
-from ..session.duties import Job
-from ..session.progress import StageReporter
-from ..session.session import Session
 from . import state
 from .deliver import STEPS, deliver
 from .state import Place

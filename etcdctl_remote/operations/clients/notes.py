@@ -7,6 +7,7 @@ from collections.abc import Iterator, Sequence
 
 from ...desired.client_files import CURRENT, ENDPOINTS, PASSWORD
 from ...desired.inventory.model import ClientSpec
+from ...engine.session.session import Session
 from ...observed.clients.accounts import MARK, ROLE_PREFIX, Accounts
 from ...observed.clients.connections import is_this_computer, read_client_addresses
 from ...observed.clients.delivered import Delivered
@@ -17,7 +18,6 @@ from ...remote.host import Host
 from ...values import untrusted
 from ...values.codes import Coded
 from ..auth.changes import ROOT
-from ..session.session import Session
 from .desired import DesiredClients, client_of
 from .planner import Deliveries
 from .state import ClientState, Place, places_of

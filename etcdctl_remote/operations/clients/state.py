@@ -8,17 +8,18 @@ from typing import NamedTuple
 
 from ...desired.client_files import SOURCE, source
 from ...desired.inventory.model import ClientSpec, ClusterSpec
+from ...engine import tokens
+from ...engine.rollout.stability import observe_stable
+from ...engine.session.progress import LAPTOP
+from ...engine.session.session import Session
 from ...errors import Problem, Refused, message_without_host, split_answers
 from ...observed.clients import delivered
 from ...observed.clients.accounts import Accounts
 from ...observed.clients.delivered import Delivered
 from ...observed.state import ClusterState
 from ...values.secret import Login
-from ..auth import admin, tokens
+from ..auth import admin
 from ..auth.admin import Admin, NoRootAccess
-from ..rollout.stability import observe_stable
-from ..session.progress import LAPTOP
-from ..session.session import Session
 
 
 class Place(NamedTuple):

@@ -6,12 +6,12 @@ from collections.abc import Collection
 from contextlib import closing
 
 from ...desired.inventory.model import ClientSpec
+from ...engine.session.session import Session
 from ...errors import in_full
 from ...etcd_api.gateway import AUTHENTICATE, ERRORS, STATUS, Denied, MemberApi
 from ...observed.clients.accounts import Permission
 from ...values.secret import Login
 from ..auth import admin
-from ..session.session import Session
 from .desired import DesiredClients
 from .state import ClientState
 

@@ -5,15 +5,15 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import replace
 
+from ...engine import tokens
+from ...engine.carry_out import Operation, Sequel, allow_announced, before_each_stage
+from ...engine.session.consent import Consent
+from ...engine.session.duties import Job
+from ...engine.session.session import Session
 from ...errors import Failed, Problem, Refused
 from ...plan.step import Fact, Plan
 from ...plan.steps.auth import ChangeAuth
-from ..auth import tokens
-from ..carry_out import Operation, Sequel, allow_announced, before_each_stage
 from ..patroni import patroni
-from ..session.consent import Consent
-from ..session.duties import Job
-from ..session.session import Session
 from .deliver import STEPS, deliver, departed, forecast, survey
 from .endpoint_change import EndpointChange
 from .state import Place

@@ -6,11 +6,11 @@ from collections.abc import Collection
 from dataclasses import replace
 from pathlib import Path
 
+from ...engine.rollout.membership import gate_name, nodes_by_id
+from ...engine.session.cache import work_folder
+from ...engine.session.session import Session
 from ...observed.diagnosis.remedies import wording_of
 from ...observed.state import ClusterState, Data, HostState
-from ..rollout.membership import gate_name, nodes_by_id
-from ..session.cache import work_folder
-from ..session.session import Session
 from .comparison import Comparison
 from .databases import Databases
 from .hashes import group_by_hashes

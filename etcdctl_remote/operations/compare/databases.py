@@ -13,11 +13,11 @@ from pathlib import Path
 
 from ...backups.differences import Difference, History, differences
 from ...backups.spool import refuse_full
+from ...engine.session.session import Session
 from ...errors import Failed, Unreachable, message_without_host
 from ...etcd_files.bbolt import Malformed
 from ...observed.state import ClusterState, quorum
 from ...plan.steps import snapshot
-from ..session.session import Session
 from .comparison import Comparison
 
 SHOWN = 10

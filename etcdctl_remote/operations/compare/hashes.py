@@ -8,12 +8,12 @@ from __future__ import annotations
 
 from dataclasses import dataclass, replace
 
+from ...engine.session.session import Session
 from ...errors import Failed, Unreachable, message_without_host
 from ...observed.host.unit_state import UnitConfig
 from ...observed.state import ClusterState, clock
 from ...plan.requests.choice import member_on
 from ...remote.host import Host
-from ..session.session import Session
 from .comparison import Comparison
 from .stall import prepare_hash
 

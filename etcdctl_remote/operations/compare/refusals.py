@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+from ...engine.session.session import Session
 from ...errors import Refused, unchanged
 from ...observed.state import ClusterState
-from ..session.session import Session
 from .compare import compare_hashes, compare_serving
 from .comparison import Comparison, advise
 

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from ...engine.session.duties import Duties
+from ...engine.session.session import Session
 from ...errors import Failed, UsageError, gather
-from ..session.duties import Duties
-from ..session.session import Session
 from . import interface_addresses, name_addresses
 
 

@@ -12,6 +12,7 @@ from pathlib import Path
 
 from ...desired.inventory.backup_locations import is_address
 from ...desired.inventory.model import ClusterSpec
+from ...engine.session.user_interface import UserInterface
 from ...errors import UsageError
 from ...local import gitignore
 from ...pki.clients import delivery
@@ -20,7 +21,6 @@ from ...pki.clients.issued import read_register
 from ...pki.store import Store
 from ...values import untrusted
 from ...values.quantities import counted
-from ..session.user_interface import UserInterface
 
 SECONDS = 5.0
 _DATA_REMEDY = "change the secrets that your applications keep in etcd"

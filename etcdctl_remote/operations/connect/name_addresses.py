@@ -12,11 +12,11 @@ from functools import partial
 
 from ... import scripts
 from ...desired.inventory import value_checks
+from ...engine.session.session import Session
 from ...errors import Problem, UsageError, split_answers
 from ...pki.profiles import Kind, split_names
 from ...preflight.names import addresses
 from ...remote.host import Command, Host
-from ..session.session import Session
 
 
 def certified_addresses(session: Session) -> dict[str, str]:

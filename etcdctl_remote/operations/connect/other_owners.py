@@ -7,22 +7,22 @@ from dataclasses import replace
 
 from ...desired.inventory.model import ClusterSpec
 from ...desired.layout import Layout
+from ...engine.rollout import lost_certificates
+from ...engine.rollout.checks.identity import (
+    advise_attached_repair,
+    look_command,
+    refuse_adoption,
+    refuse_early_repair,
+)
+from ...engine.session import ownership
+from ...engine.session.duties import Duties
+from ...engine.session.session import Session
 from ...errors import NotOurs, split_answers
 from ...local.installed import page
 from ...observed.host.answer import parse
 from ...observed.observe import Question, command
 from ...observed.state import ClusterState, HostState
 from ...remote.host import Host
-from ..rollout import lost_certificates
-from ..rollout.checks.identity import (
-    advise_attached_repair,
-    look_command,
-    refuse_adoption,
-    refuse_early_repair,
-)
-from ..session import ownership
-from ..session.duties import Duties
-from ..session.session import Session
 from ..unfinished.traces import has_traces, trace_paths
 
 UNUSED_PACKAGE_PAGE = f'{page("docs/troubleshooting.md")}, "An etcd package is installed"'

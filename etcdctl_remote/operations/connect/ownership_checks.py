@@ -9,10 +9,10 @@ from __future__ import annotations
 from ... import scripts
 from ...desired.host.identity import Identity
 from ...desired.layout import Layout
+from ...engine.session.duties import Duties, StoreUse
+from ...engine.session.session import Session
 from ...errors import split_answers
 from ...remote.host import Command, Host
-from ..session.duties import Duties, StoreUse
-from ..session.session import Session
 
 SECONDS = 10.0
 """Seconds for a host to report its cluster. A slower host is left to the task, which may be there to fix it."""

@@ -5,18 +5,18 @@ from __future__ import annotations
 from dataclasses import replace
 from functools import partial
 
+from ...engine.carry_out import Operation, Sequel
+from ...engine.installation.attached.record import read_restores
+from ...engine.rollout.restore_state import note_at_login, refuse_task
+from ...engine.session.consent import Consent
+from ...engine.session.duties import Duties
+from ...engine.session.session import Session
 from ...plan.step import Plan
 from ..auth import node_users
 from ..backups.with_schedule import with_schedule
-from ..carry_out import Operation, Sequel
 from ..clients.with_clients import with_clients
-from ..installation.attached.record import read_restores
 from ..patroni import patroni
 from ..patroni.with_patroni import with_patroni
-from ..rollout.restore_state import note_at_login, refuse_task
-from ..session.consent import Consent
-from ..session.duties import Duties
-from ..session.session import Session
 from ..team import inventory_check, old_store
 
 
@@ -35,7 +35,7 @@ def perform(session: Session, consent: Consent, duties: Duties, operation: Opera
 
 
 def _with_new_cluster_id(operation: Operation, session: Session, consent: Consent) -> Plan:
-    from ..installation.attached.session import follow_cluster_id  # noqa: PLC0415 (only for attached clusters)
+    from ...engine.installation.attached.session import follow_cluster_id  # noqa: PLC0415 (only for attached clusters)
 
     plan = operation(session, consent)
     if not consent.dry_run:

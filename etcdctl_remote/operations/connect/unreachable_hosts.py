@@ -6,13 +6,13 @@ from collections.abc import Iterator
 from contextlib import suppress
 from copy import copy
 
+from ...engine.rollout import lost_certificates
+from ...engine.rollout.stability import SHORT_SETTLE, observe_stable
+from ...engine.session.session import Session
 from ...errors import HostKeyRefused, LoginFailed, Problem, Unreachable, gather
 from ...observed.diagnosis.vacancies import vacancies
 from ...observed.member.matching import member_of
 from ...observed.state import ClusterState
-from ..rollout import lost_certificates
-from ..rollout.stability import SHORT_SETTLE, observe_stable
-from ..session.session import Session
 
 
 def explain_unreachable(session: Session) -> Problem:

@@ -7,6 +7,11 @@ from dataclasses import replace
 from functools import partial
 
 from ...desired.inventory.model import ClusterSpec
+from ...engine.rollout.stability import SHORT_SETTLE, observe_stable
+from ...engine.rollout.trials.connection_faults import wrong_certificates
+from ...engine.session.cache import cache_dir
+from ...engine.session.progress import StageReporter
+from ...engine.session.session import Session
 from ...errors import NotOurs, Problem, Unreachable, message_without_host
 from ...observed.diagnosis.member_cause import describe_cause, find_cause
 from ...observed.diagnosis.other_clusters import describe_clone, describe_other_data
@@ -17,11 +22,6 @@ from ...preflight import checks
 from ...preflight.release import LAPTOP
 from ...remote.lock import beside
 from ..clients.check_findings import findings as client_findings
-from ..rollout.stability import SHORT_SETTLE, observe_stable
-from ..rollout.trials.connection_faults import wrong_certificates
-from ..session.cache import cache_dir
-from ..session.progress import StageReporter
-from ..session.session import Session
 
 PARTS = 4
 """The slow parts of a check: the hosts, the unit, the connections and the disks."""

@@ -15,16 +15,16 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import replace
 
+from ...engine.carry_out import carry_out
+from ...engine.rollout import apply, planner
+from ...engine.rollout.desired_state import DesiredState
+from ...engine.rollout.plan_notes import open_metrics, with_unsigned
+from ...engine.session.consent import Consent
+from ...engine.session.session import Session, require_addresses
 from ...local.background import start_in_background
 from ...observed.state import ClusterState
 from ...plan.step import Plan
 from ...preflight.packages import package_warnings
-from ..carry_out import carry_out
-from ..rollout import apply, planner
-from ..rollout.desired_state import DesiredState
-from ..rollout.plan_notes import open_metrics, with_unsigned
-from ..session.consent import Consent
-from ..session.session import Session, require_addresses
 from . import enable_tls
 from .former_backups import backups_note
 from .past_destroys import destroyed_note

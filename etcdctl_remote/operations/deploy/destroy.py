@@ -12,6 +12,15 @@ from dataclasses import replace
 from datetime import UTC, datetime
 
 from ...desired.inventory.model import ClusterSpec
+from ...engine.carry_out import carry_out
+from ...engine.rollout.checks.misplaced_data import describe_changed_paths
+from ...engine.rollout.checks.safety import refuse_unreachable
+from ...engine.rollout.lost_certificates import require_certificates
+from ...engine.rollout.restart_member import stop_all_stages
+from ...engine.rollout.uninstall import OURS, installed_paths, kept_log_files, uninstall_steps
+from ...engine.session.consent import Consent
+from ...engine.session.ownership import may_change, refuse_foreign, refuse_other_store
+from ...engine.session.session import Session
 from ...errors import Failed, Refused
 from ...observed.diagnosis.data_loss import data_paths, describe_missing, runs_without_data
 from ...observed.state import ClusterState, Data, HostState
@@ -19,15 +28,6 @@ from ...pki.generation import Generation
 from ...plan import conditions
 from ...plan.step import LossNote, Plan, Stage
 from ...values.codes import Coded
-from ..carry_out import carry_out
-from ..rollout.checks.misplaced_data import describe_changed_paths
-from ..rollout.checks.safety import refuse_unreachable
-from ..rollout.lost_certificates import require_certificates
-from ..rollout.restart_member import stop_all_stages
-from ..rollout.uninstall import OURS, installed_paths, kept_log_files, uninstall_steps
-from ..session.consent import Consent
-from ..session.ownership import may_change, refuse_foreign, refuse_other_store
-from ..session.session import Session
 from .past_destroys import half_moved
 from .unlisted_members import refuse_unlisted, unlisted_members, with_unlisted
 

@@ -15,6 +15,9 @@ from urllib.parse import urlsplit
 
 from ...desired.host.listeners import client_urls
 from ...desired.inventory.model import ClientTls
+from ...engine.rollout import apply, planner
+from ...engine.rollout.desired_state import DesiredState, as_deployed
+from ...engine.session.session import Session
 from ...errors import Refused
 from ...observed.clients.plain_clients import SECONDS, ObservedClients, plain_clients, watch
 from ...observed.member.ports import ports_of
@@ -22,9 +25,6 @@ from ...observed.state import ClusterState
 from ...plan.step import LossNote, Plan
 from ...remote.host import Host
 from ...values.codes import Coded
-from ..rollout import apply, planner
-from ..rollout.desired_state import DesiredState, as_deployed
-from ..session.session import Session
 
 
 def first_state(desired: DesiredState, state: ClusterState) -> DesiredState:

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from ...engine.installation.interface import Installation
+from ...engine.rollout.restart_member import require_runner
+from ...engine.rollout.restore_state import advise_rerun, mixed
 from ...errors import Refused, unchanged
 from ...observed.state import ClusterState
 from ...plan.step import Plan
-from ..installation.interface import Installation
-from ..rollout.restart_member import require_runner
-from ..rollout.restore_state import advise_rerun, mixed
 
 
 def refuse_half_swapped(installation: Installation, state: ClusterState) -> None:

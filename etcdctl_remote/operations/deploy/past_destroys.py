@@ -7,11 +7,11 @@ from dataclasses import dataclass
 
 from ...desired.host.identity import Identity
 from ...desired.inventory.model import ClusterSpec
+from ...engine.session.ownership import identity_of
+from ...engine.session.session import Session
 from ...errors import split_answers
 from ...observed.data.moved_data import read_moved
 from ...observed.state import ClusterState, Data, quorum
-from ..session.ownership import identity_of
-from ..session.session import Session
 
 Moved = Mapping[str, Mapping[str, Identity]]
 """The identity of the member whose data was moved aside, by node and then by date."""

@@ -15,6 +15,14 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Sequence
 
 from ...desired.inventory.model import ClusterSpec
+from ...engine.carry_out import carry_out
+from ...engine.installation.choice import installation_of
+from ...engine.installation.interface import Installation
+from ...engine.rollout.checks.data_unchanged import data_unchanged
+from ...engine.rollout.restart_member import order, refuse_obstacles, restart_stages
+from ...engine.rollout.stability import observe_stable
+from ...engine.session.consent import Consent
+from ...engine.session.session import Session
 from ...errors import Failed, Refused
 from ...local.background import start_in_background
 from ...observed.diagnosis.data_loss import describe_missing
@@ -22,14 +30,6 @@ from ...observed.diagnosis.start_obstacles import missing_files
 from ...observed.state import ClusterState, Data, HostState, quorum
 from ...plan import conditions
 from ...plan.step import Gate, Plan
-from ..carry_out import carry_out
-from ..installation.choice import installation_of
-from ..installation.interface import Installation
-from ..rollout.checks.data_unchanged import data_unchanged
-from ..rollout.restart_member import order, refuse_obstacles, restart_stages
-from ..rollout.stability import observe_stable
-from ..session.consent import Consent
-from ..session.session import Session
 
 
 def restart(session: Session, consent: Consent, nodes: Sequence[str]) -> Plan:

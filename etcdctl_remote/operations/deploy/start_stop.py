@@ -6,6 +6,15 @@ from dataclasses import replace
 
 from ...desired.inventory.abilities import allows
 from ...desired.inventory.model import ClusterSpec
+from ...engine.carry_out import carry_out
+from ...engine.installation.choice import installation_of
+from ...engine.installation.interface import Installation
+from ...engine.rollout.checks.safety import refuse_unreachable
+from ...engine.rollout.restart_member import refuse_obstacles, start_steps, stop_all_stages
+from ...engine.rollout.stability import observe_stable
+from ...engine.session.consent import Consent
+from ...engine.session.ownership import may_change, refuse_foreign, refuse_other_store
+from ...engine.session.session import Session
 from ...errors import Refused
 from ...local.installed import page
 from ...observed.diagnosis import data_loss
@@ -25,15 +34,6 @@ from ...plan import conditions
 from ...plan.quorum_gate import Risk
 from ...plan.step import LossNote, Plan, Stage
 from ...values.codes import code_of
-from ..carry_out import carry_out
-from ..installation.choice import installation_of
-from ..installation.interface import Installation
-from ..rollout.checks.safety import refuse_unreachable
-from ..rollout.restart_member import refuse_obstacles, start_steps, stop_all_stages
-from ..rollout.stability import observe_stable
-from ..session.consent import Consent
-from ..session.ownership import may_change, refuse_foreign, refuse_other_store
-from ..session.session import Session
 from .end_restore import refuse_half_swapped, with_restore_ended
 from .unlisted_members import refuse_unlisted, unlisted_members, with_unlisted
 

@@ -18,6 +18,13 @@ from dataclasses import replace
 from ...desired.host.identity import Identity
 from ...desired.host.spec import DirSpec, FileSpec, LinkSpec
 from ...desired.inventory.model import ClusterSpec
+from ...engine.carry_out import carry_out
+from ...engine.rollout import apply, planner
+from ...engine.rollout.checks.safety import refuse_unreachable
+from ...engine.rollout.desired_state import DesiredState
+from ...engine.rollout.lost_certificates import require_certificates
+from ...engine.session.consent import Consent
+from ...engine.session.session import Session, require_addresses
 from ...errors import NotOurs, Refused, unchanged
 from ...observed.state import ClusterState, Data, quorum
 from ...pki.generation import Generation
@@ -27,15 +34,8 @@ from ...plan.step import Fact, Plan, Stage
 from ...plan.steps.data import ASIDE, MoveBack
 from ...plan.steps.node import WriteFiles
 from ...values.codes import Coded
-from ..carry_out import carry_out
 from ..patroni import old_keys
 from ..patroni.rebuild_pause import changed_leaders, stale_leaders
-from ..rollout import apply, planner
-from ..rollout.checks.safety import refuse_unreachable
-from ..rollout.desired_state import DesiredState
-from ..rollout.lost_certificates import require_certificates
-from ..session.consent import Consent
-from ..session.session import Session, require_addresses
 from .past_destroys import PastDestroy, destroys, read_moved_data
 
 

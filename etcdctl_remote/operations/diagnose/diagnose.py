@@ -12,6 +12,8 @@ from typing import TypeVar
 
 from ... import scripts
 from ...desired.etcd.logs import only_files
+from ...engine.rollout.stability import SHORT_SETTLE, observe_stable
+from ...engine.session.session import Session
 from ...errors import in_full, message_without_host
 from ...etcd_api.gateway import ERRORS, Gateway
 from ...local.background import start_in_background
@@ -23,8 +25,6 @@ from ...observed.member.log_events import Log
 from ...observed.state import ClusterState, HostState
 from ...remote.host import Command, Host
 from ...values import untrusted
-from ..rollout.stability import SHORT_SETTLE, observe_stable
-from ..session.session import Session
 from ..status.stop_signals import find_told_to_stop, read_recent_logs
 from ..status.write_trial import write_faults
 from .evidence import Evidence, MemberEvidence, Samples

@@ -16,6 +16,13 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
 from ...desired.inventory.model import ClusterSpec, NodeSpec
+from ...engine.carry_out import carry_out
+from ...engine.rollout import apply, membership, pending_change
+from ...engine.rollout.checks.member_list import refuse_misplaced
+from ...engine.rollout.desired_state import DesiredState
+from ...engine.rollout.plan_notes import with_unsigned
+from ...engine.session.consent import Consent
+from ...engine.session.session import Session
 from ...errors import Refused
 from ...observed.diagnosis.vacancies import vacancies
 from ...observed.member.matching import member_of
@@ -23,14 +30,7 @@ from ...observed.state import ClusterState, HostState
 from ...plan.step import Plan, Stage
 from ...preflight.packages import with_package_warnings
 from ..auth import node_users
-from ..carry_out import carry_out
 from ..compare.refusals import refuse_different
-from ..rollout import apply, membership, pending_change
-from ..rollout.checks.member_list import refuse_misplaced
-from ..rollout.desired_state import DesiredState
-from ..rollout.plan_notes import with_unsigned
-from ..session.consent import Consent
-from ..session.session import Session
 from . import initial_cluster, new_hosts
 from .join import Joiner, join, why_not_addable
 

@@ -10,12 +10,12 @@ from ...desired.host.render import systemd
 from ...desired.host.spec import FileSpec
 from ...desired.inventory.model import ClusterSpec
 from ...desired.layout import Layout
+from ...engine.rollout.membership import nodes_by_id
 from ...observed.member.matching import peer_url
 from ...observed.member.member_state import Member
 from ...observed.state import ClusterState, HostState
 from ...plan.reconcile import unit_step
 from ...plan.step import Stage, Step
-from ..rollout.membership import nodes_by_id
 
 _FLAG = re.compile(r"^(  --initial-cluster=|  \"--initial-cluster=).*?( \\)?$", re.M)
 

@@ -12,6 +12,11 @@ from dataclasses import dataclass, field, replace
 from ...desired.host.identity import Identity
 from ...desired.host.spec import FileSpec, HostSpec
 from ...desired.inventory.model import ClusterSpec, NodeSpec, Version
+from ...engine.rollout import membership
+from ...engine.rollout.desired_state import DesiredState, as_paths
+from ...engine.rollout.first_start import failing, set_aside_stages, started_without_log
+from ...engine.rollout.install import installing
+from ...engine.rollout.trials.new_settings import first_trial_start
 from ...observed.health import LAG
 from ...observed.member.matching import member_at_url, own_peer_url
 from ...observed.member.member_state import Member
@@ -22,11 +27,6 @@ from ...plan.steps.first_start import CATCH_UP
 from ...plan.steps.membership import JoinAsLearner
 from ...plan.steps.node import StartEtcd, WriteFiles
 from ...values.quantities import size
-from ..rollout import membership
-from ..rollout.desired_state import DesiredState, as_paths
-from ..rollout.first_start import failing, set_aside_stages, started_without_log
-from ..rollout.install import installing
-from ..rollout.trials.new_settings import first_trial_start
 from . import initial_cluster
 from .promote import promoting
 

@@ -13,6 +13,12 @@ from functools import partial
 
 from ...desired.inventory import editing
 from ...desired.inventory.model import ClusterSpec, NodeSpec
+from ...engine.rollout import membership
+from ...engine.rollout.old_units import replace_old_unit
+from ...engine.rollout.restart_member import hand_over_stages, require_runner
+from ...engine.rollout.uninstall import uninstall_steps
+from ...engine.session.ownership import may_change
+from ...engine.session.session import Session
 from ...errors import Failed
 from ...observed import rows
 from ...observed.member.matching import peer_url
@@ -25,12 +31,6 @@ from ...plan.quorum_gate import Act, Intent
 from ...plan.step import Gate, Stage, StageKind, Step
 from ...plan.steps.membership import RemoveMember
 from ...plan.steps.node import StopEtcd
-from ..rollout import membership
-from ..rollout.old_units import replace_old_unit
-from ..rollout.restart_member import hand_over_stages, require_runner
-from ..rollout.uninstall import uninstall_steps
-from ..session.ownership import may_change
-from ..session.session import Session
 from .target import Target
 
 

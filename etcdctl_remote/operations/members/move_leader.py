@@ -3,6 +3,12 @@
 from __future__ import annotations
 
 from ...desired.inventory.model import ClusterSpec
+from ...engine.carry_out import carry_out
+from ...engine.rollout import membership
+from ...engine.rollout.observe_members import observe_members
+from ...engine.rollout.restart_member import HAND_OVER
+from ...engine.session.consent import Consent
+from ...engine.session.session import Session
 from ...errors import Refused, UsageError
 from ...observed.member.matching import member_of
 from ...observed.member.member_state import Member
@@ -12,12 +18,6 @@ from ...plan.quorum_gate import Act, Intent
 from ...plan.quorum_view import JUST_BOOTED
 from ...plan.step import Fact, Gate, Plan, Stage, Transient
 from ...plan.steps.leadership import MoveLeader
-from ..carry_out import carry_out
-from ..rollout import membership
-from ..rollout.observe_members import observe_members
-from ..rollout.restart_member import HAND_OVER
-from ..session.consent import Consent
-from ..session.session import Session
 
 
 def move_leader(session: Session, consent: Consent, to: str = "") -> Plan:

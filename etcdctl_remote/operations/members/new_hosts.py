@@ -7,6 +7,13 @@ from dataclasses import dataclass, replace
 from datetime import timedelta
 
 from ...desired.inventory.model import NodeSpec
+from ...engine.rollout import membership
+from ...engine.rollout.checks.misplaced_data import in_place
+from ...engine.rollout.checks.safety import refuse_unfit_hosts
+from ...engine.rollout.desired_state import DesiredState
+from ...engine.rollout.switch_certificates import refuse_other_secrets
+from ...engine.rollout.trials.new_settings import refuse_unstartable
+from ...engine.session.session import Session
 from ...errors import HostKeyRefused, Refused, Unreachable, message_without_host
 from ...observed.member.matching import advise_peer_url, member_at_url, member_of
 from ...observed.state import ClusterState, Data
@@ -14,13 +21,6 @@ from ...pki.generation import Due
 from ...plan.step import Plan
 from ...plan.steps.membership import JoinAsLearner
 from ...preflight import checks, unit
-from ..rollout import membership
-from ..rollout.checks.misplaced_data import in_place
-from ..rollout.checks.safety import refuse_unfit_hosts
-from ..rollout.desired_state import DesiredState
-from ..rollout.switch_certificates import refuse_other_secrets
-from ..rollout.trials.new_settings import refuse_unstartable
-from ..session.session import Session
 
 
 @dataclass(frozen=True)

@@ -5,6 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from ...desired.inventory.model import ClusterSpec
+from ...engine.carry_out import carry_out
+from ...engine.rollout import membership
+from ...engine.rollout.lost_certificates import require_certificates
+from ...engine.rollout.observe_members import observe_members
+from ...engine.session.consent import Consent
+from ...engine.session.session import Session
 from ...errors import Refused, UsageError
 from ...observed.member.matching import member_of
 from ...observed.member.member_state import Member
@@ -14,13 +20,7 @@ from ...plan.permit import planned_permit
 from ...plan.quorum_gate import Act, Intent
 from ...plan.step import Fact, Gate, Plan, Stage
 from ...plan.steps.membership import PromoteMember
-from ..carry_out import carry_out
 from ..compare.refusals import refuse_different
-from ..rollout import membership
-from ..rollout.lost_certificates import require_certificates
-from ..rollout.observe_members import observe_members
-from ..session.consent import Consent
-from ..session.session import Session
 from . import initial_cluster
 
 DEADLINE = 120.0

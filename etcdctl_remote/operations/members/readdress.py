@@ -13,6 +13,13 @@ from __future__ import annotations
 from pathlib import Path
 
 from ...desired.inventory.model import ClusterSpec
+from ...engine.rollout import apply, membership
+from ...engine.rollout.checks.safety import refuse_unreachable, refuse_wiped
+from ...engine.rollout.desired_state import DesiredState
+from ...engine.rollout.restore_state import unfinished
+from ...engine.session.cache import work_folder
+from ...engine.session.consent import Consent
+from ...engine.session.session import Session, require_addresses
 from ...errors import Refused
 from ...observed.diagnosis.data_loss import majority_readdressed, readdressed_nodes
 from ...observed.diagnosis.new_address import lost_address
@@ -21,13 +28,6 @@ from ...observed.member.ports import rebinding
 from ...observed.state import ClusterState, Data
 from ...plan.step import Fact, Plan
 from ..deploy.deploy import deploy
-from ..rollout import apply, membership
-from ..rollout.checks.safety import refuse_unreachable, refuse_wiped
-from ..rollout.desired_state import DesiredState
-from ..rollout.restore_state import unfinished
-from ..session.cache import work_folder
-from ..session.consent import Consent
-from ..session.session import Session, require_addresses
 from .readdress_rebuild import MOVE, readdress_rebuild
 from .readdress_rolling import lacks_address, misplaced_members, move_one_by_one, prepare_move
 from .readdress_to_address import readdress_to_address

@@ -11,13 +11,16 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 from ...desired.inventory.model import ClusterSpec
+from ...engine.carry_out import carry_out
+from ...engine.installation.choice import installation_of
+from ...engine.rollout.checks.quota import refuse_beyond_quota
+from ...engine.session.consent import Consent
+from ...engine.session.session import Session
 from ...errors import Refused
 from ...observed.state import ClusterState, Data, quorum
 from ...plan.step import Plan
 from ...values.codes import Coded
 from ..backups.surviving_logs import Survivor, choose, furthest, keep_agreeing_logs, read_logs
-from ..carry_out import carry_out
-from ..installation.choice import installation_of
 from ..recovery import other_members, resume, revisions
 from ..recovery.rebuild import Rebuild
 from ..recovery.recover import (
@@ -28,9 +31,6 @@ from ..recovery.recover import (
     refuse_quorum,
 )
 from ..recovery.release import refuse_newer_data
-from ..rollout.checks.quota import refuse_beyond_quota
-from ..session.consent import Consent
-from ..session.session import Session
 
 MOVE = "readdress"
 """The task's name in the note that a rebuild writes on the hosts."""

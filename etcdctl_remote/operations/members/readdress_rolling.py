@@ -16,6 +16,12 @@ from dataclasses import dataclass, replace
 from ... import scripts
 from ...desired.inventory import editing
 from ...desired.inventory.model import ClusterSpec
+from ...engine.carry_out import allow_announced, carry_out
+from ...engine.rollout import apply, membership, planner
+from ...engine.rollout.desired_state import DesiredState
+from ...engine.rollout.plan_notes import with_unsigned
+from ...engine.session.consent import Consent
+from ...engine.session.session import Session
 from ...errors import Refused
 from ...observed.member.matching import member_at_url, member_of
 from ...observed.member.ports import as_running, rebinding
@@ -29,12 +35,6 @@ from ...plan.steps.node import WriteFiles
 from ...preflight.packages import with_package_warnings
 from ...remote.host import Command, Host
 from ...values import untrusted
-from ..carry_out import allow_announced, carry_out
-from ..rollout import apply, membership, planner
-from ..rollout.desired_state import DesiredState
-from ..rollout.plan_notes import with_unsigned
-from ..session.consent import Consent
-from ..session.session import Session
 from .target import refuse_ambiguous
 
 

@@ -14,15 +14,15 @@ from dataclasses import replace
 
 from ...desired.inventory import editing
 from ...desired.inventory.model import ClusterSpec, NodeSpec
+from ...engine.rollout import apply, membership
+from ...engine.rollout.checks.safety import refuse_unreachable
+from ...engine.rollout.desired_state import DesiredState
+from ...engine.session.consent import Consent
+from ...engine.session.session import Session, require_addresses
 from ...errors import Refused, UsageError
 from ...observed.member.matching import member_of
 from ...observed.state import ClusterState
 from ...plan.step import Plan
-from ..rollout import apply, membership
-from ..rollout.checks.safety import refuse_unreachable
-from ..rollout.desired_state import DesiredState
-from ..session.consent import Consent
-from ..session.session import Session, require_addresses
 from . import readdress_rolling, ssh_address
 
 

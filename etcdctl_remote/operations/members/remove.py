@@ -22,6 +22,14 @@ from datetime import UTC, datetime
 
 from ...desired.inventory import editing
 from ...desired.inventory.model import ClusterSpec
+from ...engine.carry_out import carry_out
+from ...engine.rollout import membership, pending_change
+from ...engine.rollout.lost_certificates import require_certificates
+from ...engine.rollout.observe_members import observe_members
+from ...engine.rollout.pending_change import PendingChange, Task
+from ...engine.rollout.uninstall import kept_log_files
+from ...engine.session.consent import Consent
+from ...engine.session.session import Session
 from ...errors import UsageError
 from ...observed.member.matching import member_of
 from ...observed.member.member_state import Member
@@ -30,15 +38,7 @@ from ...pki.generation import Generation
 from ...pki.reading import was_node
 from ...plan.permit import planned_permit
 from ...plan.step import Fact, Plan, Stage
-from ..carry_out import carry_out
 from ..compare.refusals import refuse_different
-from ..rollout import membership, pending_change
-from ..rollout.lost_certificates import require_certificates
-from ..rollout.observe_members import observe_members
-from ..rollout.pending_change import PendingChange, Task
-from ..rollout.uninstall import kept_log_files
-from ..session.consent import Consent
-from ..session.session import Session
 from . import initial_cluster, leave
 from .leave import Leaver
 from .remove_dead import remove_dead

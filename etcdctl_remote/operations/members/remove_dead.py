@@ -12,6 +12,11 @@ from collections.abc import Iterator
 from datetime import UTC, datetime
 
 from ...desired.inventory import editing
+from ...engine.carry_out import carry_out
+from ...engine.rollout import membership
+from ...engine.rollout.observe_members import observe_members
+from ...engine.session.consent import Consent
+from ...engine.session.session import Session
 from ...errors import Refused, unchanged
 from ...observed.diagnosis.remedies import OWNER, can_rejoin
 from ...observed.state import ClusterState, Data
@@ -19,12 +24,7 @@ from ...plan.permit import planned_permit
 from ...plan.quorum_view import quorum_view
 from ...plan.step import Fact, Gate, LossNote, Plan
 from ...values.codes import Coded
-from ..carry_out import carry_out
 from ..compare.refusals import refuse_different
-from ..rollout import membership
-from ..rollout.observe_members import observe_members
-from ..session.consent import Consent
-from ..session.session import Session
 from . import leave
 from .leave import Leaver
 from .target import find

@@ -21,6 +21,13 @@ from datetime import UTC, datetime
 
 from ...desired.inventory.model import ClusterSpec
 from ...desired.layout import Layout
+from ...engine.carry_out import carry_out
+from ...engine.rollout import membership, pending_change
+from ...engine.rollout.pending_change import PendingChange, Task
+from ...engine.rollout.restart_member import once_handed_over
+from ...engine.rollout.stability import observe_stable
+from ...engine.session.consent import Consent
+from ...engine.session.session import Session
 from ...errors import Failed, Refused
 from ...observed.data.location import other_data_dir
 from ...observed.diagnosis.data_loss import advise_start, rescue_commands, runs_without_data
@@ -32,14 +39,7 @@ from ...plan.quorum_view import quorum_view
 from ...plan.step import Plan, Stage
 from ...plan.steps.install import InstallRelease, UnpackPackage
 from ...values.codes import coded
-from ..carry_out import carry_out
 from ..compare.refusals import refuse_different
-from ..rollout import membership, pending_change
-from ..rollout.pending_change import PendingChange, Task
-from ..rollout.restart_member import once_handed_over
-from ..rollout.stability import observe_stable
-from ..session.consent import Consent
-from ..session.session import Session
 from . import leave, new_hosts, replaced_member
 from .hosts.choice import observe_hosts
 from .hosts.interface import MemberHosts

@@ -6,15 +6,15 @@ from collections.abc import Callable
 from dataclasses import dataclass, replace
 
 from ...desired.inventory.model import ClusterSpec, NodeSpec
+from ...engine.rollout import pending_change
+from ...engine.rollout.pending_change import PendingChange, Task
+from ...engine.session.session import Session
 from ...errors import UsageError
 from ...observed.member.matching import member_of
 from ...observed.member.member_state import Member
 from ...observed.state import ClusterState, Data
 from ...pki.reading import was_node
 from ...plan.quorum_view import quorum_view
-from ..rollout import pending_change
-from ..rollout.pending_change import PendingChange, Task
-from ..session.session import Session
 from .leave import Leaver
 from .target import Target, find, is_unknown
 

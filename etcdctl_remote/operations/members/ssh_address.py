@@ -9,11 +9,11 @@ from dataclasses import replace
 from ... import scripts
 from ...desired.inventory import editing
 from ...desired.inventory.model import ClusterSpec, NodeSpec
+from ...engine.session.session import Session
 from ...errors import Problem, Refused
 from ...remote.fleet import Fleet
 from ...remote.host import Command, Host
 from ...values import untrusted
-from ..session.session import Session
 
 
 def host_written(cluster: ClusterSpec, name: str) -> bool:

@@ -6,11 +6,11 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 from ...desired.inventory.model import ClusterSpec, NodeSpec
+from ...engine.rollout.membership import claimed_ids, gate_name, nodes_by_id
 from ...errors import Refused, UsageError
 from ...observed.member.matching import advise_name, member_of, own_peer_url
 from ...observed.member.member_state import Member
 from ...observed.state import ClusterState
-from ..rollout.membership import claimed_ids, gate_name, nodes_by_id
 
 
 @dataclass(frozen=True)

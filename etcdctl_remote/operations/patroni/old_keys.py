@@ -7,6 +7,8 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from ...engine.session.cache import work_folder
+from ...engine.session.session import Session
 from ...errors import Damaged, Failed
 from ...etcd_files.revisions import KeyCounter, Revisions
 from ...etcd_files.stored_cluster import StoredCluster, stored_cluster
@@ -17,8 +19,6 @@ from ...plan.step import Fact
 from ...plan.steps.snapshot import fetch_file
 from ...values import untrusted
 from ...values.quantities import counted
-from ..session.cache import work_folder
-from ..session.session import Session
 
 MAX_KEYS_SHOWN = 5
 

@@ -17,6 +17,8 @@ from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
 
+from ...engine.session.progress import StageReporter
+from ...engine.session.session import Session
 from ...errors import Failed
 from ...etcd_api.gateway import MemberApi
 from ...observed.clients import patroni
@@ -30,8 +32,6 @@ from ...plan.steps.auth import ChangeAuth
 from ...plan.steps.keys import write_unchanged
 from ...plan.steps.reboot import Reboot
 from ...plan.unsafe_starts import starting
-from ..session.progress import StageReporter
-from ..session.session import Session
 from .last_primary import listed
 from .patroni import ask, serving
 from .record import config_key, paused_by_us, write_record

@@ -9,6 +9,8 @@ from typing import TypeVar
 
 from ... import scripts
 from ...desired.inventory.model import Version
+from ...engine.rollout.stability import SHORT_SETTLE, look_again
+from ...engine.session.session import Session
 from ...errors import Failed, Problem, in_full
 from ...etcd_api.gateway import ERRORS, MemberApi
 from ...observed.clients import patroni as scopes
@@ -20,8 +22,6 @@ from ...plan.step import LossNote, Plan
 from ...remote.host import Command, Host
 from ...values.codes import Coded
 from ..auth import admin
-from ..rollout.stability import SHORT_SETTLE, look_again
-from ..session.session import Session
 
 Answer = TypeVar("Answer")
 

@@ -12,11 +12,11 @@ from functools import partial
 from pathlib import Path
 
 from ...backups.spool import refuse_full
+from ...engine.session.session import Session
 from ...observed.clients.patroni import CONFIG, LASTING, LEADER, SYNC, PatroniScope, Scopes, selection
 from ...plan.step import LossNote
 from ...plan.steps.edit_snapshot import request
 from ...values import untrusted
-from ..session.session import Session
 from . import old_keys, patroni
 from .old_keys import OldKeys
 from .record import PauseRecord, config_key, paused_by_us

@@ -19,6 +19,8 @@ from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 
+from ...engine.session.progress import StageReporter
+from ...engine.session.session import Session
 from ...errors import Failed
 from ...etcd_api.gateway import MemberApi
 from ...observed.clients import patroni
@@ -29,8 +31,6 @@ from ...plan.step import Fact, Plan
 from ...plan.steps.keys import write_unchanged
 from ...values import untrusted
 from ...values.codes import Coded
-from ..session.progress import StageReporter
-from ..session.session import Session
 from .last_primary import candidate, describe
 from .leader_lease import LeaderLeases
 from .patroni import ask

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from ...engine.carry_out import Operation, before_each_stage
+from ...engine.session.consent import Consent
+from ...engine.session.session import Session
 from ...errors import Failed, Problem
 from ...plan.step import Plan
 from ...plan.steps.edit_snapshot import EditSnapshot
 from ...plan.steps.restore import PutBack, SwapData
-from ..carry_out import Operation, before_each_stage
-from ..session.consent import Consent
-from ..session.session import Session
 from .outage_pause import PlannedOutage
 from .resume import MAY_BE_PAUSED, resume, resume_led, with_resume_notes
 

@@ -10,6 +10,12 @@ from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path
 
+from ...engine.carry_out import carry_out
+from ...engine.installation.interface import Installation
+from ...engine.rollout.checks.quota import refuse_beyond_quota
+from ...engine.rollout.restore_state import SALVAGED
+from ...engine.session.consent import Consent
+from ...engine.session.session import Session
 from ...errors import Refused, unchanged
 from ...observed.diagnosis.data_loss import with_data
 from ...observed.diagnosis.remedies import Remedy, wording_of
@@ -17,14 +23,8 @@ from ...observed.state import ClusterState
 from ...plan.step import Plan, Stage
 from ...values.codes import Coded
 from ..backups.damaged_members import SalvagedMember, SalvageRequest, salvage_best_member
-from ..carry_out import carry_out
-from ..installation.interface import Installation
 from ..patroni import old_keys
 from ..patroni.rebuild_pause import Pause
-from ..rollout.checks.quota import refuse_beyond_quota
-from ..rollout.restore_state import SALVAGED
-from ..session.consent import Consent
-from ..session.session import Session
 from . import rebuild, revisions
 from .hints import hint_on_failure
 from .rebuild import Rebuild

@@ -6,6 +6,9 @@ from collections.abc import Iterator, Mapping
 from itertools import product
 
 from ...desired.inventory.model import ClusterSpec
+from ...engine.installation.interface import Installation
+from ...engine.rollout.membership import gate_name, nodes_by_id
+from ...engine.session.session import Session
 from ...errors import Refused
 from ...observed.certificates.wire import LINK_SECONDS, credential_to_present, request_peer_url, responds
 from ...observed.member.matching import peer_url
@@ -14,9 +17,6 @@ from ...pki.generation import Generation
 from ...pki.profiles import Kind
 from ...plan.step import LossNote
 from ...values import untrusted
-from ..installation.interface import Installation
-from ..rollout.membership import gate_name, nodes_by_id
-from ..session.session import Session
 
 
 def _unlisted(installation: Installation, state: ClusterState) -> dict[str, str]:

@@ -13,6 +13,8 @@ from ...backups.manifest import name_of
 from ...backups.other_keys import OtherKeys, other_keys, read_digests
 from ...backups.seal import SUFFIX as SEALED
 from ...desired.inventory.model import ClusterSpec
+from ...engine.session.cache import work_folder
+from ...engine.session.session import Session
 from ...errors import Damaged, Failed, Problem
 from ...etcd_files.bbolt import Malformed
 from ...etcd_files.stored_cluster import stored_cluster
@@ -24,8 +26,6 @@ from ...values import untrusted
 from ...values.quantities import counted
 from ..backups.save import back_up_stopped_member
 from ..backups.surviving_logs import Survivor
-from ..session.cache import work_folder
-from ..session.session import Session
 
 LONGEST_PREFIX = 60
 

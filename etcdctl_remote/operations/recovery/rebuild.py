@@ -18,6 +18,15 @@ from ...backups.manifest import Content
 from ...desired.host.identity import Identity, cluster_id, member_id
 from ...desired.inventory.model import ClusterSpec
 from ...desired.layout import Layout
+from ...engine.carry_out import take_back
+from ...engine.installation.interface import Installation, MemberSettings
+from ...engine.rollout import pending_change
+from ...engine.rollout.checks.left_behind import v2_dangers
+from ...engine.rollout.old_units import replace_old_unit, with_our_units
+from ...engine.rollout.restart_member import require_runner, start_steps, stop_all_stages
+from ...engine.rollout.restore_state import RestoreNote, stamp_of
+from ...engine.rollout.stability import observe_stable
+from ...engine.session.session import Session
 from ...errors import Problem
 from ...observed.state import ClusterState, Data, quorum
 from ...plan import conditions
@@ -29,18 +38,9 @@ from ...plan.steps.node import Remove
 from ...plan.steps.restore import PREPARED, Places, PrepareData, SwapData
 from ...values.secret import Login
 from ..backups.surviving_logs import Survivor, plan_snapshot, version_on
-from ..carry_out import take_back
 from ..deploy.start_stop import DEADLINE
-from ..installation.interface import Installation, MemberSettings
 from ..patroni.old_keys import OldKeys
 from ..patroni.rebuild_pause import Pause
-from ..rollout import pending_change
-from ..rollout.checks.left_behind import v2_dangers
-from ..rollout.old_units import replace_old_unit, with_our_units
-from ..rollout.restart_member import require_runner, start_steps, stop_all_stages
-from ..rollout.restore_state import RestoreNote, stamp_of
-from ..rollout.stability import observe_stable
-from ..session.session import Session
 from . import other_members, revisions
 from .release import version_notes
 from .verify_members import verify_members

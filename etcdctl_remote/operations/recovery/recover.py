@@ -25,6 +25,13 @@ from pathlib import Path
 
 from ...backups.spool import refuse_full
 from ...desired.inventory.model import ClusterSpec
+from ...engine.carry_out import carry_out
+from ...engine.installation.choice import installation_of
+from ...engine.installation.interface import Installation
+from ...engine.rollout.checks.quota import refuse_beyond_quota
+from ...engine.rollout.restore_state import SALVAGED, RestoreNote
+from ...engine.session.consent import Consent
+from ...engine.session.session import Session
 from ...errors import Failed, Refused, unchanged
 from ...observed.diagnosis import data_loss
 from ...observed.diagnosis.remedies import Remedy, wording_of
@@ -45,15 +52,8 @@ from ..backups.surviving_logs import (
     refuse_mixed,
     same_cluster,
 )
-from ..carry_out import carry_out
-from ..installation.choice import installation_of
-from ..installation.interface import Installation
 from ..patroni import old_keys
 from ..patroni.rebuild_pause import Pause
-from ..rollout.checks.quota import refuse_beyond_quota
-from ..rollout.restore_state import SALVAGED, RestoreNote
-from ..session.consent import Consent
-from ..session.session import Session
 from . import other_members, rebuild, resume, revisions
 from .from_damaged import recover_salvaged, salvage_for_rebuild
 from .hints import hint_on_failure, undo_hint

@@ -11,10 +11,10 @@ from collections.abc import Iterator
 
 from ...desired.inventory.abilities import allows
 from ...desired.inventory.model import ClusterSpec, Version
+from ...engine.rollout.checks.release import member_versions
 from ...errors import Refused, unchanged
 from ...observed.state import ClusterState
 from ...values.codes import Coded
-from ..rollout.checks.release import member_versions
 
 
 def version_notes(cluster: ClusterSpec, state: ClusterState) -> Iterator[Coded]:

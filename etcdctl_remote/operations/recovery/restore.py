@@ -28,6 +28,11 @@ from pathlib import Path
 from ...backups.drill import DrillResult
 from ...backups.manifest import Content
 from ...desired.inventory.model import ClusterSpec
+from ...engine.carry_out import carry_out
+from ...engine.installation.choice import installation_of
+from ...engine.rollout.checks.quota import refuse_beyond_quota
+from ...engine.session.consent import Consent
+from ...engine.session.session import Session, require_addresses
 from ...etcd_files.bbolt import size_for_quota
 from ...local.background import start_in_background
 from ...plan.quorum_gate import Risk
@@ -35,13 +40,8 @@ from ...plan.step import LossNote, Plan, Stage
 from ...values.codes import Coded
 from ..backups.drill import DrillSite
 from ..backups.fetch import FetchedBackup
-from ..carry_out import carry_out
-from ..installation.choice import installation_of
 from ..patroni import old_keys
 from ..patroni.rebuild_pause import Pause
-from ..rollout.checks.quota import refuse_beyond_quota
-from ..session.consent import Consent
-from ..session.session import Session, require_addresses
 from . import backup_checks, other_members, rebuild, resume, revisions
 from .hints import hint_on_failure, undo_hint
 from .rebuild import Rebuild

@@ -9,6 +9,7 @@ from __future__ import annotations
 from datetime import UTC, datetime
 
 from ...desired.inventory.model import CaKeySpec, ClusterSpec
+from ...engine.session.consent import Consent
 from ...errors import Refused
 from ...pki.keyring import Keyring
 from ...pki.store import Store
@@ -16,7 +17,6 @@ from ...plan.step import Plan
 from ...values.codes import Coded
 from ..backups.fetch import FetchedBackup
 from ..certificates import restore as certs_restore
-from ..session.consent import Consent
 
 
 def restore_certificates(cluster: ClusterSpec, backup: FetchedBackup, consent: Consent) -> str:

@@ -19,6 +19,10 @@ from functools import partial
 from hashlib import sha256
 
 from ...desired.inventory.model import ClusterSpec
+from ...engine.carry_out import carry_out
+from ...engine.rollout.observe_members import observe_members
+from ...engine.session.consent import Consent
+from ...engine.session.session import Session, require_addresses
 from ...errors import Failed, Refused, UsageError, in_full, unchanged
 from ...etcd_api.gateway import ERRORS, MemberApi
 from ...etcd_files.revisions import Revisions
@@ -35,11 +39,7 @@ from ...values.codes import Coded
 from ...values.quantities import counted, size
 from ..auth import admin
 from ..backups.fetch import FetchedBackup
-from ..carry_out import carry_out
 from ..patroni.patroni import read_scopes
-from ..rollout.observe_members import observe_members
-from ..session.consent import Consent
-from ..session.session import Session, require_addresses
 from .backup_checks import refuse_other_cluster
 
 MAX_MEMORY_BYTES = 256 << 20

@@ -10,15 +10,15 @@ from collections.abc import Mapping
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 
+from ...engine.installation.interface import Installation
+from ...engine.rollout.restore_state import MovedAside, RestoreNote, is_back, mixed
+from ...engine.session.consent import Consent
+from ...engine.session.session import Session
 from ...observed.state import ClusterState, Data
 from ...plan.step import Plan
 from ..backups.surviving_logs import Survivor, read_logs, refuse_unread
 from ..deploy.start_stop import start
-from ..installation.interface import Installation
 from ..patroni.resume import still_paused
-from ..rollout.restore_state import MovedAside, RestoreNote, is_back, mixed
-from ..session.consent import Consent
-from ..session.session import Session
 
 IN_USE = timedelta(hours=1)
 """A cluster that is up this long after its restore started is in use, even if the note says unfinished."""

@@ -7,10 +7,10 @@ from datetime import datetime
 
 from ...desired.inventory.model import ClusterSpec, Version
 from ...desired.layout import Layout
+from ...engine.session.session import Session
 from ...observed.state import ClusterState
 from ...plan.step import LossNote
 from ...plan.steps.restore import RAISE
-from ..session.session import Session
 
 JUMP = 10_000_000
 """The minimum gap above the old revisions. It covers writes during the confirmation, and after it."""

@@ -16,6 +16,7 @@ from ...backups.local_files import explain_errors
 from ...backups.programs import unpack_local_programs
 from ...desired.etcd import versions
 from ...desired.inventory.model import ReleaseSpec
+from ...engine.session.cache import cache_dir, work_folder
 from ...errors import Problem, Refused, UsageError, unchanged
 from ...local import durable
 from ...salvage.files import MemberFiles, find_member_files, unpack_member_files
@@ -23,7 +24,6 @@ from ...salvage.findings import add_backup, examine
 from ...salvage.method import Outcome
 from ...salvage.salvage import PARTIAL, Salvaged, Stage, TemporaryEtcd, describe, nothing_true, salvage
 from ...values.quantities import size
-from ..session.cache import cache_dir, work_folder
 
 Tell = Callable[[str], None]
 _ANY_ARCH = {"ETCD_UNSUPPORTED_ARCH": "arm64"}

@@ -6,10 +6,10 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from ...backups.drill import DrillResult, NoRoom
+from ...engine.session.progress import StageReporter
 from ...errors import Refused
 from ..backups.drill import DrillSite, describe
 from ..backups.fetch import FetchedBackup
-from ..session.progress import StageReporter
 
 
 def trial_restore(site: DrillSite, source: FetchedBackup, *, dry_run: bool) -> DrillResult | None:

@@ -26,6 +26,19 @@ from ...backups.spool import refuse_full
 from ...desired.etcd import versions
 from ...desired.inventory.abilities import allows
 from ...desired.inventory.model import ClusterSpec
+from ...engine.carry_out import carry_out
+from ...engine.installation.choice import installation_of
+from ...engine.rollout.checks.release import member_versions
+from ...engine.rollout.restore_state import (
+    MovedAside,
+    RestoreNote,
+    is_back,
+    marked_back,
+    stamp_of,
+)
+from ...engine.session.cache import spool_dir
+from ...engine.session.consent import Consent
+from ...engine.session.session import Session
 from ...errors import Failed, Refused
 from ...observed.diagnosis.remedies import Remedy, wording_of
 from ...observed.state import ClusterState, quorum
@@ -35,22 +48,9 @@ from ...plan.steps.data import ASIDE
 from ...plan.steps.recover import Unreadable
 from ...values.codes import Coded
 from ..backups.surviving_logs import Survivor, furthest, keep_agreeing_logs, read_logs
-from ..carry_out import carry_out
-from ..installation.choice import installation_of
 from ..patroni import old_keys
 from ..patroni.old_keys import OldKeys
 from ..patroni.rebuild_pause import Pause, changed_leaders, stale_leaders
-from ..rollout.checks.release import member_versions
-from ..rollout.restore_state import (
-    MovedAside,
-    RestoreNote,
-    is_back,
-    marked_back,
-    stamp_of,
-)
-from ..session.cache import spool_dir
-from ..session.consent import Consent
-from ..session.session import Session
 from . import other_members, rebuild, resume, revisions
 from .hints import hint_on_failure
 from .rebuild import Rebuild

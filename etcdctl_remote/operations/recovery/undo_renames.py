@@ -7,6 +7,13 @@ from dataclasses import replace
 from datetime import UTC, datetime
 
 from ...desired.inventory.model import ClusterSpec
+from ...engine.carry_out import allow_announced, carry_out
+from ...engine.installation.choice import installation_of
+from ...engine.installation.interface import Installation
+from ...engine.rollout import restore_state
+from ...engine.rollout.restore_state import MovedAside, RestoreNote
+from ...engine.session.consent import Consent
+from ...engine.session.session import Session
 from ...errors import Failed, Refused
 from ...observed.diagnosis.remedies import Remedy, wording_of
 from ...observed.state import ClusterState, Data, quorum
@@ -17,14 +24,7 @@ from ...plan.steps.data import ASIDE
 from ...plan.steps.node import StartEtcd
 from ...plan.steps.restore import Places, PutBack
 from ...values.codes import Coded
-from ..carry_out import allow_announced, carry_out
 from ..deploy.start_stop import plan_whole_start
-from ..installation.choice import installation_of
-from ..installation.interface import Installation
-from ..rollout import restore_state
-from ..rollout.restore_state import MovedAside, RestoreNote
-from ..session.consent import Consent
-from ..session.session import Session
 from . import rebuild, revisions
 
 WATCHERS = Coded("revisions-go-back", f"revisions go back: {revisions.RESTART}")

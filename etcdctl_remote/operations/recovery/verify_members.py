@@ -7,13 +7,13 @@ from pathlib import Path
 
 from ...backups.drill import Compacted, read_content_at
 from ...backups.manifest import Content
+from ...engine.session.session import Session
 from ...errors import Failed
 from ...observed.state import ClusterState
 from ..auth import node_users
 from ..backups.drill import describe
 from ..compare.stall import prepare_hash
 from ..patroni import old_keys
-from ..session.session import Session
 from .revisions import first_revision
 
 

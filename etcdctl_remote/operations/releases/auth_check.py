@@ -7,6 +7,8 @@ from collections.abc import Collection
 from ... import scripts
 from ...desired.etcd import advisories, advisory_table, versions
 from ...desired.inventory.model import Version
+from ...engine import tokens
+from ...engine.session.session import Session
 from ...errors import CommandFailed, Refused
 from ...etcd_api.denial import DENIAL
 from ...observed.host.unit_state import UnitConfig
@@ -14,10 +16,8 @@ from ...observed.member import auth
 from ...observed.state import ClusterState
 from ...plan.step import Plan
 from ...remote.host import Command, Host
-from ..auth import tokens
 from ..clients import endpoint_change
 from ..patroni import patroni
-from ..session.session import Session
 
 
 def check_clients(session: Session, target: Version) -> Plan:

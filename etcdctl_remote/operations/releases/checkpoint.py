@@ -13,12 +13,12 @@ from dataclasses import replace
 
 from ...desired.etcd import advisories, advisory_table
 from ...desired.inventory.model import Version
+from ...engine.session.session import Session
 from ...errors import Failed, Interrupted, Locked, Problem, Refused, Unreachable, unchanged
 from ...observed.state import ClusterState
 from ...plan.step import Plan, Stage
 from ...plan.steps.release import AwaitSnapshot, CancelDowngrade, EnableDowngrade
 from ...plan.version_conditions import agreed_on
-from ..session.session import Session
 from .release_change import RERUN, ReleaseChange, require_newest_etcdctl
 
 

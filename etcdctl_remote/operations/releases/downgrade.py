@@ -19,19 +19,19 @@ from datetime import UTC, datetime
 
 from ...desired.etcd import advisories, upgrade_path
 from ...desired.inventory.model import Version
+from ...engine.carry_out import carry_out
+from ...engine.rollout import apply
+from ...engine.rollout.apply import acquire_all_archives
+from ...engine.rollout.rolling import plan_rolling
+from ...engine.rollout.switch_certificates import refuse_lost_revocations
+from ...engine.session.consent import Consent
+from ...engine.session.session import Session, require_addresses
 from ...observed.state import ClusterState
 from ...plan import conditions, version_conditions
 from ...plan.permit import risks
 from ...plan.step import LossNote, Plan, Stage
 from ...plan.steps.release import EnableDowngrade
-from ..carry_out import carry_out
 from ..clients import endpoint_change
-from ..rollout import apply
-from ..rollout.apply import acquire_all_archives
-from ..rollout.rolling import plan_rolling
-from ..rollout.switch_certificates import refuse_lost_revocations
-from ..session.consent import Consent
-from ..session.session import Session, require_addresses
 from . import release_change
 from .auth_check import refuse_status_denied
 from .inventory_version import record_version, refuse_unfit_inventory

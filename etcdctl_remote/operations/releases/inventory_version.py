@@ -7,9 +7,9 @@ from pathlib import Path
 
 from ...desired.inventory import editing, reader
 from ...desired.inventory.model import Version
+from ...engine.session.session import Session
 from ...errors import Failed, Problem, UsageError
 from ...plan.events import Reached
-from ..session.session import Session
 
 V2 = "enable-v2"
 

@@ -12,6 +12,10 @@ from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
 from ...desired.inventory.model import Version
+from ...engine.rollout import membership
+from ...engine.rollout.desired_state import as_deployed
+from ...engine.rollout.rolling import plan_rolling
+from ...engine.session.session import Session
 from ...errors import Failed, Locked, Refused
 from ...observed.data.v2_store import SNAPSHOT_COUNT, V2Key
 from ...observed.state import ClusterState
@@ -19,10 +23,6 @@ from ...plan.step import Plan, Stage
 from ...plan.steps.release import REMOVE_V2_ACCOUNTS, AddEntries, AwaitSnapshot
 from ...plan.steps.v2_keys import RemoveV2Keys, refuse_written
 from ...values.codes import Coded
-from ..rollout import membership
-from ..rollout.desired_state import as_deployed
-from ..rollout.rolling import plan_rolling
-from ..session.session import Session
 from .inventory_version import record_v2_off
 from .release_change import RERUN, ReleaseChange, v2_checks
 from .restarts import observe_serving, restart_members

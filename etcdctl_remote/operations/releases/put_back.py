@@ -17,6 +17,16 @@ from ...desired.host.render import systemd
 from ...desired.host.spec import DirSpec, FileSpec, HostSpec, LinkSpec
 from ...desired.inventory.model import Version
 from ...desired.layout import Layout
+from ...engine.carry_out import carry_out, take_back
+from ...engine.rollout.checks.data_unchanged import data_unchanged
+from ...engine.rollout.checks.safety import refuse_unreachable
+from ...engine.rollout.desired_state import stale, without_bootstrap_flags
+from ...engine.rollout.restart_member import restart_stages
+from ...engine.rollout.stability import observe_stable
+from ...engine.rollout.trials.peer_links import refuse_partitioned
+from ...engine.rollout.verify import paths_to_observe
+from ...engine.session.consent import Consent
+from ...engine.session.session import Session
 from ...errors import Failed, Interrupted, Problem
 from ...observed.host.unit_state import UnitState
 from ...observed.state import ClusterState, HostState
@@ -24,16 +34,6 @@ from ...plan import conditions, version_conditions
 from ...plan.permit import limit_risks, risks
 from ...plan.reconcile import files
 from ...plan.step import Plan
-from ..carry_out import carry_out, take_back
-from ..rollout.checks.data_unchanged import data_unchanged
-from ..rollout.checks.safety import refuse_unreachable
-from ..rollout.desired_state import stale, without_bootstrap_flags
-from ..rollout.restart_member import restart_stages
-from ..rollout.stability import observe_stable
-from ..rollout.trials.peer_links import refuse_partitioned
-from ..rollout.verify import paths_to_observe
-from ..session.consent import Consent
-from ..session.session import Session
 from .release_change import RERUN, ReleaseChange, installed_versions, replaceable
 
 

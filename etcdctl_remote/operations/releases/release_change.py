@@ -11,6 +11,13 @@ from ...desired.etcd import settings
 from ...desired.host.spec import HostSpec
 from ...desired.inventory.model import ClusterSpec, Version
 from ...desired.layout import Layout
+from ...engine.rollout.checks.quorum_refusals import denied
+from ...engine.rollout.checks.release import version_of
+from ...engine.rollout.checks.safety import refuse_unsafe
+from ...engine.rollout.desired_state import DesiredState
+from ...engine.rollout.install import release_steps
+from ...engine.rollout.trials.new_settings import trial_starts
+from ...engine.session.session import Session
 from ...errors import Failed, Refused, unchanged
 from ...observed import rows
 from ...observed.state import ClusterState
@@ -22,13 +29,6 @@ from ...plan.steps.release import CheckV2Store, SaveSnapshot
 from ...releases.distribution import Source
 from ..compare.member_lists import refuse_list_mismatch
 from ..compare.refusals import refuse_different
-from ..rollout.checks.quorum_refusals import denied
-from ..rollout.checks.release import version_of
-from ..rollout.checks.safety import refuse_unsafe
-from ..rollout.desired_state import DesiredState
-from ..rollout.install import release_steps
-from ..rollout.trials.new_settings import trial_starts
-from ..session.session import Session
 
 SNAPSHOTS = "snapshots"
 """A folder next to the inventory, with a subfolder for each cluster."""

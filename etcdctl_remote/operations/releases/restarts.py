@@ -7,17 +7,17 @@ from contextlib import contextmanager
 from dataclasses import replace
 
 from ...desired.inventory.model import ClusterSpec, Version
+from ...engine.rollout import apply
+from ...engine.rollout.rolling import plan_rolling
+from ...engine.rollout.stability import wait_for_gate
+from ...engine.rollout.verify import refuse_stalled, verify_converged
+from ...engine.session.session import Session
 from ...errors import Failed, Interrupted, Locked, Problem, Refused, Unreachable, UsageError
 from ...observed.state import ClusterState
 from ...plan import conditions, version_conditions
 from ...plan.permit import limit_risks
 from ...plan.step import Plan, Stage
 from ...plan.steps.node import RestartEtcd
-from ..rollout import apply
-from ..rollout.rolling import plan_rolling
-from ..rollout.stability import wait_for_gate
-from ..rollout.verify import refuse_stalled, verify_converged
-from ..session.session import Session
 from .put_back import fallback, put_back
 from .release_change import (
     RERUN,

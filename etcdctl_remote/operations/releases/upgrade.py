@@ -23,6 +23,14 @@ from datetime import UTC, datetime
 
 from ...desired.etcd import advisories, upgrade_path, versions
 from ...desired.inventory.model import Version
+from ...engine.carry_out import carry_out
+from ...engine.rollout import apply, membership
+from ...engine.rollout.apply import acquire_all_archives
+from ...engine.rollout.desired_state import as_deployed, stale
+from ...engine.rollout.rolling import plan_rolling
+from ...engine.rollout.switch_certificates import refuse_lost_revocations
+from ...engine.session.consent import Consent
+from ...engine.session.session import Session, require_addresses
 from ...errors import Failed, Refused
 from ...observed.data.v2_store import leaving_v2
 from ...observed.state import ClusterState
@@ -31,15 +39,7 @@ from ...plan.permit import risks
 from ...plan.step import Plan, Stage
 from ...plan.steps.release import CancelDowngrade, RewriteMembers
 from ...values.codes import coded
-from ..carry_out import carry_out
 from ..patroni import patroni
-from ..rollout import apply, membership
-from ..rollout.apply import acquire_all_archives
-from ..rollout.desired_state import as_deployed, stale
-from ..rollout.rolling import plan_rolling
-from ..rollout.switch_certificates import refuse_lost_revocations
-from ..session.consent import Consent
-from ..session.session import Session, require_addresses
 from . import checkpoint, leave_v2, release_change, v2_usage
 from .auth_check import check_clients, refuse_status_denied
 from .inventory_version import record_version, refuse_unfit_inventory

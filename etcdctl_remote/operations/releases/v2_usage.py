@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 
+from ...engine.session.session import Session
 from ...errors import Refused
 from ...observed.data.v2_store import V2Api, V2Files, V2Key, read_files, serves_v2
 from ...observed.state import ClusterState
@@ -18,7 +19,6 @@ from ...values import untrusted
 from ...values.codes import Coded
 from ...values.quantities import counted
 from ..auth import admin
-from ..session.session import Session
 
 WATCH = 11
 """Seconds to watch for writes. Patroni writes every 10 s by default."""

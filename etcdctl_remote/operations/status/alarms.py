@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
+from ...engine.rollout.stability import SHORT_SETTLE, observe_stable
+from ...engine.session.session import Session
 from ...observed.member.alarms import Alarm, active_alarms
 from ...observed.rows import rows
-from ..rollout.stability import SHORT_SETTLE, observe_stable
-from ..session.session import Session
 
 
 @dataclass(frozen=True)

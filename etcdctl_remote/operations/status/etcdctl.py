@@ -9,10 +9,10 @@ from typing import BinaryIO
 
 from ... import scripts
 from ...desired.layout import Layout
+from ...engine.session.session import Session
 from ...errors import UsageError, none_reached, set_host
 from ...observed.member.etcdctl import argv
 from ...remote.host import Command
-from ..session.session import Session
 
 GATED = {
     "defrag": "defrag",

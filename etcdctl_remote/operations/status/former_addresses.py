@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
+from ...engine.session.session import Session
 from ...observed.certificates.on_node import NodeCertificates
 from ...observed.host.addresses import AddressFault
 from ...observed.state import ClusterState
-from ..session.session import Session
 
 
 def address_faults(
@@ -17,7 +17,7 @@ def address_faults(
 
     During a restore the hosts may have different data, and the advice would start members.
     """
-    from ..installation.attached.record import read_restores  # noqa: PLC0415 (slow to load)
+    from ...engine.installation.attached.record import read_restores  # noqa: PLC0415 (slow to load)
 
     faults = session.observer.address_faults(state, certificates)
     return [] if faults and read_restores(session).unfinished else faults

@@ -11,6 +11,7 @@ from functools import partial
 from ... import scripts
 from ...desired.inventory.abilities import has_programs
 from ...desired.inventory.model import NodeSpec
+from ...engine.session.session import Session
 from ...errors import Problem, Unreachable, in_full, message_without_host, none_reached, split_answers
 from ...etcd_api.gateway import ERRORS
 from ...observed.health import EndpointHealth, HealthAnswer, HealthReport
@@ -20,7 +21,6 @@ from ...observed.member.member_state import Endpoint
 from ...remote.host import Command, Host
 from ...values.codes import Coded
 from ..backups.baselines import local_baselines, reported_fall
-from ..session.session import Session
 
 TIMEOUT = 5
 """Seconds: etcdctl's own default for one command."""

@@ -6,11 +6,11 @@ from collections.abc import Mapping
 from dataclasses import dataclass, replace
 
 from ...desired.inventory.abilities import has_programs
+from ...engine.session.session import Session
 from ...observed.diagnosis.split import describe_split, serves_alone
 from ...observed.health import HealthAnswer
 from ...observed.state import ClusterState
 from ...values.codes import Coded
-from ..session.session import Session
 from .former_addresses import address_faults
 from .write_trial import write_faults
 

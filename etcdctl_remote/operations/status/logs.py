@@ -8,12 +8,12 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 
 from ...desired.etcd.logs import only_files
+from ...engine.session.session import Session
 from ...errors import attribute_to_host
 from ...observed.member.log_entry import LogEntry
 from ...remote.host import Host
 from ...remote.runners import OUR_UNIT, Runner
 from ...values import untrusted
-from ..session.session import Session
 from .etcdctl import choose
 
 Entry = tuple[int, str, str]

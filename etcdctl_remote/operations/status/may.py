@@ -7,6 +7,8 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from ...desired.inventory import reader
+from ...engine.rollout.stability import observe_stable
+from ...engine.session.session import Session
 from ...errors import UsageError, refuse_mistakes
 from ...observed.health import MemberView
 from ...plan import conditions
@@ -14,8 +16,6 @@ from ...plan import quorum_gate as gate
 from ...plan.quorum_gate import Act, Intent, Verdict
 from ...plan.quorum_view import QuorumView, quorum_view
 from ...values.codes import coded
-from ..rollout.stability import observe_stable
-from ..session.session import Session
 
 
 @dataclass(frozen=True)

@@ -8,15 +8,15 @@ from typing import Literal
 
 from ...desired.inventory.model import ClusterSpec
 from ...desired.layout import Layout
+from ...engine.rollout import pending_change
+from ...engine.rollout.stability import SHORT_SETTLE, observe_stable
+from ...engine.session.session import Session
 from ...observed.diagnosis.faults import diagnose, member_of_row
 from ...observed.health import StatusRow
 from ...observed.member.matching import peer_url
 from ...observed.member.member_state import Member
 from ...observed.rows import rows
 from ...observed.state import ClusterState
-from ..rollout import pending_change
-from ..rollout.stability import SHORT_SETTLE, observe_stable
-from ..session.session import Session
 
 Role = Literal["leader", "voter", "learner", "unstarted", "ghost", "not a member"]
 

@@ -6,10 +6,10 @@ from collections.abc import Iterator
 from datetime import UTC, datetime
 
 from ...backups.on_nodes import OnNode, read_node_schedule
+from ...engine.session.session import Session
 from ...observed.state import ClusterState
 from ...values.codes import Coded
 from ..backups.schedule import LATE_AFTER_INTERVALS, is_late, most_common_schedule
-from ..session.session import Session
 
 
 def schedule_faults(session: Session, state: ClusterState) -> Iterator[Coded]:

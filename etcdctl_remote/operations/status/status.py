@@ -9,6 +9,12 @@ from datetime import UTC, datetime
 from ...desired.inventory.abilities import has_store
 from ...desired.inventory.model import ClusterSpec, TlsSpec
 from ...desired.layout import Layout
+from ...engine.rollout import lost_certificates, pending_change
+from ...engine.rollout.checks.host_setup import unguarded
+from ...engine.rollout.checks.member_list import misnamed
+from ...engine.rollout.stability import SHORT_SETTLE, observe_stable
+from ...engine.rollout.trials.connection_faults import connection_faults
+from ...engine.session.session import Session
 from ...errors import NotOurs
 from ...local.background import start_in_background
 from ...observed.certificates import attached
@@ -33,12 +39,6 @@ from ...values.codes import Coded, coded
 from ..backups.baselines import local_baselines, observed_fall
 from ..deploy.former_backups import backups_note
 from ..deploy.past_destroys import destroyed_note
-from ..rollout import lost_certificates, pending_change
-from ..rollout.checks.host_setup import unguarded
-from ..rollout.checks.member_list import misnamed
-from ..rollout.stability import SHORT_SETTLE, observe_stable
-from ..rollout.trials.connection_faults import connection_faults
-from ..session.session import Session
 from ..team import inventory_check, store_check
 from ..unfinished.in_etcd import has_our_pause
 from ..unfinished.traces import has_traces, trace_paths

@@ -8,6 +8,7 @@ from dataclasses import replace
 
 from ... import scripts
 from ...desired.layout import Layout
+from ...engine.session.session import Session
 from ...errors import split_answers
 from ...observed.diagnosis.stop_signals import WINDOW, Kubelet, StopEvidence, ToldToStop, told_to_stop
 from ...observed.member import log_events
@@ -17,7 +18,6 @@ from ...remote.host import Command, Host
 from ...remote.lock import busy_file
 from ...remote.runners import StaticPod
 from ...values import untrusted
-from ..session.session import Session
 
 MINUTE = 60
 TASK_DELAY = 5.0

@@ -12,6 +12,7 @@ from concurrent.futures import wait
 from contextlib import suppress
 
 from ... import scripts
+from ...engine.session.session import Session
 from ...errors import CommandFailed, Problem
 from ...local.background import result_within, start_in_background
 from ...observed.diagnosis import failed_writes
@@ -20,7 +21,6 @@ from ...observed.state import ClusterState
 from ...plan.requests.choice import member_on
 from ...remote.host import Command, Host
 from ...values import untrusted
-from ..session.session import Session
 
 QUICK = 1.0
 """Seconds for the answer over an open connection. After that a second test write gets all of `WAIT`."""

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+from ...engine.session.duties import Duties
+from ...engine.session.session import Session
 from ...errors import Refused, split_answers
 from ...observed.host.change_record import Record
 from ...pki import history
@@ -12,8 +14,6 @@ from ...pki.from_nodes import BUNDLES
 from ...pki.generation import Generation
 from ...plan.step import Plan
 from ...values.codes import Coded
-from ..session.duties import Duties
-from ..session.session import Session
 from . import by_certificates
 
 NOT_LOCKED_OUT = Coded(

@@ -13,12 +13,12 @@ from typing import get_args
 
 from ...desired.inventory.model import ClientTls, Version
 from ...desired.inventory.summary import HASHED, RECIPIENT, summary
+from ...engine.session.duties import Duties
+from ...engine.session.session import Session
 from ...errors import Refused, unchanged
 from ...observed.host.change_record import Author, Entry
 from ...plan.step import Plan
 from ...values.codes import Coded, code_of, coded
-from ..session.duties import Duties
-from ..session.session import Session
 
 FETCH = "get the inventory of the folder that made that change"
 

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from ...engine.rollout.lost_certificates import require_certificates
+from ...engine.session.session import Session
 from ...errors import split_answers
 from ...pki import chain, history
 from ...pki.authority import plain_name
@@ -11,8 +13,6 @@ from ...pki.clients.issued import read_register
 from ...pki.from_nodes import BUNDLES
 from ...plan.step import Plan
 from ...values.codes import coded
-from ..rollout.lost_certificates import require_certificates
-from ..session.session import Session
 from . import by_certificates, store_check
 
 COMES_BACK = {

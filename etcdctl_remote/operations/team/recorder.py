@@ -15,6 +15,8 @@ from ... import scripts
 from ...desired.inventory import reader
 from ...desired.inventory.summary import RECIPIENT, summary
 from ...desired.layout import Layout
+from ...engine.session.duties import Duties
+from ...engine.session.session import Session
 from ...errors import Failed, Problem, UsageError, split_answers, unchanged
 from ...observed.host.change_record import Author, Entry, Record, SharedCopy, StoreState
 from ...pki import history
@@ -23,8 +25,6 @@ from ...pki.history import Stamp
 from ...plan.journal import Journal, operator
 from ...plan.step import Plan
 from ...remote.host import Command, Host
-from ..session.duties import Duties
-from ..session.session import Session
 from . import by_certificates, ca_keys, inventory_check
 from .shared_store import content_of, is_shared, not_shared, publish
 from .store_check import token_of

@@ -26,6 +26,10 @@ from ...backups.open import open_backup_store
 from ...backups.store import BackupStore, at_most
 from ...desired.inventory.model import SharedSpec
 from ...desired.inventory.summary import recipient_key
+from ...engine.session.cache import work_folder
+from ...engine.session.duties import Duties
+from ...engine.session.records import Records
+from ...engine.session.session import Session
 from ...errors import Failed, Problem, Refused, UsageError, unchanged
 from ...local import disk
 from ...observed.host.change_record import Record, SharedCopy
@@ -35,10 +39,6 @@ from ...pki.keyring import decrypt, encrypt
 from ...pki.store import Store
 from ...plan.step import Plan
 from ..certificates.restore import staged, swap_in
-from ..session.cache import work_folder
-from ..session.duties import Duties
-from ..session.records import Records
-from ..session.session import Session
 from .store_check import read_records, token_of
 
 

@@ -13,6 +13,9 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 
+from ...engine.session.duties import Duties, StoreUse
+from ...engine.session.records import Records
+from ...engine.session.session import Session
 from ...errors import Refused, UsageError, gather, split_answers, unchanged
 from ...observed.host import change_record
 from ...observed.host.change_record import Author, HostRecord, Record, StoreState
@@ -21,9 +24,6 @@ from ...pki import history
 from ...pki.generation import Generation
 from ...pki.history import CAS, REVOCATIONS, SECRETS, TITLES
 from ...values.codes import Coded
-from ..session.duties import Duties, StoreUse
-from ..session.records import Records
-from ..session.session import Session
 from . import by_certificates
 
 Behind = Mapping[str, Author | None]

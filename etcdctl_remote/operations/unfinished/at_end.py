@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 
+from ...engine.session.session import Session
 from ...errors import Problem
 from ...local.background import result_within, start_in_background
 from ...values.codes import Coded
-from ..session.session import Session
 from .in_etcd import has_trace_in_etcd
 
 SECONDS = 8.0

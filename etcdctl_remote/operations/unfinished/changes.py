@@ -8,16 +8,16 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from ...desired.inventory.abilities import allows, has_store
+from ...engine.installation.attached.record import read_restores
+from ...engine.rollout import pending_change, restore_state
+from ...engine.rollout.checks.identity import CONTINUE, describe_adoption
+from ...engine.session.session import Session
 from ...observed.diagnosis.remedies import Remedy, wording_of
 from ...observed.diagnosis.status_advice import advise_one_version, downgrade_notes
 from ...observed.member.matching import member_of
 from ...observed.state import ClusterState
 from ...values.codes import Coded, coded
-from ..installation.attached.record import read_restores
 from ..patroni.resume import still_paused
-from ..rollout import pending_change, restore_state
-from ..rollout.checks.identity import CONTINUE, describe_adoption
-from ..session.session import Session
 from ..team.ca_keys import pending_lockout
 from .in_store import ca_replacement
 from .traces import versions_on_hosts

@@ -6,9 +6,9 @@ from collections.abc import Callable
 from contextlib import closing, suppress
 
 from ...desired.layout import PAUSE_RECORD
+from ...engine.session.session import Session
 from ...etcd_api.gateway import ERRORS, MemberApi, encoded
 from ...observed.member.answers import MEMBERS, TIMEOUT
-from ..session.session import Session
 
 
 def has_our_pause(session: Session) -> bool:

@@ -6,12 +6,12 @@ from collections.abc import Iterator
 from contextlib import suppress
 
 from ...desired.inventory.model import ClusterSpec
+from ...engine.session.user_interface import UserInterface
 from ...errors import Problem
 from ...pki.generation import Generation, State
 from ...pki.rotation import title, unfinished_ca_notes
 from ...pki.store import Store
 from ...values.codes import Coded, coded
-from ..session.user_interface import UserInterface
 
 
 def ca_replacement(generation: Generation | None) -> Iterator[Coded]:

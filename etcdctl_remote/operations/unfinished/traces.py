@@ -7,10 +7,10 @@ from __future__ import annotations
 
 from ...desired.inventory.model import ClusterSpec, Version
 from ...desired.layout import Layout
+from ...engine.rollout import restore_state
+from ...engine.rollout.checks.release import version_of
 from ...observed.state import ClusterState, Data
 from ...plan.version_conditions import downgrade_target
-from ..rollout import restore_state
-from ..rollout.checks.release import version_of
 
 
 def trace_paths(cluster: ClusterSpec) -> tuple[str, ...]:

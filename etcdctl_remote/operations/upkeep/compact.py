@@ -15,6 +15,12 @@ from dataclasses import dataclass, replace
 from datetime import UTC, datetime, timedelta
 from statistics import median_high
 
+from ...engine.carry_out import carry_out
+from ...engine.rollout import membership
+from ...engine.rollout.observe_members import observe_members
+from ...engine.session.consent import Consent
+from ...engine.session.laptop_clock import disagreeing_clocks, refuse_wrong_clock
+from ...engine.session.session import Session
 from ...errors import CommandFailed, Failed, Refused, UsageError
 from ...observed.state import ClusterState
 from ...plan.events import AtRevision
@@ -23,12 +29,6 @@ from ...plan.requests.interface import COMPACTED, Requests
 from ...plan.step import Fact, LossNote, Plan, Stage
 from ...plan.steps.upkeep import Compact
 from ...values.codes import Coded
-from ..carry_out import carry_out
-from ..rollout import membership
-from ..rollout.observe_members import observe_members
-from ..session.consent import Consent
-from ..session.laptop_clock import disagreeing_clocks, refuse_wrong_clock
-from ..session.session import Session
 from . import revision_times
 
 COMPACTION_KEY = "compact_rev_key"

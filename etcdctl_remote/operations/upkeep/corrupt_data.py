@@ -9,6 +9,11 @@ from __future__ import annotations
 
 from functools import partial
 
+from ...engine.carry_out import carry_out
+from ...engine.rollout import membership
+from ...engine.rollout.canary import connect
+from ...engine.session.consent import Consent
+from ...engine.session.session import Session
 from ...errors import Refused
 from ...observed.diagnosis.remedies import Remedy, wording_of
 from ...observed.member.member_state import CORRUPT, NO_ID
@@ -16,14 +21,9 @@ from ...observed.rows import alarms_by_member
 from ...observed.state import ClusterState
 from ...plan.step import Plan, Stage
 from ...plan.steps.upkeep import RaiseCorruptAlarm
-from ..carry_out import carry_out
 from ..compare.compare import compare_hashes, compare_serving
 from ..compare.comparison import Comparison, advise_replacement
 from ..compare.refusals import refusal
-from ..rollout import membership
-from ..rollout.canary import connect
-from ..session.consent import Consent
-from ..session.session import Session
 
 
 def refuse_different(session: Session, consent: Consent, state: ClusterState) -> str:

@@ -17,17 +17,17 @@ from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass
 
 from ...desired.inventory.model import ClusterSpec
+from ...engine.carry_out import carry_out
+from ...engine.rollout import membership
+from ...engine.rollout.observe_members import observe_members
+from ...engine.session.consent import Consent
+from ...engine.session.session import Session
 from ...observed.data.quota import is_filled_by_free_pages
 from ...observed.state import ClusterState, HostState
 from ...plan import conditions
 from ...plan.permit import risks
 from ...plan.step import Fact, Plan
 from ...values.quantities import size
-from ..carry_out import carry_out
-from ..rollout import membership
-from ..rollout.observe_members import observe_members
-from ..session.consent import Consent
-from ..session.session import Session
 from . import defrag_steps, defrag_time
 from .defrag_steps import DefragLimits, DefragState
 

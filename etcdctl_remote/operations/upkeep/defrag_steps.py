@@ -13,6 +13,10 @@ from dataclasses import dataclass, replace
 from ...desired.etcd import advisories, advisory_table
 from ...desired.inventory.abilities import allows
 from ...desired.inventory.model import Version
+from ...engine.rollout import membership
+from ...engine.rollout.restart_member import hand_over_stages, order
+from ...engine.rollout.stability import observe_stable
+from ...engine.session.session import Session
 from ...errors import Failed, Problem, Refused, gather
 from ...observed.data.database_copies import DatabaseCopies, find_copies
 from ...observed.diagnosis.data_loss import rescue_commands, runs_without_data, runs_without_data_advice
@@ -26,10 +30,6 @@ from ...plan.step import Plan, Stage
 from ...plan.steps.upkeep import Defragment, RemoveCopies
 from ...remote.runners import StaticPod
 from ...values.quantities import seconds, size
-from ..rollout import membership
-from ..rollout.restart_member import hand_over_stages, order
-from ..rollout.stability import observe_stable
-from ..session.session import Session
 from . import defrag_time
 from .defrag_time import Measurement
 

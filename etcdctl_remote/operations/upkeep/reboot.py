@@ -19,6 +19,16 @@ from dataclasses import dataclass, replace
 from functools import cache
 from pathlib import Path
 
+from ...engine import tokens
+from ...engine.carry_out import carry_out
+from ...engine.rollout import apply
+from ...engine.rollout.checks.data_unchanged import data_unchanged
+from ...engine.rollout.checks.safety import refuse_non_members
+from ...engine.rollout.desired_state import DesiredState
+from ...engine.rollout.lost_certificates import require_certificates
+from ...engine.rollout.restart_member import order, refuse_obstacles, restart_stages
+from ...engine.session.consent import Consent
+from ...engine.session.session import Session, require_addresses
 from ...errors import Problem, Refused, unchanged
 from ...observed.host.boot import Boot, read_boot
 from ...observed.state import ClusterState
@@ -28,17 +38,7 @@ from ...plan.quorum_gate import Act, Intent
 from ...plan.step import Fact, PlainLines, Plan, Stage
 from ...plan.steps.node import StartEtcd
 from ...plan.steps.reboot import Reboot, RunCommand, StopForReboot, stay_stopped
-from ..auth import tokens
-from ..carry_out import carry_out
 from ..deploy.restart import refuse_too_few, refuse_unfit
-from ..rollout import apply
-from ..rollout.checks.data_unchanged import data_unchanged
-from ..rollout.checks.safety import refuse_non_members
-from ..rollout.desired_state import DesiredState
-from ..rollout.lost_certificates import require_certificates
-from ..rollout.restart_member import order, refuse_obstacles, restart_stages
-from ..session.consent import Consent
-from ..session.session import Session, require_addresses
 
 _AFTERWARDS = (
     "a member that was stopped starts by itself, once your command or the reboot has ended. A new run takes every host "

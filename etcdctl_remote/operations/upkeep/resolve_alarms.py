@@ -19,6 +19,12 @@ from dataclasses import dataclass, replace
 from functools import partial
 
 from ...desired.inventory.model import ClusterSpec
+from ...engine.carry_out import carry_out
+from ...engine.rollout import membership
+from ...engine.rollout.observe_members import observe_members
+from ...engine.rollout.restart_member import order
+from ...engine.session.consent import Consent
+from ...engine.session.session import Session
 from ...errors import Failed, Refused
 from ...observed.data.quota import NEARLY_FULL_SHARE, advise_raising, is_full, running_quota, used_share
 from ...observed.diagnosis.remedies import Remedy, wording_of
@@ -33,12 +39,6 @@ from ...plan.step import Fact, Plan, Stage
 from ...plan.steps.upkeep import DisarmAlarms, ProveWrites
 from ...values.codes import Coded, coded
 from ...values.quantities import size
-from ..carry_out import carry_out
-from ..rollout import membership
-from ..rollout.observe_members import observe_members
-from ..rollout.restart_member import order
-from ..session.consent import Consent
-from ..session.session import Session
 from . import compact, defrag_steps
 from .corrupt_data import refuse_different
 from .defrag_steps import DefragLimits, DefragState

@@ -10,6 +10,8 @@ from contextlib import closing, suppress
 from dataclasses import replace
 
 from ...desired.inventory.abilities import allows
+from ...engine.session.observer import MetricsListener
+from ...engine.session.session import Session
 from ...errors import HostKeyRefused, LoginFailed, NotOurs, Problem, in_full, message_without_host
 from ...etcd_api.gateway import ERRORS, Gateway
 from ...etcd_api.responses import DIAL_SECONDS
@@ -19,8 +21,6 @@ from ...observed.member import answers
 from ...remote.fleet import Fleet
 from ...remote.host import Host, Tunnel
 from ...values.secret import Secret
-from ..session.observer import MetricsListener
-from ..session.session import Session
 from ..status.status import days_left
 from .timeline import Counters, MemberReading
 

@@ -14,14 +14,14 @@ from pathlib import Path
 
 from ...desired.inventory import reader
 from ...desired.inventory.model import ClusterSpec
+from ...engine.session.duties import Duties, Mode, StoreUse
+from ...engine.session.records import Records
+from ...engine.session.session import Session
+from ...engine.session.user_interface import UserInterface
 from ...errors import Problem, Refused
 from ...local.background import start_in_background
 from ...observed.member.answers import MemberConnections
 from ...operations.connect.ownership_checks import refuse_foreign_hosts
-from ...operations.session.duties import Duties, Mode, StoreUse
-from ...operations.session.records import Records
-from ...operations.session.session import Session
-from ...operations.session.user_interface import UserInterface
 from ...operations.unfinished.at_end import report_unfinished_after
 from ...remote.fleet import Fleet
 
@@ -48,7 +48,7 @@ def prepare_session(session: Session, path: Path, duties: Duties) -> Iterator[Se
 @contextmanager
 def _prepare_attached(session: Session, duties: Duties) -> Iterator[Session]:
     """Prepare the session of an attached cluster, which has no certificate store and no records on its hosts."""
-    from ...operations.installation.attached.session import find_attached
+    from ...engine.installation.attached.session import find_attached
 
     _guard_secrets(session, duties)
     session = find_attached(session, for_change=duties.mode == "change")

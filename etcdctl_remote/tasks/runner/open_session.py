@@ -10,14 +10,14 @@ from typing import TYPE_CHECKING
 
 from ...desired.inventory import reader
 from ...desired.inventory.model import ClusterSpec
+from ...engine.session.duties import Duties, StoreUse, looking, refuse_attached
+from ...engine.session.user_interface import UserInterface
 from ...errors import Interrupted, Problem, Unreachable, unwrapped
-from ...operations.session.duties import Duties, StoreUse, looking, refuse_attached
-from ...operations.session.user_interface import UserInterface
 from ...pki.keyring import Keyring, Passphrase
 from .deferred import Deferred, load
 
 if TYPE_CHECKING:
-    from ...operations.session.session import Session
+    from ...engine.session.session import Session
     from ...plan.journal import Journal
 
 
@@ -68,8 +68,8 @@ def open_session(
             meanwhile=partial(load, _prepare_session, *needs),
         )
         stack.enter_context(closing(fleet))
-        from ...operations.session.local_certificates import StoreAccess
-        from ...operations.session.session import Session
+        from ...engine.session.local_certificates import StoreAccess
+        from ...engine.session.session import Session
 
         connected = Session(
             cluster, fleet, journal, ui, unreachable, access=StoreAccess(keys, root_password=root_password)

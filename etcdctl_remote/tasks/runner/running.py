@@ -15,8 +15,8 @@ from typing import TYPE_CHECKING, Any, TypeVar
 from invoke.context import Context
 from invoke.exceptions import Exit
 
-from ...operations.session.duties import Duties, StoreUse, looking
-from ...operations.session.user_interface import UserInterface
+from ...engine.session.duties import Duties, StoreUse, looking
+from ...engine.session.user_interface import UserInterface
 from .deferred import Deferred
 from .flags import ShortFlagTask, choose_inventory, command
 from .last_lines import remember_unfinished
@@ -24,8 +24,8 @@ from .printed_commands import commands
 
 if TYPE_CHECKING:
     from ...console.terminal.output import Output
-    from ...operations.session.consent import Consent
-    from ...operations.session.session import Session
+    from ...engine.session.consent import Consent
+    from ...engine.session.session import Session
     from ...plan.canary import CanaryReport
     from ...plan.events import Event, Listener
     from ...plan.step import Plan
@@ -289,7 +289,7 @@ def consent_on(
     """Show the plan and give it to the `followers` before asking, so that the journal also has declined plans."""
     from ...console.run.plans import PlanView
     from ...console.terminal.ask import TerminalAsker
-    from ...operations.session.consent import Consent
+    from ...engine.session.consent import Consent
 
     def show(plan: Plan) -> None:
         if out.leave:  # otherwise the last line of a live display would come between plan and question

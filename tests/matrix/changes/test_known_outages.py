@@ -1,6 +1,6 @@
 """What released tools got wrong while they changed a running etcd, on real nodes: the gate stands in the way.
 
-`tests/unit/operations/rollout/test_known_outages.py` simulates the same ten incidents. Here, too, each is
+`tests/unit/engine/rollout/test_known_outages.py` simulates the same ten incidents. Here, too, each is
 tried twice: as it is, where it is refused and applications go on writing; and with the gate taken out of the
 program, where the same command does the harm. Where the mistake was the tool's own, `injected_bugs.py` makes it.
 

@@ -6,8 +6,8 @@ import time
 
 import pytest
 
+from etcdctl_remote.engine.rollout.stability import SETTLE
 from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.operations.rollout.stability import SETTLE
 from etcdctl_remote.plan.journal_entries import beside
 from tests import journals
 from tests.cluster import adopting, drive, saved_cluster

@@ -138,7 +138,7 @@ def interrupted_at_the_question(lab: Lab) -> None:
 
 
 LATE = (
-    "from etcdctl_remote.operations.session import consent; consent.STALE = 0.0; "
+    "from etcdctl_remote.engine.session import consent; consent.STALE = 0.0; "
     "from etcdctl_remote.program import main; main()"
 )
 """The program, for which every answer comes late."""

@@ -38,6 +38,8 @@ from etcdctl_remote.console.views import (
 from etcdctl_remote.console.views.health import health_table
 from etcdctl_remote.desired.host.schedule import Schedule
 from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, Version
+from etcdctl_remote.engine.installation.discovery.found import FoundEtcd
+from etcdctl_remote.engine.installation.discovery.locate import Located
 from etcdctl_remote.observed.certificates.report_model import CertReport, Flaw, Row, Validity
 from etcdctl_remote.observed.health import EndpointHealth, HealthReport, MemberView, StatusRow
 from etcdctl_remote.observed.host.findings import Finding, Grade
@@ -54,8 +56,6 @@ from etcdctl_remote.operations.compare.comparison import Comparison
 from etcdctl_remote.operations.diagnose.diagnose import Findings
 from etcdctl_remote.operations.diagnose.evidence import Evidence
 from etcdctl_remote.operations.diagnose.timeline import Moment
-from etcdctl_remote.operations.installation.discovery.found import FoundEtcd
-from etcdctl_remote.operations.installation.discovery.locate import Located
 from etcdctl_remote.operations.status.alarms import Alarms
 from etcdctl_remote.operations.status.may import GateAnswer
 from etcdctl_remote.operations.status.members import MemberRow, Members

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from types import SimpleNamespace
 
+from etcdctl_remote.engine.installation.ours import OurInstallation
 from etcdctl_remote.operations.deploy import restart
-from etcdctl_remote.operations.installation.ours import OurInstallation
 from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.plan.steps.membership import MoveMember
 from etcdctl_remote.plan.steps.node import RestartEtcd

@@ -9,9 +9,9 @@ import subprocess
 import pytest
 
 from etcdctl_remote import scripts
+from etcdctl_remote.engine.installation.discovery.candidates import HostScan
 from etcdctl_remote.observed.host.answer import parse, read_encoded_values
 from etcdctl_remote.observed.state import Data
-from etcdctl_remote.operations.installation.discovery.candidates import HostScan
 from tests.shells import runs, sh
 
 PUBLIC = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n"

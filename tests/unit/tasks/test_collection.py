@@ -15,8 +15,8 @@ from invoke.exceptions import Exit
 from invoke.parser.argument import Argument
 
 from etcdctl_remote.console.terminal.output import Output
+from etcdctl_remote.engine.session.session import Session
 from etcdctl_remote.errors import Unreachable, UsageError
-from etcdctl_remote.operations.session.session import Session
 from etcdctl_remote.plan.journal import Journal
 from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.remote.units import journal

@@ -47,7 +47,7 @@ def test_operation_is_loaded_during_the_logins_and_not_before(task, operation, t
     before, after = map(set, json.loads(done.stdout))
     assert {
         f"etcdctl_remote.operations.{operation}",
-        "etcdctl_remote.operations.session.session",
+        "etcdctl_remote.engine.session.session",
     } <= after - before
     if operation.startswith("status."):
         assert not {"jinja2", "h2"} & after

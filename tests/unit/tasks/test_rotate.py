@@ -12,8 +12,8 @@ import pytest
 from invoke.context import Context
 from invoke.exceptions import Exit
 
+from etcdctl_remote.engine.session.consent import Consent
 from etcdctl_remote.operations.certificates.replace_ca import CaRequest
-from etcdctl_remote.operations.session.consent import Consent
 from etcdctl_remote.pki.generation import Due
 from etcdctl_remote.pki.profiles import Kind
 from etcdctl_remote.pki.rotation import BOTH

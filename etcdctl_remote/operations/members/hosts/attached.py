@@ -16,6 +16,15 @@ from typing import Self
 
 from ....desired.inventory.model import ClusterSpec, NodeSpec
 from ....desired.layout import Layout
+from ....engine.installation.attached import stop_checks
+from ....engine.installation.attached.installation import AttachedInstallation
+from ....engine.installation.discovery import config
+from ....engine.installation.discovery.files import read_files
+from ....engine.installation.discovery.locate import Located
+from ....engine.rollout import membership
+from ....engine.rollout.observe_members import observe_members
+from ....engine.rollout.restart_member import require_runner
+from ....engine.session.session import Session
 from ....errors import Refused, gather, unchanged
 from ....observed.diagnosis.log_patterns import Topic
 from ....observed.diagnosis.remedies import can_rejoin
@@ -34,15 +43,6 @@ from ....plan.steps.restore import MARGIN, PREPARED, Places
 from ....remote.runners import API_SERVER, Stoppable
 from ....values.codes import Coded
 from ....values.quantities import size
-from ...installation.attached import stop_checks
-from ...installation.attached.installation import AttachedInstallation
-from ...installation.discovery import config
-from ...installation.discovery.files import read_files
-from ...installation.discovery.locate import Located
-from ...rollout import membership
-from ...rollout.observe_members import observe_members
-from ...rollout.restart_member import require_runner
-from ...session.session import Session
 from .. import leave
 from ..join import catching_up, why_not_addable
 from ..promote import promoting

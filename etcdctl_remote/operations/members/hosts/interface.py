@@ -7,12 +7,12 @@ from collections.abc import Callable, Iterable
 from typing import Self
 
 from ....desired.inventory.model import ClusterSpec, NodeSpec
+from ....engine.session.session import Session
 from ....observed.member.member_state import Member
 from ....observed.state import ClusterState
 from ....pki.generation import Generation
 from ....plan.step import Plan, Stage
 from ....values.codes import Coded
-from ...session.session import Session
 from ..new_hosts import Turnover
 from ..replaced_member import Replacement
 

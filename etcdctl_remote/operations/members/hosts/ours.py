@@ -9,6 +9,12 @@ from typing import Self
 from ....desired.inventory import editing
 from ....desired.inventory.model import ClusterSpec, NodeSpec
 from ....desired.layout import Layout
+from ....engine.rollout import apply, membership
+from ....engine.rollout.desired_state import DesiredState
+from ....engine.rollout.lost_certificates import require_certificates
+from ....engine.rollout.plan_notes import with_unsigned
+from ....engine.rollout.uninstall import OURS, move_aside
+from ....engine.session.session import Session
 from ....errors import Refused
 from ....observed.data.location import has_other_files
 from ....observed.diagnosis.data_loss import data_paths
@@ -22,12 +28,6 @@ from ....plan.step import Plan, Stage, Step
 from ....plan.steps.node import ForgetUnit, Remove
 from ....preflight.packages import with_package_warnings
 from ...auth import node_users
-from ...rollout import apply, membership
-from ...rollout.desired_state import DesiredState
-from ...rollout.lost_certificates import require_certificates
-from ...rollout.plan_notes import with_unsigned
-from ...rollout.uninstall import OURS, move_aside
-from ...session.session import Session
 from .. import initial_cluster, leave, new_hosts
 from ..join import Joiner, join
 from ..new_hosts import Turnover

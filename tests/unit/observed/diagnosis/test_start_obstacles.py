@@ -10,6 +10,7 @@ import pytest
 from etcdctl_remote import scripts
 from etcdctl_remote.console.terminal.style import plain
 from etcdctl_remote.console.views.reports import status_document, status_table
+from etcdctl_remote.engine.rollout.restart_member import restart_stages
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.etcd_files.wal import HardState, Tail
 from etcdctl_remote.observed.diagnosis.log_patterns import Topic
@@ -24,7 +25,6 @@ from etcdctl_remote.observed.report import status
 from etcdctl_remote.observed.state import ClusterState, Data, HostState
 from etcdctl_remote.operations.backups.surviving_logs import Survivor
 from etcdctl_remote.operations.recovery.recover import choose_undamaged, loss_note, refuse_startable
-from etcdctl_remote.operations.rollout.restart_member import restart_stages
 from etcdctl_remote.plan.steps.node import CreateUser
 from tests.shells import runs, sh
 from tests.simulation.fake_hosts import cluster_spec

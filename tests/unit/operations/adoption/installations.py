@@ -8,12 +8,12 @@ from pathlib import Path
 
 from etcdctl_remote.desired.inventory.init import SshFlags
 from etcdctl_remote.desired.inventory.ssh_target import SshTarget
+from etcdctl_remote.engine.installation.discovery.candidates import HostScan
 from etcdctl_remote.observed.member.member_state import Member
 from etcdctl_remote.observed.state import HostState
 from etcdctl_remote.operations.adoption.describe import merged
 from etcdctl_remote.operations.adoption.inventory_yaml import inventory_text, parse_described
 from etcdctl_remote.operations.adoption.running_etcd import read_process, require_one_running
-from etcdctl_remote.operations.installation.discovery.candidates import HostScan
 
 SHOW = "MainPID=7\nFragmentPath=/etc/systemd/system/etcd.service\nExecStart={ path=/usr/bin/etcd }\n"
 

@@ -5,12 +5,12 @@ from dataclasses import replace
 import pytest
 
 from etcdctl_remote.desired.layout import Layout
+from etcdctl_remote.engine.rollout.checks.identity import refuse_early_repair
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.observed.host.file_state import PathState
 from etcdctl_remote.observed.state import Data
 from etcdctl_remote.operations.adoption import undo
 from etcdctl_remote.operations.adoption.undo import _turns
-from etcdctl_remote.operations.rollout.checks.identity import refuse_early_repair
 from tests.simulation.consent import unattended_consent
 
 

@@ -7,8 +7,8 @@ from dataclasses import replace
 import pytest
 
 from etcdctl_remote.desired.inventory.model import Version
+from etcdctl_remote.engine.installation.discovery.config import ignored
 from etcdctl_remote.operations.adoption.installation_checks import member_obstacles, obstacles_between_members
-from etcdctl_remote.operations.installation.discovery.config import ignored
 
 from .installations import cluster_of, installation
 

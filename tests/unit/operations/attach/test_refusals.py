@@ -10,14 +10,14 @@ import pytest
 
 from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.desired.inventory.model import AttachSpec
+from etcdctl_remote.engine.installation.attached.certificates import borrow
+from etcdctl_remote.engine.installation.discovery.found import FoundEtcd
+from etcdctl_remote.engine.installation.discovery.locate import Located
+from etcdctl_remote.engine.session.duties import Duties
+from etcdctl_remote.engine.session.user_interface import UserInterface
 from etcdctl_remote.errors import BadInventory, Refused
 from etcdctl_remote.observed.host.unit_state import UnitConfig
 from etcdctl_remote.observed.state import ClusterState, HostState
-from etcdctl_remote.operations.installation.attached.certificates import borrow
-from etcdctl_remote.operations.installation.discovery.found import FoundEtcd
-from etcdctl_remote.operations.installation.discovery.locate import Located
-from etcdctl_remote.operations.session.duties import Duties
-from etcdctl_remote.operations.session.user_interface import UserInterface
 from etcdctl_remote.operations.upkeep.defrag_steps import refuse_beyond_probe
 from etcdctl_remote.pki.authority import Authority
 from etcdctl_remote.plan.steps.upkeep import Defragment

@@ -19,10 +19,10 @@ from etcdctl_remote.backups.store import BackupStore
 from etcdctl_remote.console.terminal.style import plain
 from etcdctl_remote.console.views.backup_list import BackupsView, document
 from etcdctl_remote.desired.inventory.model import KeepSpec
+from etcdctl_remote.engine.session.consent import Declined
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.operations.backups.list import Listings, read_listings, write_metrics
 from etcdctl_remote.operations.backups.prune import PruneResult, prune
-from etcdctl_remote.operations.session.consent import Declined
 from etcdctl_remote.plan.events import Event, StepDone, StepFailed
 from tests.unit.backups.manifests import NOW, manifest, store, with_signing_key
 from tests.unit.memory_folders import in_memory

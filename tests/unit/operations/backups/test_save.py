@@ -22,6 +22,9 @@ from etcdctl_remote.backups.provenance import read_provenance
 from etcdctl_remote.backups.store import BackupStore
 from etcdctl_remote.console.views.backup_results import saved, saved_document
 from etcdctl_remote.desired.inventory.model import BackupSpec
+from etcdctl_remote.engine.session.progress import StageReporter
+from etcdctl_remote.engine.session.session import Session
+from etcdctl_remote.engine.session.user_interface import UserInterface
 from etcdctl_remote.errors import Failed, Refused, UsageError
 from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.operations.backups import save as operation
@@ -33,9 +36,6 @@ from etcdctl_remote.operations.backups.save import (
     seal_pki,
 )
 from etcdctl_remote.operations.backups.source import choose_member, save_from_member
-from etcdctl_remote.operations.session.progress import StageReporter
-from etcdctl_remote.operations.session.session import Session
-from etcdctl_remote.operations.session.user_interface import UserInterface
 from etcdctl_remote.pki.backup_key import Signer
 from etcdctl_remote.pki.store import Store as PkiStore
 from etcdctl_remote.plan.journal import Journal

@@ -15,6 +15,8 @@ from etcdctl_remote.backups.on_nodes import OnNode
 from etcdctl_remote.desired.host import schedule
 from etcdctl_remote.desired.host.schedule import Schedule
 from etcdctl_remote.desired.inventory.model import BackupSpec, CaKeySpec, PkiSpec
+from etcdctl_remote.engine.rollout import planner
+from etcdctl_remote.engine.rollout.desired_state import DesiredState
 from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.operations.backups.save import seal_pki
 from etcdctl_remote.operations.backups.schedule import (
@@ -29,8 +31,6 @@ from etcdctl_remote.operations.backups.schedule import (
     refuse_mixed,
 )
 from etcdctl_remote.operations.deploy import destroy
-from etcdctl_remote.operations.rollout import planner
-from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.pki.keyring import Keyring
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.plan.step import Plan

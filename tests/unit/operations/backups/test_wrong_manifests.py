@@ -12,13 +12,13 @@ import pytest
 from etcdctl_remote.backups.folder import Folder
 from etcdctl_remote.backups.manifest import Manifest
 from etcdctl_remote.backups.provenance import Provenance
+from etcdctl_remote.engine.session.user_interface import UserInterface
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.operations.backups.copies import find_latest
 from etcdctl_remote.operations.backups.fetch import Fetcher
 from etcdctl_remote.operations.backups.list import read_listings
 from etcdctl_remote.operations.backups.prune import describe_unknown_files, prune
 from etcdctl_remote.operations.backups.verify import verify
-from etcdctl_remote.operations.session.user_interface import UserInterface
 from tests.simulation.fake_hosts import fake_session
 from tests.unit.backups.manifests import NOW, manifest, store
 from tests.unit.operations.backups.backup_files import put_backup

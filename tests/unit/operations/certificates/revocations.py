@@ -10,12 +10,12 @@ from typing import Any
 import pytest
 
 from etcdctl_remote.desired.inventory import reader
+from etcdctl_remote.engine.rollout import apply
+from etcdctl_remote.engine.rollout.desired_state import DesiredState
 from etcdctl_remote.observed.certificates.acceptance import Acceptance
 from etcdctl_remote.operations.certificates import revocation_check
 from etcdctl_remote.operations.certificates.issue import issue
 from etcdctl_remote.operations.certificates.revocation_targets import RevokeOptions, find_targets
-from etcdctl_remote.operations.rollout import apply
-from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.pki.authority import Authority, Credential
 from etcdctl_remote.pki.clients.applications import IssueOptions
 from etcdctl_remote.pki.clients.issued import Issued

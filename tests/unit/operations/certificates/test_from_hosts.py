@@ -10,10 +10,10 @@ from pathlib import Path
 
 import pytest
 
+from etcdctl_remote.engine.rollout.lost_certificates import was_deployed
 from etcdctl_remote.errors import CommandFailed, Failed, Refused
 from etcdctl_remote.operations.certificates import from_hosts
 from etcdctl_remote.operations.certificates.issue import issue
-from etcdctl_remote.operations.rollout.lost_certificates import was_deployed
 from etcdctl_remote.pki import from_nodes, rotation
 from etcdctl_remote.pki.authority import Authority
 from etcdctl_remote.pki.clients.applications import IssueOptions

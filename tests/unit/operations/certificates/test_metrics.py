@@ -9,11 +9,11 @@ from pathlib import Path
 
 import pytest
 
+from etcdctl_remote.engine.session import prometheus
 from etcdctl_remote.errors import UsageError
 from etcdctl_remote.observed.certificates.report_model import CertReport, Flaw, Row, Survey, Validity
 from etcdctl_remote.observed.certificates.report_rows import judge
 from etcdctl_remote.operations.certificates import metrics
-from etcdctl_remote.operations.session import prometheus
 from tests.unit.observed.certificates.certificate_states import BORN, healthy_certificates, with_files
 
 LINE = re.compile(r'([a-z_]+)\{((?:[a-z_]+="(?:[^"\\\n]|\\[\\"n])*",?)*)\} (-?\d+)')

@@ -10,9 +10,9 @@ import pytest
 
 from etcdctl_remote.console.run.plans import PlanView
 from etcdctl_remote.desired.inventory.model import ExternalSpec
+from etcdctl_remote.engine.session.session import Session
 from etcdctl_remote.errors import Refused, Unreachable, UsageError
 from etcdctl_remote.operations.certificates.issue import issue
-from etcdctl_remote.operations.session.session import Session
 from etcdctl_remote.operations.status.status import status
 from etcdctl_remote.pki import chain
 from etcdctl_remote.pki.clients.applications import IssueOptions

@@ -13,14 +13,14 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes
 from cryptography.hazmat.primitives.serialization import Encoding
 
+from etcdctl_remote.engine.rollout import planner as converge
+from etcdctl_remote.engine.rollout import switch_certificates
+from etcdctl_remote.engine.rollout.desired_state import DesiredState
 from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.operations.certificates.issue import issue
 from etcdctl_remote.operations.certificates.revocation_targets import RevokeOptions, build_revocations
 from etcdctl_remote.operations.certificates.revoke import OPEN, RESTARTS
 from etcdctl_remote.operations.certificates.revoke import plan as plan_revocation
-from etcdctl_remote.operations.rollout import planner as converge
-from etcdctl_remote.operations.rollout import switch_certificates
-from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.pki import crl
 from etcdctl_remote.pki.authority import Authority, load_key
 from etcdctl_remote.pki.clients.applications import IssueOptions

@@ -8,12 +8,12 @@ import pyrage
 import pytest
 from cryptography import x509
 
+from etcdctl_remote.engine.session.consent import Consent, Declined
 from etcdctl_remote.errors import UsageError
 from etcdctl_remote.operations.certificates.revocation_targets import RevokeOptions
 from etcdctl_remote.operations.certificates.revoke import revoke
 from etcdctl_remote.operations.certificates.rotate import rotate
 from etcdctl_remote.operations.deploy.deploy import deploy
-from etcdctl_remote.operations.session.consent import Consent, Declined
 from etcdctl_remote.plan.step import Plan
 from tests.simulation.consent import unattended_consent
 from tests.simulation.deployment import (
@@ -51,7 +51,7 @@ def sealed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Deployment:
     found = new_deployment(tmp_path, pki=f"ca_key: {sealing}")
     identity.rename(tmp_path / "kept.txt")
     monkeypatch.setattr(
-        "etcdctl_remote.operations.rollout.trials.new_certificates.request_port",
+        "etcdctl_remote.engine.rollout.trials.new_certificates.request_port",
         simulated_handshake(found.world),
     )
     return found
@@ -107,7 +107,7 @@ def test_a_key_that_should_be_sealed_is_named_in_every_plan(
     """The inventory says so, and nobody ran `certs.init`: a deploy, a renewal and a replacement tell."""
     found = new_deployment(tmp_path, pki="peer_ca: same")
     monkeypatch.setattr(
-        "etcdctl_remote.operations.rollout.trials.new_certificates.request_port",
+        "etcdctl_remote.engine.rollout.trials.new_certificates.request_port",
         simulated_handshake(found.world),
     )
     found.cluster = parse_inventory(tmp_path, pki="peer_ca: same, ca_key: {protect: passphrase}")

@@ -8,10 +8,10 @@ from pathlib import Path
 import pyrage
 import pytest
 
+from etcdctl_remote.engine.rollout.desired_state import DesiredState
+from etcdctl_remote.engine.rollout.plan_notes import SEALED
 from etcdctl_remote.operations.patroni import old_keys
 from etcdctl_remote.operations.recovery import recover, restore, undo
-from etcdctl_remote.operations.rollout.desired_state import DesiredState
-from etcdctl_remote.operations.rollout.plan_notes import SEALED
 from tests.simulation.cluster import run
 from tests.simulation.consent import unattended_consent
 from tests.simulation.deployment import Deployment, new_deployment, parse_inventory

@@ -11,13 +11,13 @@ from typing import Any
 import pytest
 
 from etcdctl_remote.desired.inventory.model import ClusterSpec
+from etcdctl_remote.engine.session.consent import Consent
+from etcdctl_remote.engine.session.ownership import refuse_other_store
 from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.observed.host.unit_state import UnitConfig
 from etcdctl_remote.observed.state import ClusterState, HostState
 from etcdctl_remote.operations.deploy.destroy import destroy
 from etcdctl_remote.operations.deploy.start_stop import start, stop
-from etcdctl_remote.operations.session.consent import Consent
-from etcdctl_remote.operations.session.ownership import refuse_other_store
 from etcdctl_remote.pki.generation import Generation
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.plan.step import Plan

@@ -7,10 +7,10 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.desired.inventory import reader
+from etcdctl_remote.engine.session.session import Session
+from etcdctl_remote.engine.session.user_interface import UserInterface
 from etcdctl_remote.errors import Problem
 from etcdctl_remote.operations.connect import name_addresses
-from etcdctl_remote.operations.session.session import Session
-from etcdctl_remote.operations.session.user_interface import UserInterface
 from etcdctl_remote.remote.fleet import Fleet
 from tests.shells import runs
 from tests.simulation.fake_hosts import CannedHost, command_result

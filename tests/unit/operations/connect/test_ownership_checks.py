@@ -9,9 +9,9 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.desired.host.identity import Identity
+from etcdctl_remote.engine.session.duties import Duties, StoreUse, looking
 from etcdctl_remote.errors import NotOurs, TimedOut
 from etcdctl_remote.operations.connect.ownership_checks import refuse_foreign_hosts
-from etcdctl_remote.operations.session.duties import Duties, StoreUse, looking
 from etcdctl_remote.pki.store import Store
 from tests.simulation.fake_hosts import Answer, CannedHost, cluster_spec, command_result, fake_session
 

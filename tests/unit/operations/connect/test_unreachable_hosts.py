@@ -7,10 +7,10 @@ from typing import Any
 import pytest
 
 from etcdctl_remote.desired.inventory.model import ClusterSpec
+from etcdctl_remote.engine.rollout import lost_certificates
 from etcdctl_remote.errors import HostKeyRefused, Problem, Unreachable
 from etcdctl_remote.observed.state import ClusterState, HostState
 from etcdctl_remote.operations.connect import unreachable_hosts
-from etcdctl_remote.operations.rollout import lost_certificates
 from tests.simulation.fake_hosts import CannedHost, fake_session
 from tests.unit.observed.host_states import BLANK_HOST, hosts_without, inventory_of
 

@@ -5,11 +5,11 @@ from __future__ import annotations
 from pathlib import Path
 
 from etcdctl_remote.desired.inventory import reader
+from etcdctl_remote.engine.session.session import Session
+from etcdctl_remote.engine.session.user_interface import UserInterface
 from etcdctl_remote.errors import Unreachable
 from etcdctl_remote.observed.host.findings import Grade
 from etcdctl_remote.operations.deploy.check import check
-from etcdctl_remote.operations.session.session import Session
-from etcdctl_remote.operations.session.user_interface import UserInterface
 from etcdctl_remote.remote.fleet import Fleet
 
 

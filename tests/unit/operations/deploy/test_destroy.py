@@ -10,13 +10,13 @@ import pytest
 
 from etcdctl_remote.console.run.plans import PlanView, document, losses
 from etcdctl_remote.desired.layout import Layout
+from etcdctl_remote.engine.rollout import planner
+from etcdctl_remote.engine.rollout.desired_state import DesiredState
+from etcdctl_remote.engine.rollout.uninstall import installed_paths
 from etcdctl_remote.errors import Refused, Unreachable
 from etcdctl_remote.observed.host.file_state import PathState
 from etcdctl_remote.observed.state import Data
 from etcdctl_remote.operations.deploy.destroy import _with_dangers, plan
-from etcdctl_remote.operations.rollout import planner
-from etcdctl_remote.operations.rollout.desired_state import DesiredState
-from etcdctl_remote.operations.rollout.uninstall import installed_paths
 from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.plan.steps.data import MoveAside
 from etcdctl_remote.plan.steps.node import ForgetUnit, Remove, StopEtcd

@@ -7,10 +7,10 @@ from dataclasses import replace
 import pytest
 
 from etcdctl_remote.desired.inventory.model import TlsSpec
+from etcdctl_remote.engine.rollout.checks.tls import tls_differs, tls_differs_everywhere
+from etcdctl_remote.engine.rollout.desired_state import as_deployed
 from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.operations.deploy import enable_tls
-from etcdctl_remote.operations.rollout.checks.tls import tls_differs, tls_differs_everywhere
-from etcdctl_remote.operations.rollout.desired_state import as_deployed
 from etcdctl_remote.plan.step import Plan
 from tests.simulation.builders import deployed_world, desired_cluster
 

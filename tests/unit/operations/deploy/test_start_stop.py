@@ -7,13 +7,13 @@ from pathlib import Path
 
 import pytest
 
+from etcdctl_remote.engine.rollout import planner as converge
+from etcdctl_remote.engine.rollout.desired_state import DesiredState
 from etcdctl_remote.errors import Refused, Unreachable
 from etcdctl_remote.observed.host.unit_state import UnitState
 from etcdctl_remote.observed.report import status
 from etcdctl_remote.observed.state import ClusterState, Data, HostState
 from etcdctl_remote.operations.deploy.start_stop import plan_start, plan_stop, stop
-from etcdctl_remote.operations.rollout import planner as converge
-from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.plan.conditions import would_start
 from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.plan.steps.node import StartEtcd

@@ -6,11 +6,11 @@ from dataclasses import replace
 from datetime import UTC, datetime
 
 from etcdctl_remote.desired.inventory.model import ClusterSpec
+from etcdctl_remote.engine.rollout.desired_state import DesiredState
 from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.operations.members.leave import Leaver
 from etcdctl_remote.operations.members.remove import plan
 from etcdctl_remote.operations.members.target import find
-from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.plan.step import Plan
 
 AT = datetime(2026, 11, 22, tzinfo=UTC)

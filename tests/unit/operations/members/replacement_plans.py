@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
+from etcdctl_remote.engine.rollout.desired_state import DesiredState
 from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.operations.members.hosts.ours import OurHosts
 from etcdctl_remote.operations.members.replace import plan, refuse
 from etcdctl_remote.operations.members.replaced_member import identify
-from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.plan.step import Plan
 from tests.unit.operations.members.removal_plans import leaving_member
 

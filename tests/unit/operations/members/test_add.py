@@ -8,15 +8,15 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.desired.host.identity import Identity
+from etcdctl_remote.engine.rollout import planner
+from etcdctl_remote.engine.rollout.checks.safety import refuse_unfit_hosts
+from etcdctl_remote.engine.rollout.desired_state import DesiredState
 from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.observed.host.file_state import Marker
 from etcdctl_remote.operations.members import arguments
 from etcdctl_remote.operations.members.add import missing, plan, with_unreachable
 from etcdctl_remote.operations.members.join import CatchUp
 from etcdctl_remote.operations.members.new_hosts import refuse_unfit_nodes
-from etcdctl_remote.operations.rollout import planner
-from etcdctl_remote.operations.rollout.checks.safety import refuse_unfit_hosts
-from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.plan.steps.node import RestartEtcd, StopEtcd
 from tests.simulation.builders import INVENTORY, desired_cluster
 from tests.simulation.cluster import Crash, run

@@ -10,16 +10,16 @@ from typing import Any
 import pytest
 
 from etcdctl_remote.desired.inventory import reader
+from etcdctl_remote.engine.rollout.desired_state import DesiredState
+from etcdctl_remote.engine.session.consent import Consent, Declined
+from etcdctl_remote.engine.session.local_certificates import LocalCertificates
+from etcdctl_remote.engine.session.user_interface import UserInterface
 from etcdctl_remote.errors import Failed, Refused
 from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.operations.members.leave import remove_from_inventory
 from etcdctl_remote.operations.members.readdress_to_address import readdress_to_address
 from etcdctl_remote.operations.members.remove import remove_node
 from etcdctl_remote.operations.members.replace import replace_node
-from etcdctl_remote.operations.rollout.desired_state import DesiredState
-from etcdctl_remote.operations.session.consent import Consent, Declined
-from etcdctl_remote.operations.session.local_certificates import LocalCertificates
-from etcdctl_remote.operations.session.user_interface import UserInterface
 from etcdctl_remote.pki.generation import Generation
 from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.remote.fleet import Fleet

@@ -9,6 +9,8 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.desired.inventory.model import ClusterSpec
+from etcdctl_remote.engine.rollout import membership
+from etcdctl_remote.engine.rollout.desired_state import DesiredState
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.observed.host.file_state import Marker
 from etcdctl_remote.observed.member.matching import member_of
@@ -16,8 +18,6 @@ from etcdctl_remote.operations.members.add import missing
 from etcdctl_remote.operations.members.leave import listed_as
 from etcdctl_remote.operations.members.new_hosts import refuse_unfit_nodes
 from etcdctl_remote.operations.members.target import find
-from etcdctl_remote.operations.rollout import membership
-from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from tests.simulation.builders import desired_cluster
 from tests.simulation.cluster import Machine, run
 from tests.simulation.membership import MemberEntry, MembershipWorld, membership_world

@@ -9,13 +9,13 @@ from pathlib import Path
 
 import pytest
 
+from etcdctl_remote.engine.rollout import planner
+from etcdctl_remote.engine.rollout.desired_state import DesiredState
+from etcdctl_remote.engine.rollout.restore_state import stamp_of
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.observed.host.file_state import PathState
 from etcdctl_remote.operations.deploy.start_stop import plan_start
 from etcdctl_remote.operations.recovery import recover
-from etcdctl_remote.operations.rollout import planner
-from etcdctl_remote.operations.rollout.desired_state import DesiredState
-from etcdctl_remote.operations.rollout.restore_state import stamp_of
 from tests.simulation.addresses import moved_deployment, proven_session, readdress
 from tests.simulation.cluster import Crash
 from tests.simulation.consent import unattended_consent

@@ -10,17 +10,17 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.desired.inventory import reader
+from etcdctl_remote.engine.rollout import apply, stability
+from etcdctl_remote.engine.rollout.desired_state import DesiredState
+from etcdctl_remote.engine.rollout.planner import plan
+from etcdctl_remote.engine.session.local_certificates import StoreAccess
+from etcdctl_remote.engine.session.user_interface import UserInterface
 from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.operations.deploy.start_stop import plan_start
 from etcdctl_remote.operations.members import readdress_rolling, readdress_to_address, ssh_address
 from etcdctl_remote.operations.members.readdress import follow_inventory
 from etcdctl_remote.operations.members.readdress_rolling import keep_running_address
 from etcdctl_remote.operations.recovery.recover import refuse_startable
-from etcdctl_remote.operations.rollout import apply, stability
-from etcdctl_remote.operations.rollout.desired_state import DesiredState
-from etcdctl_remote.operations.rollout.planner import plan
-from etcdctl_remote.operations.session.local_certificates import StoreAccess
-from etcdctl_remote.operations.session.user_interface import UserInterface
 from etcdctl_remote.pki.profiles import Kind
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.plan.step import Plan

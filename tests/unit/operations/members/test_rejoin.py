@@ -9,13 +9,13 @@ import pytest
 
 from etcdctl_remote import scripts
 from etcdctl_remote.desired.layout import Layout
+from etcdctl_remote.engine.installation.attached.installation import AttachedInstallation
+from etcdctl_remote.engine.rollout import pending_change
 from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.observed.diagnosis.faults import diagnose
 from etcdctl_remote.observed.diagnosis.split import describe_split
 from etcdctl_remote.observed.host.file_state import Disk
-from etcdctl_remote.operations.installation.attached.installation import AttachedInstallation
 from etcdctl_remote.operations.members.replace import replace_node
-from etcdctl_remote.operations.rollout import pending_change
 from etcdctl_remote.remote.fleet import Fleet
 from tests.simulation import attached
 from tests.simulation.attached import AttachedHost, attached_session

@@ -9,12 +9,12 @@ import pytest
 
 from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.desired.layout import Layout
+from etcdctl_remote.engine.rollout import planner
+from etcdctl_remote.engine.rollout.desired_state import DesiredState
 from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.observed.member.member_state import Served, Wire
 from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.operations.members import move_leader, promote
-from etcdctl_remote.operations.rollout import planner
-from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.operations.status.members import _rows
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.plan.permit import risks

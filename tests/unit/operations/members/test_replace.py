@@ -11,10 +11,10 @@ import pytest
 
 from etcdctl_remote.desired.host.spec import FileSpec
 from etcdctl_remote.desired.layout import Layout
+from etcdctl_remote.engine.rollout import planner
+from etcdctl_remote.engine.rollout.desired_state import DesiredState
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.operations.members.add import plan as growth
-from etcdctl_remote.operations.rollout import planner
-from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.plan.permit import risks
 from etcdctl_remote.plan.steps.install import InstallRelease
 from etcdctl_remote.plan.steps.leadership import MoveLeader

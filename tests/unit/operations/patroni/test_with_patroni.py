@@ -4,8 +4,8 @@ from dataclasses import replace
 
 import pytest
 
+from etcdctl_remote.engine.session.user_interface import UserInterface
 from etcdctl_remote.operations.patroni import with_patroni as module
-from etcdctl_remote.operations.session.user_interface import UserInterface
 from etcdctl_remote.plan.step import Plan
 from tests.simulation.consent import unattended_consent
 from tests.simulation.fake_hosts import fake_session

@@ -7,23 +7,23 @@ from datetime import UTC, datetime
 from itertools import repeat
 from pathlib import Path
 
+from etcdctl_remote.engine.installation.ours import OurInstallation
+from etcdctl_remote.engine.rollout.checks.safety import refuse_unrestorable
+from etcdctl_remote.engine.rollout.desired_state import DesiredState
+from etcdctl_remote.engine.rollout.restore_state import is_back, read_moved_aside, read_note
+from etcdctl_remote.engine.rollout.verify import paths_to_observe
+from etcdctl_remote.engine.session.user_interface import UserInterface
 from etcdctl_remote.etcd_files.wal import HardState, Tail
 from etcdctl_remote.observed.state import ClusterState, Data
 from etcdctl_remote.operations.backups.fetch import FetchedBackup
 from etcdctl_remote.operations.backups.surviving_logs import Survivor, furthest
 from etcdctl_remote.operations.deploy.end_restore import with_restore_ended
 from etcdctl_remote.operations.deploy.start_stop import plan_start
-from etcdctl_remote.operations.installation.ours import OurInstallation
 from etcdctl_remote.operations.recovery import restore, undo_renames
 from etcdctl_remote.operations.recovery.rebuild import Rebuild
 from etcdctl_remote.operations.recovery.resume import note_to_continue
 from etcdctl_remote.operations.recovery.revisions import restore_command_with_bump
 from etcdctl_remote.operations.recovery.undo import old_members, plan
-from etcdctl_remote.operations.rollout.checks.safety import refuse_unrestorable
-from etcdctl_remote.operations.rollout.desired_state import DesiredState
-from etcdctl_remote.operations.rollout.restore_state import is_back, read_moved_aside, read_note
-from etcdctl_remote.operations.rollout.verify import paths_to_observe
-from etcdctl_remote.operations.session.user_interface import UserInterface
 from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.remote.fleet import Fleet
 from tests.simulation.builders import blank_world, deployed_world

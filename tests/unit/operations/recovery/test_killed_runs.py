@@ -7,11 +7,11 @@ from dataclasses import replace
 
 import pytest
 
+from etcdctl_remote.engine.rollout.restore_state import advice
+from etcdctl_remote.engine.session.consent import Consent
 from etcdctl_remote.errors import Failed, Problem, Refused
 from etcdctl_remote.observed.host.file_state import PathState
 from etcdctl_remote.operations.recovery import revisions
-from etcdctl_remote.operations.rollout.restore_state import advice
-from etcdctl_remote.operations.session.consent import Consent
 from etcdctl_remote.plan.steps.restore import SwapData
 from tests.simulation import attached
 from tests.simulation.rebuilds import WORLDS, Operator, new_operator

@@ -12,13 +12,18 @@ from pathlib import Path
 import pytest
 from invoke.exceptions import Exit
 
+from etcdctl_remote.engine.installation.ours import OurInstallation
+from etcdctl_remote.engine.rollout import apply
+from etcdctl_remote.engine.rollout.desired_state import DesiredState
+from etcdctl_remote.engine.rollout.restore_state import MovedAside, RestoreNote, read_moved_aside
+from etcdctl_remote.engine.session.session import Session
+from etcdctl_remote.engine.session.user_interface import UserInterface
 from etcdctl_remote.errors import Failed, Refused
 from etcdctl_remote.observed.host.file_state import PathState
 from etcdctl_remote.observed.host.unit_state import UnitConfig
 from etcdctl_remote.observed.member.member_state import Served
 from etcdctl_remote.observed.state import ClusterState, Data, HostState
 from etcdctl_remote.operations.backups.surviving_logs import Survivor, choose, furthest, read_logs
-from etcdctl_remote.operations.installation.ours import OurInstallation
 from etcdctl_remote.operations.recovery import other_members, resume, undo_renames
 from etcdctl_remote.operations.recovery import recover as module
 from etcdctl_remote.operations.recovery.hints import hint_on_failure, undo_hint
@@ -30,11 +35,6 @@ from etcdctl_remote.operations.recovery.recover import (
     refuse_startable,
 )
 from etcdctl_remote.operations.recovery.revisions import PACE
-from etcdctl_remote.operations.rollout import apply
-from etcdctl_remote.operations.rollout.desired_state import DesiredState
-from etcdctl_remote.operations.rollout.restore_state import MovedAside, RestoreNote, read_moved_aside
-from etcdctl_remote.operations.session.session import Session
-from etcdctl_remote.operations.session.user_interface import UserInterface
 from etcdctl_remote.pki.authority import Credential
 from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.plan.steps.recover import SnapshotFromData, Unreadable

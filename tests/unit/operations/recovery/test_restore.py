@@ -11,6 +11,17 @@ import pytest
 
 from etcdctl_remote.desired.inventory.model import Version
 from etcdctl_remote.desired.layout import Layout
+from etcdctl_remote.engine.rollout import apply, pending_change
+from etcdctl_remote.engine.rollout.checks.safety import refuse_unrestorable
+from etcdctl_remote.engine.rollout.desired_state import DesiredState
+from etcdctl_remote.engine.rollout.restore_state import (
+    MovedAside,
+    advice,
+    read_note,
+    unfinished,
+)
+from etcdctl_remote.engine.session.session import Session
+from etcdctl_remote.engine.session.user_interface import UserInterface
 from etcdctl_remote.errors import Failed, Refused, UsageError
 from etcdctl_remote.observed.host.file_state import PathState
 from etcdctl_remote.observed.state import ClusterState, Data
@@ -24,17 +35,6 @@ from etcdctl_remote.operations.recovery.resume import note_to_continue
 from etcdctl_remote.operations.recovery.revisions import JUMP, restore_command_with_bump
 from etcdctl_remote.operations.recovery.undo import old_members
 from etcdctl_remote.operations.recovery.verify_members import verify_members
-from etcdctl_remote.operations.rollout import apply, pending_change
-from etcdctl_remote.operations.rollout.checks.safety import refuse_unrestorable
-from etcdctl_remote.operations.rollout.desired_state import DesiredState
-from etcdctl_remote.operations.rollout.restore_state import (
-    MovedAside,
-    advice,
-    read_note,
-    unfinished,
-)
-from etcdctl_remote.operations.session.session import Session
-from etcdctl_remote.operations.session.user_interface import UserInterface
 from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.plan.steps.node import Remove
 from tests.simulation.builders import desired_cluster

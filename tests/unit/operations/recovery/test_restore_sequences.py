@@ -11,6 +11,7 @@ import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
+from etcdctl_remote.engine.rollout.desired_state import DesiredState
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.etcd_files.wal import HardState, Tail
 from etcdctl_remote.operations.backups.surviving_logs import RESTORED, Survivor
@@ -18,7 +19,6 @@ from etcdctl_remote.operations.deploy.end_restore import refuse_half_swapped, wi
 from etcdctl_remote.operations.deploy.start_stop import plan_start
 from etcdctl_remote.operations.recovery.restore import plan
 from etcdctl_remote.operations.recovery.resume import note_to_continue
-from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.plan.step import Plan
 from tests.simulation.builders import desired_cluster
 from tests.simulation.cluster import Crash, run

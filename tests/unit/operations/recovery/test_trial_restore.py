@@ -10,12 +10,12 @@ import pytest
 
 from etcdctl_remote.backups.drill import DrillResult, NoRoom
 from etcdctl_remote.backups.manifest import Manifest
+from etcdctl_remote.engine.session.user_interface import UserInterface
 from etcdctl_remote.errors import Problem, Refused
 from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.operations.backups.drill import DrillSite
 from etcdctl_remote.operations.backups.fetch import FetchedBackup
 from etcdctl_remote.operations.recovery.trial_restore import trial_restore
-from etcdctl_remote.operations.session.user_interface import UserInterface
 from etcdctl_remote.plan.events import Event, StepFailed
 from tests.simulation.builders import blank_world, deployed_world, desired_cluster
 from tests.simulation.fake_hosts import fake_session

@@ -9,18 +9,18 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.desired.inventory.model import ClusterSpec
+from etcdctl_remote.engine.installation.ours import OurInstallation
+from etcdctl_remote.engine.rollout.desired_state import DesiredState
+from etcdctl_remote.engine.rollout.restore_state import read_note
+from etcdctl_remote.engine.session.session import Session
 from etcdctl_remote.errors import Problem, Refused
 from etcdctl_remote.etcd_files.stored_cluster import StoredCluster
 from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.operations.backups.surviving_logs import Survivor
 from etcdctl_remote.operations.deploy.end_restore import with_restore_ended
-from etcdctl_remote.operations.installation.ours import OurInstallation
 from etcdctl_remote.operations.patroni import old_keys, patroni
 from etcdctl_remote.operations.patroni.old_keys import OldKeys
 from etcdctl_remote.operations.recovery import undo as module
-from etcdctl_remote.operations.rollout.desired_state import DesiredState
-from etcdctl_remote.operations.rollout.restore_state import read_note
-from etcdctl_remote.operations.session.session import Session
 from etcdctl_remote.plan.step import Plan, Step
 from etcdctl_remote.plan.steps.recover import SnapshotFromData, Unreadable
 from etcdctl_remote.plan.steps.restore import PrepareData, SwapData

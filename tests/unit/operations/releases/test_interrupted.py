@@ -7,10 +7,10 @@ from dataclasses import replace
 import pytest
 
 from etcdctl_remote.desired.inventory.model import Version
+from etcdctl_remote.engine.rollout.checks.safety import refuse_unfit_hosts
+from etcdctl_remote.engine.rollout.desired_state import DesiredState
 from etcdctl_remote.errors import CommandFailed, Failed, Problem, Refused, Unreachable
 from etcdctl_remote.operations.releases import upgrade as up
-from etcdctl_remote.operations.rollout.checks.safety import refuse_unfit_hosts
-from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.operations.status.versions import look_up_versions
 from etcdctl_remote.plan.steps.install import InstallRelease
 from etcdctl_remote.plan.steps.node import RestartEtcd

@@ -8,10 +8,10 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.console.views.may import verdict_document
+from etcdctl_remote.engine.rollout import stability
 from etcdctl_remote.errors import UsageError
 from etcdctl_remote.observed.host.unit_state import UnitState
 from etcdctl_remote.observed.state import ClusterState, HostState
-from etcdctl_remote.operations.rollout import stability
 from etcdctl_remote.operations.status.may import may
 from etcdctl_remote.remote.fleet import Fleet
 from tests.simulation.builders import deployed_world, desired_cluster

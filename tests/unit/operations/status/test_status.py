@@ -16,9 +16,9 @@ from hypothesis import strategies as st
 
 from etcdctl_remote import scripts
 from etcdctl_remote.desired.layout import Layout
+from etcdctl_remote.engine.session.session import Session
 from etcdctl_remote.errors import ConnectionLost, LoginFailed, Problem, TimedOut, Unreachable, UsageError
 from etcdctl_remote.observed.health import EndpointHealth
-from etcdctl_remote.operations.session.session import Session
 from etcdctl_remote.operations.status.etcdctl import choose, run_etcdctl, split, verb
 from etcdctl_remote.operations.status.health import health
 from etcdctl_remote.operations.status.status import status

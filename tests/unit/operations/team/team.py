@@ -11,8 +11,8 @@ from pathlib import Path
 
 from etcdctl_remote.desired.host.spec import FileSpec
 from etcdctl_remote.desired.inventory import reader
-from etcdctl_remote.operations.session.duties import Duties
-from etcdctl_remote.operations.session.user_interface import UserInterface
+from etcdctl_remote.engine.session.duties import Duties
+from etcdctl_remote.engine.session.user_interface import UserInterface
 from etcdctl_remote.operations.team import by_certificates, shared_store
 from etcdctl_remote.operations.team.recorder import Recorder
 from etcdctl_remote.operations.team.store_check import check_store, read_records

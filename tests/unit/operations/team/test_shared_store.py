@@ -10,10 +10,10 @@ import pytest
 from cryptography.hazmat.primitives import serialization as keys
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 
+from etcdctl_remote.engine.session.duties import Duties, Job
 from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.operations.certificates.issue import issue
-from etcdctl_remote.operations.session.duties import Duties, Job
 from etcdctl_remote.operations.team.ca_keys import NOT_LOCKED_OUT
 from etcdctl_remote.operations.team.shared_store import restore_from_shared
 from etcdctl_remote.operations.unfinished.changes import unfinished_changes

@@ -7,8 +7,8 @@ from datetime import UTC, datetime
 
 import pytest
 
+from etcdctl_remote.engine.session.duties import BackupRecord, looking, rebuilding, upkeep
 from etcdctl_remote.errors import Refused
-from etcdctl_remote.operations.session.duties import BackupRecord, looking, rebuilding, upkeep
 from etcdctl_remote.pki.generation import Due, Formed
 from tests.shells import runs
 from tests.unit.operations.team.team import NODES, RENEW, OperatorFolder

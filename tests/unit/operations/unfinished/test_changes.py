@@ -6,11 +6,11 @@ from dataclasses import dataclass, replace
 import pytest
 
 from etcdctl_remote.desired.inventory import editing
+from etcdctl_remote.engine.session.duties import Duties
+from etcdctl_remote.engine.session.user_interface import UserInterface
 from etcdctl_remote.errors import Failed, Refused, Unreachable
 from etcdctl_remote.etcd_files.stored_cluster import StoredCluster
 from etcdctl_remote.operations.patroni import old_keys
-from etcdctl_remote.operations.session.duties import Duties
-from etcdctl_remote.operations.session.user_interface import UserInterface
 from etcdctl_remote.operations.unfinished import at_end
 from etcdctl_remote.operations.unfinished.changes import unfinished_changes
 from etcdctl_remote.operations.unfinished.traces import has_traces

@@ -15,11 +15,11 @@ import pytest
 
 from etcdctl_remote import scripts
 from etcdctl_remote.desired.inventory.model import ClusterSpec
+from etcdctl_remote.engine.session.duties import Duties, Mode, looking, upkeep
+from etcdctl_remote.engine.session.user_interface import UserInterface
 from etcdctl_remote.errors import Failed, LoginFailed, Problem, Refused, Unreachable, UsageError
 from etcdctl_remote.operations.connect import interface_addresses
 from etcdctl_remote.operations.connect.interface_addresses import candidates
-from etcdctl_remote.operations.session.duties import Duties, Mode, looking, upkeep
-from etcdctl_remote.operations.session.user_interface import UserInterface
 from etcdctl_remote.plan.journal_entries import beside
 from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.remote.host import Command

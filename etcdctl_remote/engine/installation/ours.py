@@ -1,0 +1,146 @@
+"""Our own installation: the inventory says what every host must have."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator
+from dataclasses import dataclass, replace
+from typing import Self
+
+from ...desired.host.spec import FileSpec
+from ...errors import Refused
+from ...observed.state import ClusterState, Data
+from ...pki.renewal import refuse_other_nodes
+from ...plan.step import LossNote, Plan, Stage, Step
+from ...plan.steps.install import InstallRelease, UnpackPackage
+from ...plan.steps.node import CreateUser, InstallUnit, Remove, WriteFiles
+from ...values.secret import Login
+from .. import tokens
+from ..rollout import apply, restore_state
+from ..rollout.checks.safety import refuse_non_members, refuse_unrestorable
+from ..rollout.desired_state import DesiredState
+from ..rollout.install import installing
+from ..rollout.lost_certificates import require_certificates
+from ..rollout.plan_notes import with_unsigned
+from ..rollout.restore_state import MovedAside, RestoreNote
+from ..rollout.trials.new_settings import trial_starts
+from ..session.session import Session, require_addresses
+from .interface import Installation, MemberSettings
+
+_HARMLESS = (CreateUser, InstallRelease, UnpackPackage)
+"""The steps of an installation that may run while the old member serves."""
+
+
+@dataclass(frozen=True)
+class OurInstallation(Installation):
+    """The installation of a cluster that we manage. A rebuild also installs etcd, so the hosts may be blank."""
+
+    prepared: DesiredState | None = None
+    """The desired state, which only a rebuild and a restart need. `start` works without the certificate store."""
+
+    @property
+    def desired(self) -> DesiredState:
+        if self.prepared is None:
+            raise RuntimeError("a rebuild was planned without `for_rebuild`")
+        return self.prepared
+
+    def for_rebuild(self, *, moving: bool = False) -> tuple[Self, ClusterState]:
+        desired = DesiredState(require_addresses(self.cluster), self.session.certs.prepare(moving=moving))
+        return replace(self, prepared=desired), apply.observe(self.session, desired)
+
+    def member(self, state: ClusterState, node: str) -> MemberSettings:
+        cluster = self.cluster
+        host = state.hosts[node]
+        return MemberSettings(
+            name=node,
+            peer_urls=(cluster.peer_url(cluster.node(node)),),
+            user=cluster.user,
+            data=cluster.paths.data,
+            wal=cluster.paths.wal or "",
+            config=cluster.paths.config,
+            initial_cluster=host.installed.listed if host.installed and host.data is Data.MEMBER else (),
+        )
+
+    def with_release(self, state: ClusterState, *, dry_run: bool) -> Self:
+        return replace(self, prepared=apply.with_archives(self.session, self.desired, state, dry_run=dry_run))
+
+    def tool_steps(self, state: ClusterState, node: str) -> Iterator[Step]:
+        steps = self._install_steps(state, node, b"")
+        yield from (step for step in steps if isinstance(step, _HARMLESS))
+        if any(isinstance(step, InstallUnit) for step in steps):
+            # The old members are about to stop, so the trial of the new unit does not connect to them.
+            yield from (replace(trial, peers=()) for trial in trial_starts(self.desired, state, [node]))
+
+    def for_restart(self) -> tuple[Self, ClusterState]:
+        desired = DesiredState(require_addresses(self.cluster), require_certificates(self.session))
+        return replace(self, prepared=desired), apply.observe(self.session, desired, links=True)
+
+    def refuse_unrestartable(self, state: ClusterState, nodes: Collection[str]) -> None:
+        refuse_non_members(self.desired, state)
+
+    def restart_notes(self) -> Iterator[str]:
+        return tokens.restart_notes(self.session)
+
+    def refuse_unrestorable(self, state: ClusterState) -> None:
+        refuse_unrestorable(self.desired, state)
+
+    def setup_steps(self, state: ClusterState, node: str, identity: bytes) -> list[Step]:
+        return [
+            step for step in self._install_steps(state, node, identity) if not isinstance(step, _HARMLESS)
+        ]
+
+    def with_certificates(self) -> Self:
+        generation = self.session.certs.issue(self.desired.generation)
+        return replace(self, prepared=replace(self.desired, generation=generation))
+
+    @property
+    def login(self) -> Login | None:
+        return self.desired.generation.login
+
+    def rebuild_notes(self, *, auth: bool | None) -> Iterator[str]:
+        yield from tokens.rebuild_notes(self.session, in_backup=auth)
+        yield from _certificate_notes(self.session, self.desired)
+        yield from with_unsigned(Plan(""), self.desired).notes
+
+    def read_note(self, state: ClusterState) -> RestoreNote | None:
+        return restore_state.read_note(self.cluster, state)
+
+    def write_note(self, note: RestoreNote, title: str) -> Stage:
+        path = self.cluster.paths.restore_note
+        subject = "that the task has finished" if note.done else "where the old data is kept"
+        file = FileSpec(path, note.encode())
+        return Stage(
+            title, tuple(WriteFiles(node, f"record in {path} {subject}", (file,)) for node in note.hosts)
+        )
+
+    def delete_note(self, note: RestoreNote, title: str) -> Stage:
+        path = self.cluster.paths.restore_note
+        return Stage(title, tuple(Remove(node, f"remove {path}", (path,)) for node in note.hosts))
+
+    def moved_aside(self, note: RestoreNote, state: ClusterState) -> dict[str, MovedAside]:
+        return restore_state.read_moved_aside(self.cluster, note, self.session.observe)
+
+    def _install_steps(self, state: ClusterState, node: str, identity: bytes) -> list[Step]:
+        host = state.hosts[node]
+        spec = self.cluster.node(node)
+        membership = replace(self.desired.membership(spec), identity=identity)
+        return installing(self.desired, self.desired.spec_as(spec, host, membership), host)
+
+
+def _certificate_notes(session: Session, desired: DesiredState) -> Iterator[str]:
+    """Warn of a new CA, and of a move to hosts that the certificates do not know."""
+    name = desired.cluster.name
+    stored = session.certs.load()
+    if desired.generation.new_authorities:
+        yield (
+            f"there are no certificates of {name} on this computer or next to this backup: a new CA will be created, and "
+            "every client will need a new certificate. If an older backup has the certificates (*.pki.age), do not "
+            "confirm: run `certs.restore --from FILE` first"
+        )
+    try:
+        if stored and not session.access.proven:
+            refuse_other_nodes(stored, desired.cluster)
+    except Refused:
+        yield LossNote(
+            f"none of these hosts was in {name} before: keep the old members off for good, or you will have two live "
+            "clusters"
+        )

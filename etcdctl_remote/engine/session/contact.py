@@ -1,0 +1,23 @@
+"""What a session and its observers share."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from ...observed.member.answers import MemberConnections
+    from ...observed.member.links import LinkTrial, PeerLink
+    from ...observed.state import HostState
+
+
+@dataclass(frozen=True)
+class Contact:
+    """What a task keeps from one observation to the next."""
+
+    connections: MemberConnections | None = None
+    """Direct connections to the members. Without them, `etcdctl` is run on every host."""
+    listening: dict[str, HostState] = field(default_factory=dict)
+    """Each host as last seen. Its member may listen on another address than the inventory asks for."""
+    link_trials: dict[PeerLink, LinkTrial] = field(default_factory=dict)
+    """The last result of testing each link between members with a new connection."""

@@ -1,0 +1,275 @@
+"""Observe all hosts of a cluster at once, and look deeper where a member is unhealthy. Only reads."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass, replace
+from ssl import SSLContext
+
+from ...desired.inventory.model import ClusterSpec
+from ...desired.layout import Layout
+from ...errors import HostKeyRefused, LoginFailed, NotOurs, Problem, message_without_host, split_answers
+from ...local.background import result_within, start_in_background
+from ...observed.certificates.on_node import NodeCertificates, read
+from ...observed.certificates.unloadable_files import with_unusable
+from ...observed.certificates.wire import LINK_SECONDS, active_peers, links, probe_ports
+from ...observed.diagnosis.copied_data import without_copies
+from ...observed.diagnosis.examine import examine
+from ...observed.diagnosis.other_clusters import inventory_cluster_id
+from ...observed.diagnosis.split import several_serve_alone, without_answers
+from ...observed.host.addresses import AddressFault
+from ...observed.member.answers import SECONDS, TIMEOUT
+from ...observed.member.links import LinkProbe
+from ...observed.member.matching import case_matched
+from ...observed.member.ports import as_running
+from ...observed.observe import Question, observe, same_activity
+from ...observed.state import FRESH, AllLinks, ClusterState, HostState, clock
+from ...pki.generation import Generation
+from ...plan.explain import explain
+from ...remote.fleet import Fleet
+from ...remote.host import Host
+from ...remote.runners import OUR_UNIT, Runner
+from .contact import Contact
+from .local_certificates import LocalCertificates
+from .ownership import with_lost_markers
+
+
+@dataclass(frozen=True)
+class Placement:
+    """Where a member is on its host."""
+
+    runner: Runner
+    wal: str
+    """The directory with the files of its write-ahead log."""
+    pid: str = ""
+    """The id of etcd's process; empty if it can be read from our unit."""
+
+
+@dataclass(frozen=True)
+class MetricsListener:
+    """Where a host reaches the metrics of its member."""
+
+    address: str
+    port: int
+    plain: bool = False
+    """Whether it has no TLS, whatever the client port has."""
+
+
+@dataclass(frozen=True)
+class Observer:
+    """Looks at the connected hosts, and asks their members with this computer's certificates."""
+
+    cluster: ClusterSpec
+    fleet: Fleet
+    unreachable: Mapping[str, Problem]
+    certs: LocalCertificates
+    contact: Contact
+
+    def observe(
+        self, paths: Mapping[str, Sequence[str]] | None = None, dials: Collection[str] = ()
+    ) -> ClusterState:
+        """Observe every connected host at once; a host that fails to answer is unreachable.
+
+        `paths` names the paths to look at, by node. `dials` names the nodes whose ports are tested
+        with a new connection, using the certificates on this laptop.
+        """
+        began = clock()
+        paths_by_node = paths or {}
+        generation = self.certs.load() if dials else None
+
+        def look_at(host: Host) -> HostState:
+            question = Question(self.cluster.node(host.name), tuple(paths_by_node.get(host.name, ())))
+            host_state = self._look(question, host)
+            self.contact.listening[host.name] = host_state
+            return host_state
+
+        def ask(host: Host) -> HostState:
+            if generation is None or host.name not in dials:
+                return look_at(host)
+            with_certificates = dials.shown if isinstance(dials, AllLinks) else dials
+            dial = probe_ports if host.name in with_certificates else links
+            running = self.running(host.name)
+            wire = start_in_background(dial, running, generation, host)
+            host_state = look_at(host)
+            moved = self.running(host.name) != running
+            return replace(
+                host_state, wire=dial(self.running(host.name), generation, host) if moved else wire.result()
+            )
+
+        hosts, failed = split_answers(self.fleet.spread(self.fleet.hosts, ask), "observe")
+        state = self._with_markers(case_matched(self.cluster, self._cluster_state(hosts, failed, began)))
+        return state if generation is None else self._test_links(generation, state)
+
+    def _cluster_state(
+        self, hosts: Mapping[str, HostState], failed: Mapping[str, Problem], began: float
+    ) -> ClusterState:
+        """Combine the hosts' answers with the reasons of those that `failed` now or were never connected."""
+        silent = {**self.unreachable, **failed}
+        reasons = {name: message_without_host(name, problem) for name, problem in silent.items()}
+        not_ours = frozenset(
+            name for name, problem in self.unreachable.items() if isinstance(problem, NotOurs)
+        )
+        with_hints = (NotOurs, LoginFailed, HostKeyRefused)
+        fixes = {name: problem.hint for name, problem in silent.items() if isinstance(problem, with_hints)}
+        return ClusterState(hosts, reasons, began, fixes, not_ours)
+
+    @property
+    def last_seen(self) -> ClusterState:
+        """Each host as this task last observed it."""
+        return ClusterState(dict(self.contact.listening))
+
+    def refresh(self, earlier: ClusterState) -> ClusterState | None:
+        """Ask the members again through etcd's API, and keep what was seen of their hosts' files and disks.
+
+        None if the hosts must be read again: something happened there, a member has stopped or begun to answer, or it
+        cannot be asked in this way.
+        """
+        if not self._same_activity(earlier):
+            return None
+        began = clock()
+        asked, _ = split_answers(self.fleet.spread(earlier.hosts, self._ask_again), "observe")
+        hosts = {name: host for name, host in asked.items() if host}
+        if hosts.keys() != earlier.hosts.keys():
+            return None
+        state = self._with_markers(case_matched(self.cluster, replace(earlier, hosts=hosts, taken_at=began)))
+        generation = self.certs.readable()
+        return state if generation is None else self._test_links(generation, state)
+
+    def examine(self, state: ClusterState) -> ClusterState:
+        """Diagnose the unhealthy members with `diagnosis/examine.py`, except those that were stopped cleanly."""
+        unhealthy = (host for host in state.hosts.values() if host.installed and not host.health.ok)
+        names = [
+            host.node
+            for host in unhealthy
+            if host.unit.active != "inactive" or host.unit.result == "exit-code"
+        ]
+        if not names:
+            return state
+        generation = self.certs.readable()
+        hosts = {name: host for name, host in self.fleet.hosts.items() if name in names}
+        results = self.fleet.spread(
+            hosts, lambda host: examine(self.running(host.name), generation, state, host)
+        )
+        examined_hosts, _ = split_answers(results, "examine")
+        return case_matched(self.cluster, replace(state, hosts={**state.hosts, **examined_hosts}))
+
+    def certificates(self) -> dict[str, NodeCertificates]:
+        """Read the certificates on every host that answers."""
+        results = self.fleet.spread(self.fleet.hosts, self.certificates_of)
+        by_host, _ = split_answers(results, "read certificates")
+        return by_host
+
+    def certificates_of(self, host: Host) -> NodeCertificates:
+        return read(self.cluster, host)
+
+    def address_faults(
+        self, state: ClusterState, certificates: Mapping[str, NodeCertificates]
+    ) -> list[AddressFault]:
+        """Find former addresses in an attached cluster's settings. `diagnosis/new_address.py` covers our own hosts."""
+        return []
+
+    def placement(self, node: str) -> Placement:
+        return Placement(OUR_UNIT, self.cluster.paths.log)
+
+    def with_unusable(
+        self, state: ClusterState, on_disk: dict[str, NodeCertificates] | None = None
+    ) -> ClusterState:
+        """Add the certificates that etcd could not load. For tasks that stop members without writing their files."""
+        return with_unusable(
+            state, self.certs.readable(), self.certificates() if on_disk is None else on_disk
+        )
+
+    def explain(self, state: ClusterState, reason: str) -> Problem:
+        """Say why the members that are unhealthy did not become healthy."""
+        return explain(self.cluster, self.examine(state), reason)
+
+    def running(self, node: str) -> ClusterSpec:
+        """Return the cluster with this member at the address it listens on now; only a restart moves it."""
+        host_state = self.contact.listening.get(node)
+        return as_running(self.cluster, host_state) if host_state else self.cluster
+
+    def metrics_listener(self, node: str) -> MetricsListener:
+        running = self.running(node)
+        return MetricsListener(running.node(node).bind, running.ports.client)
+
+    def tls_context(self, node: str, speaks: str) -> SSLContext | None:
+        """Return the TLS context for asking a node's member; None for http. An attached cluster has its own."""
+        return self.certs.tls_context(node, speaks)
+
+    def _with_markers(self, state: ClusterState) -> ClusterState:
+        """Correct what only a comparison of the hosts shows: copied data, several clusters, and lost markers."""
+        state = without_copies(self.cluster, state)
+        if len(state.cluster_ids) > 1:
+            state = replace(state, inventory_cluster_id=inventory_cluster_id(state, len(self.cluster.nodes)))
+        if several_serve_alone(state):
+            return without_answers(state)
+        if not any(host.written_by for host in state.hosts.values()):
+            return state
+        return with_lost_markers(self.cluster, state, self.certs.load())
+
+    def _test_links(self, generation: Generation | None, state: ClusterState) -> ClusterState:
+        """Test the links that metrics report as down, and those whose port may have been closed since."""
+        return LinkProbe(self.fleet, self.contact.link_trials).corrected(generation, state)
+
+    def _look(self, question: Question, host: Host) -> HostState:
+        """Observe a host and ask its member in parallel. If an active member does not respond, use `etcdctl` there.
+
+        Also use `etcdctl` if certificates are missing: a member that fails new connections must not count as healthy.
+        """
+        connections = self.contact.connections
+        if connections is None:
+            return observe(self.cluster, question, host)
+        running = self.running(host.name)
+        by_etcdctl = connections.needs_etcdctl(host.name)
+        address = running.node(host.name).bind
+        answers = start_in_background(connections.ask, host, address, running.ports.client)
+        host_state = observe(self.cluster, replace(question, etcdctl=by_etcdctl), host)
+        if host_state.unit.active != "active":
+            return host_state
+        at_expected_endpoint = (
+            host_state.installed is not None and host_state.installed.endpoint == running.endpoint(address)
+        )
+        usable = at_expected_endpoint and not any(Layout.CURRENT in path for path in host_state.missing)
+        if usable and (answer := result_within(0 if by_etcdctl else SECONDS, answers)):
+            connections.given_up.discard(host.name)
+            return answer.of(host_state)
+        if by_etcdctl:
+            return host_state
+        observed = as_running(self.cluster, host_state)
+        asked_right_listener = observed.node(host.name).bind == address and observed.tls == running.tls
+        if asked_right_listener:  # otherwise its address or its use of TLS has just changed
+            connections.given_up.add(host.name)
+        return observe(self.cluster, question, host)
+
+    def _same_activity(self, earlier: ClusterState) -> bool:
+        """Whether nothing has happened on the hosts since the `earlier` observation.
+
+        A host is asked only if that observation of it is not fresh any more, or if its member was unhealthy.
+        """
+        due = {
+            name: host
+            for name, host in earlier.hosts.items()
+            if not host.health.ok or clock() - min(earlier.taken_at, host.read_at) > FRESH
+        }
+        results = self.fleet.spread(due, lambda host: same_activity(host, self.fleet.hosts[host.node]))
+        same, silent = split_answers(results, "observe")
+        return not silent and all(same.values())
+
+    def _ask_again(self, host_state: HostState) -> HostState | None:
+        """Ask one member again; None if its host must be read again. If its metrics are late, it keeps its links."""
+        connections = self.contact.connections
+        running = self.running(host_state.node)
+        if connections is None:
+            return None
+        place = self.fleet.hosts[host_state.node], running.node(host_state.node).bind, running.ports.client
+        answers = start_in_background(connections.ask, *place)
+        if not host_state.health.ok:
+            answer = result_within(SECONDS, answers)
+            return None if answer and answer.of(host_state).health.ok else host_state
+        if host_state.wire:
+            metrics = result_within(LINK_SECONDS, start_in_background(connections.metrics, *place))
+            peers = active_peers(metrics or "")
+            if peers is not None:
+                host_state = replace(host_state, wire=replace(host_state.wire, links=peers))
+        answer = result_within(TIMEOUT, answers)
+        return answer.of(host_state) if answer and answer.endpoint.member_id == host_state.member_id else None

@@ -1,0 +1,167 @@
+"""What an operation works with: its cluster, the hosts, the certificates, the journal.
+
+An operation never learns how these were made: see `etcdctl_remote.tasks.runner.open_session`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from typing import TYPE_CHECKING, Any
+
+from ...desired.inventory.model import ClusterSpec
+from ...errors import Failed, Problem, UsageError, none_reached
+from ...plan.journal_entries import Entry, beside, entries, read_lines
+from ...remote.fleet import Fleet
+from .contact import Contact
+from .local_certificates import LocalCertificates, StoreAccess
+from .records import Records
+from .user_interface import UserInterface
+
+if TYPE_CHECKING:
+    from ...observed.state import ClusterState
+    from ...plan.confirmed import ConfirmedPlan
+    from ...plan.events import Event
+    from ...plan.journal import Journal
+    from ...plan.step import Plan, Stage
+    from .observer import Observer
+
+
+def _refuse_unconfirmed() -> None:
+    raise RuntimeError("a change was started outside `carry_out`")
+
+
+def _our_observer(*parts: Any) -> Observer:
+    from .observer import Observer  # noqa: PLC0415 (`health` observes no host while all members are healthy)
+
+    return Observer(*parts)
+
+
+def _no_client_hosts() -> tuple[Fleet, Mapping[str, Problem]]:
+    return Fleet({}), {}
+
+
+@dataclass(frozen=True)
+class Guards:
+    """What a change must pass before it reaches a host. The defaults admit none."""
+
+    still_ours: Callable[[], None] = lambda: None
+    """Raises when the lock on some host was lost."""
+    lock_again: Callable[[str], None] = lambda name: None
+    """Takes the lock on a host that this run has rebooted."""
+    before_stage: Callable[[Stage], None] = lambda stage: None
+    """Called before each stage and its gate. It may wait, or stop the run."""
+    unedited: Callable[[], None] = lambda: None
+    """Raises if the inventory was edited after this session read it."""
+    begin: Callable[[], object] = _refuse_unconfirmed
+    """Called before each change. It raises unless the session comes from `carry_out`."""
+    confirmed: ConfirmedPlan | None = None
+    """The confirmed plan, from `carry_out`. No other step is executed."""
+    record_change: Callable[[], None] = lambda: None
+    """Leaves the record of this run on the hosts. Raises if they would get a CA whose key is not shared."""
+    before_new_ca: Callable[[], None] = lambda: None
+    """Raises if the key of a new CA could not be shared."""
+
+
+@dataclass(frozen=True)
+class Session:
+    """One task's connection to its cluster, over which it executes plans."""
+
+    cluster: ClusterSpec
+    fleet: Fleet
+    journal: Journal | None
+    ui: UserInterface
+    unreachable: Mapping[str, Problem] = field(default_factory=dict)
+    client_hosts: Callable[[], tuple[Fleet, Mapping[str, Problem]]] = _no_client_hosts
+    """Connects to the hosts of the clients, once; also returns why the others are unreachable. They are never locked."""
+    records: Records = field(default_factory=Records)
+    """What earlier runs had left on the hosts when this one began."""
+    found_unfinished: bool = False
+    """Whether a host showed a trace of an unfinished change when this run began."""
+    access: StoreAccess = field(default_factory=StoreAccess)
+    contact: Contact = field(default_factory=Contact)
+    guards: Guards = field(default_factory=Guards)
+    make_observer: Callable[..., Observer] = _our_observer
+    """Makes the observer. An attached cluster has another kind."""
+
+    @property
+    def certs(self) -> LocalCertificates:
+        """The certificates on this computer. Not cached, because tasks copy a session with other nodes or addresses."""
+        return LocalCertificates(self.cluster, self.access, self.contact.listening)
+
+    @property
+    def observer(self) -> Observer:
+        return self.make_observer(self.cluster, self.fleet, self.unreachable, self.certs, self.contact)
+
+    def observe(
+        self, paths: Mapping[str, Sequence[str]] | None = None, dials: Collection[str] = ()
+    ) -> ClusterState:
+        """See `Observer.observe`."""
+        return self.observer.observe(paths, dials)
+
+    def execute(self, plan: Plan, planned_from: ClusterState | None = None) -> ClusterState | None:
+        """Run a plan with journal, progress and gates (see `Executor`).
+
+        `planned_from` is the observation behind the plan. If it is recent and has all links, it may open the first gate.
+        """
+        from ...plan.execute import Executor  # noqa: PLC0415 (only a change needs the steps and the gate)
+
+        if self.guards.confirmed:
+            plan = self.guards.confirmed.admit(plan)
+        self.guards.begin()
+        self.guards.record_change()
+        if self.journal:
+            self.journal.plan(plan)
+        executor = Executor(
+            self.fleet,
+            lambda dials: self.observe(dials=dials),
+            self.announce,
+            self.observer.explain,
+            self.guards.still_ours,
+            before_stage=self.guards.before_stage,
+            refresh=self.observer.refresh,
+        )
+        return executor.execute(plan, planned_from)
+
+    def announce(self, event: Event) -> None:
+        """Tell the journal and the display."""
+        if self.journal:
+            self.journal(event)
+        self.ui.listen(event)
+
+    def past_entries(self) -> Iterator[Entry]:
+        """Read the journal entries of earlier runs, and report damaged ones."""
+        try:
+            yield from entries(read_lines(beside(self.cluster.source)), self.ui.tell)
+        except UsageError as problem:
+            self.ui.tell(problem.message)
+
+    def require_a_host(self) -> None:
+        """Raise Unreachable, with the reason of each host, if none is connected."""
+        if not self.fleet.hosts:
+            raise none_reached(self.unreachable)
+
+    def without(self, left_out: Mapping[str, Problem]) -> Session:
+        """Return the session without these hosts; they count as unreachable, for these reasons."""
+        hosts = {name: host for name, host in self.fleet.hosts.items() if name not in left_out}
+        unreachable = {**self.unreachable, **left_out}
+        return replace(self, fleet=replace(self.fleet, hosts=hosts), unreachable=unreachable)
+
+    def with_proven_store(self) -> Session:
+        """Return the session after a host has proved that it belongs to the cluster of our certificates."""
+        return replace(self, access=replace(self.access, proven=True))
+
+    def among(self, names: Collection[str]) -> Session:
+        """Return the session as if the inventory had only these nodes."""
+        cluster = replace(
+            self.cluster, nodes=tuple(node for node in self.cluster.nodes if node.name in names)
+        )
+        hosts = {name: host for name, host in self.fleet.hosts.items() if name in names}
+        return replace(self, cluster=cluster, fleet=replace(self.fleet, hosts=hosts))
+
+
+def require_addresses(cluster: ClusterSpec) -> ClusterSpec:
+    """Return the cluster if every address is known; Failed names those that are not."""
+    if missing := [node.name for node in cluster.nodes if node.address is None]:
+        raise Failed(f"the addresses of {', '.join(missing)} are not known", "make those hosts reachable")
+    return cluster

@@ -1,0 +1,59 @@
+"""What etcd's simple tokens mean for clients with passwords when members restart or are rebuilt."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from ..desired.layout import Layout
+from ..plan.step import LossNote
+from .session.session import Session
+
+FIX = "To avoid that, set `auth: true` in the inventory and run `deploy` first, which changes to JWT tokens"
+AT_RESTART = LossNote(
+    "etcd's auth uses simple tokens, which a member forgets when it restarts: clients with passwords must log in "
+    f"again, and Patroni may demote its primary meanwhile. {FIX}"
+)
+AT_REBUILD = LossNote(
+    "etcd's auth uses simple tokens, and afterwards etcd neither accepts nor rejects the old ones: clients with "
+    "passwords hang, and PostgreSQL stays read-only, until you restart them. `auth: true` in the inventory avoids that "
+    "for later runs, because it changes to JWT tokens"
+)
+
+
+def uses_simple_tokens(session: Session) -> bool:
+    """Whether members give simple tokens while auth is on, by the certificate store and the inventory."""
+    generation = session.certs.readable()
+    default = "jwt" if generation and Layout.TOKEN_KEY in generation.shared else "simple"
+    return any(
+        not node.settings.get("auth-token", default).startswith("jwt") for node in session.cluster.nodes
+    )
+
+
+def auth_seen_enabled(session: Session) -> bool:
+    """Whether the members have shown in this run that auth is on."""
+    return session.contact.connections is not None and session.contact.connections.auth_seen
+
+
+def restart_notes(session: Session) -> Iterator[str]:
+    """Warn before members restart."""
+    if auth_seen_enabled(session) and uses_simple_tokens(session):
+        yield AT_RESTART
+
+
+def rebuild_notes(session: Session, *, in_backup: bool | None = None) -> Iterator[str]:
+    """Warn before a restore, a recovery or an undo. `in_backup` says whether the backup has auth on, if known."""
+    on_now = auth_seen_enabled(session)
+    desired_auth = session.cluster.auth
+    if desired_auth is not None:
+        users = "The inventory's clients keep today's passwords. Users that you made by hand come from the restored data"
+        yield (f"afterwards etcd's auth is on. {users}" if desired_auth else "afterwards etcd's auth is off")
+    elif in_backup:
+        yield "etcd auth is enabled in the backup: users and passwords go back to the time of the backup"
+    elif on_now and in_backup is False:
+        yield (
+            "etcd's auth is on now, but off in the backup, so every client will have access to all keys. To keep it "
+            "on, set `auth: true` in the inventory first"
+        )
+    on_in_new_data = on_now if in_backup is None else in_backup
+    if desired_auth is not False and on_in_new_data and uses_simple_tokens(session):
+        yield AT_REBUILD

@@ -1,0 +1,67 @@
+"""Fixtures for tests on the simulated cluster, whose hosts and certificates are all in memory."""
+
+from __future__ import annotations
+
+import itertools
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from etcdctl_remote.engine.rollout import stability
+from etcdctl_remote.engine.rollout.trials import new_certificates
+from etcdctl_remote.operations.releases import downgrade as down
+from etcdctl_remote.operations.releases import restarts
+from etcdctl_remote.operations.releases import upgrade as up
+from etcdctl_remote.plan import execute
+from tests.simulation import releases
+from tests.simulation.deployment import Deployment, new_deployment, simulated_handshake
+from tests.simulation.releases import release_deployment
+from tests.unit.memory_folders import in_memory
+
+
+@pytest.fixture(autouse=True)
+def no_waiting(monkeypatch: pytest.MonkeyPatch) -> None:
+    """A fake that says no says so for ever: take its word after the fewest attempts."""
+    monkeypatch.setattr(execute, "SETTLE", 0.0)
+    monkeypatch.setattr(stability, "SETTLE", 0.0)
+    monkeypatch.setattr(stability, "INTERVAL", 0.0)
+
+
+@pytest.fixture
+def tmp_path(tmp_path: Path) -> Iterator[Path]:
+    """Wait for no disk."""
+    with in_memory(tmp_path) as folder:
+        yield folder
+
+
+@pytest.fixture
+def make_deployment(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[..., Deployment]:
+    """Make deployments whose hosts are dialled in the world, without any waiting."""
+    numbers = itertools.count()
+
+    def build(size: int = 3, **wishes: Any) -> Deployment:
+        folder = tmp_path / f"deployment-{next(numbers)}"
+        folder.mkdir()
+        made = new_deployment(folder, size, **wishes)
+        monkeypatch.setattr(new_certificates, "request_port", simulated_handshake(made.world))
+        return made
+
+    return build
+
+
+@pytest.fixture
+def deploy_release(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[..., Deployment]:
+    """Make deployments of a release; nobody waits, nothing is fetched."""
+    for module in (up, down):
+        monkeypatch.setattr(module, "acquire_all_archives", releases.fake_archives)
+    monkeypatch.setattr(restarts, "AGREEMENT", 0.0)
+    count = iter(range(1000))
+
+    def build(version: str, **more: object) -> Deployment:
+        folder = tmp_path / str(next(count))
+        folder.mkdir()
+        return release_deployment(folder, version, **more)  # type: ignore[arg-type]
+
+    return build

@@ -1,0 +1,80 @@
+"""What `scripts/attach/find.sh` prints, and a host that answers with it."""
+
+from __future__ import annotations
+
+import base64
+import json
+from pathlib import Path
+from types import SimpleNamespace
+
+from etcdctl_remote import scripts
+from etcdctl_remote.desired.inventory import reader
+from etcdctl_remote.engine.installation.discovery.candidates import HostScan
+from etcdctl_remote.engine.installation.discovery.locate import locate
+
+
+def encoded(text):
+    return base64.b64encode(text.encode()).decode()
+
+
+def section(title, facts):
+    return f"@@{title}\n" + "".join(f"{key}={encoded(text)}\n" for key, text in facts.items())
+
+
+def process(*words, pid=7, **more):
+    facts = {
+        "words": "\0".join(words) + "\0",
+        "status": "PPid:\t6\nUid:\t998\t998",
+        "cwd": "/",
+        "environment": "",
+        "cgroup": "0::/system.slice/store.service",
+        "database": "/srv/etcd/member/snap/db",
+    }
+    return section(f"process {pid}", facts | more)
+
+
+def unit(command, pid=0, variables="", name="store.service", shown="", **more):
+    show = (
+        f"Id={name}\nMainPID={pid}\nExecStart={{ path=x ; argv[]={command} ; ignore_errors=no }}\n"
+        f"EnvironmentFiles=/etc/default/etcd (ignore_errors=yes)\nActiveState={'active' if pid else 'inactive'}\n{shown}"
+    )
+    files = dict.fromkeys(("file /etc/default/etcd", "env-file /etc/default/etcd"), variables)
+    return section(f"unit {name}", {"show": show, **files, **more})
+
+
+def container(name="store", command="etcd --data-dir /d", pid=0, image="etcd", labels=None, **more):
+    """By default, /srv/NAME is mounted at /d."""
+    path, *arguments = command.split()
+    details = {
+        "Id": f"id-of-{name}",
+        "Name": f"/{name}",
+        "Path": path,
+        "Args": arguments,
+        "State": {"Pid": pid},
+        "Config": {"Env": [], "Image": image, "Labels": labels},
+        "HostConfig": {},
+        "Mounts": [{"Type": "bind", "Source": f"/srv/{name}", "Destination": "/d"}],
+        "NetworkSettings": {"Networks": {"bridge": {"IPAddress": "192.0.2.7"}}},
+    }
+    running = process(*command.split(), pid=pid, cgroup="") if pid else ""
+    return running + section(f"container docker {name}", {"inspect": json.dumps([details | more])})
+
+
+def candidates(output):
+    return list(HostScan(output).candidates())
+
+
+def find(output, files=None, **remembered):
+    """Locate the member of n1 on a host that has these files."""
+
+    def run(command):
+        if command.script == scripts.load("attach/find"):
+            return SimpleNamespace(text=output)
+        return SimpleNamespace(
+            text="\n".join(encoded((files or {}).get(path, "")) for path in command.args[2:])
+        )
+
+    inventory = 'cluster: c\nmanaged: false\ncluster_id: a\nversion: "3.6.18"\nnodes: {n1: 192.0.2.1}\n'
+    if remembered:
+        inventory += f"attach: {json.dumps({'members': {'n1': remembered}})}"
+    return locate(reader.parse(inventory, Path("inventory.yaml")), SimpleNamespace(name="n1", run=run)).etcd

@@ -1,0 +1,108 @@
+"""The configuration of a foreign etcd is read as etcd reads it, and whatever it says stays data."""
+
+from __future__ import annotations
+
+import pytest
+import yaml
+from hypothesis import given
+from hypothesis import strategies as st
+
+from etcdctl_remote.engine.installation.discovery.config import from_file, from_process
+from tests.unit import untrusted_input
+
+PRINTABLE = untrusted_input.TEXT.filter(lambda text: text and text.isprintable())
+
+
+@pytest.mark.parametrize(
+    ("words", "found"),
+    [
+        (["--name=a", "-data-dir", "/d"], {"name": "a", "data-dir": "/d"}),
+        (["--client-cert-auth", "--name", "--a"], {"client-cert-auth": "true", "name": "--a"}),
+        (["--enable-v2=T", "--pre-vote=0"], {"enable-v2": "true", "pre-vote": "false"}),
+        (["--name=a", "--name=b=c"], {"name": "b=c"}),
+        (["--cors=", "--wal-dir", ""], {}),
+        (["--name=a", "--", "--name=b"], {"name": "a"}),
+    ],
+)
+def test_flags_are_parsed_as_go_parses_them(words, found):
+    assert from_process(words, []) == found
+
+
+def test_a_flag_wins_over_a_variable_and_unknown_variables_are_ignored():
+    environment = [
+        "ETCD_NAME=env",
+        "ETCD_MAX_WALS=7",
+        "ETCD_VERSION_X=3",
+        "ETCD_cors=x",
+        "ETCD_WAL_DIR=",
+        "GOGC=5",
+        "",
+    ]
+    assert from_process(["--name=flag"], environment) == {"name": "flag", "max-wals": "7"}
+
+
+def test_a_config_file_gives_the_same_names_as_flags():
+    """etcd ignores `cert-file` at the top of a file, and reads a bare duration as nanoseconds."""
+    text = """
+    name: 'node1'
+    cert-file: /ignored
+    unknown: [1]
+    wal-dir:
+    enable-v2: yes
+    log-outputs: [stderr, /var/log/etcd/x]
+    grpc-keepalive-timeout: 5000
+    client-transport-security: {cert-file: /c, client-cert-auth: false, nonsense: 1}
+    peer-transport-security: {trusted-ca-file: /ca, allowed-cn: [etcd]}
+    """
+    assert from_file(text) == {
+        "name": "node1",
+        "enable-v2": "true",
+        "log-outputs": "stderr,/var/log/etcd/x",
+        "grpc-keepalive-timeout": "5000ns",
+        "cert-file": "/c",
+        "client-cert-auth": "false",
+        "peer-trusted-ca-file": "/ca",
+        "peer-cert-allowed-cn": "etcd",
+    }
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "",
+        "- a",
+        "name: [[a]]",
+        "name: !!python/object/apply:os.getpid []",
+        "a: {",
+        'name: "a\\nb"',
+        "[" * 5000,
+    ],
+)
+def test_a_config_file_that_is_no_plain_map_is_refused(text):
+    with pytest.raises(ValueError, match=r"config file|control character"):
+        from_file(text)
+
+
+@given(PRINTABLE)
+def test_a_value_arrives_unchanged_however_it_is_given(value):
+    ways = (
+        from_process([f"--cors={value}"], []),
+        from_process(["-cors", value], []),
+        from_process([], [f"ETCD_CORS={value}"]),
+        from_file(yaml.safe_dump({"cors": value})),
+    )
+    assert ways == ({"cors": value},) * 4
+
+
+@untrusted_input.few_examples
+@given(st.lists(untrusted_input.TEXT | untrusted_input.TEXT.map("--name={}".format)), untrusted_input.TEXT)
+def test_any_input_gives_printable_settings_or_one_line(words, text):
+    for read in (
+        lambda: from_process(words, [f"ETCD_NAME={text}", text]),
+        lambda: from_file(f"name: {text}"),
+    ):
+        try:
+            said = list(read().values())
+        except ValueError as error:
+            said = [str(error)]
+        assert all(map(str.isprintable, said))

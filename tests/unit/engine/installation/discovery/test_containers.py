@@ -1,0 +1,134 @@
+"""Who starts a member in a container, and where its files lie."""
+
+from __future__ import annotations
+
+import pytest
+
+from etcdctl_remote.engine.installation.attached.owners_only import owners_only
+from etcdctl_remote.errors import Refused
+
+from .scans import candidates, container, find, process, unit
+
+ANONYMOUS = "a" * 64
+VOLUMES = f"""@@volumes docker
+keys|local|/volumes/keys||
+bound|local|/volumes/bound|none|/disk
+remote|local|/volumes/remote|nfs|:/export
+{ANONYMOUS}|local|/volumes/anonymous||
+"""
+RUN = "/usr/bin/docker run --rm --name store -v /srv/store:/d etcd:v3.5.21 etcd --data-dir /d"
+PROJECT = {"com.docker.compose.project.working_dir": "/app"}
+
+
+def volume(name):
+    return [{"Type": "volume", "Name": name, "Destination": "/d"}]
+
+
+@pytest.mark.parametrize(
+    ("options", "data"),
+    [
+        ("-v /srv/q/:/d/:Z --rm etcd etcd --data-dir /d/a", "/srv/q/a"),
+        ("--name etcd --volume=keys:/d -e ETCD_DATA_DIR=/d -it coreos/etcd", "/volumes/keys"),
+        ("--mount type=volume,src=bound,dst=/d --env-file /etc/default/etcd etcd", "/disk/file"),
+        ("--health-cmd etcdctl endpoint health -v /q:/d -e ETCD_DATA_DIR etcd", "/q/file"),
+        ("-v /q:/bitnami/etcd bitnami/etcd:3.5", "/q/data"),
+    ],
+)
+def test_the_data_of_a_stopped_unit_is_where_its_command_mounts_it(options, data):
+    etcd = find(unit(f"/usr/bin/docker run {options}", variables="ETCD_DATA_DIR=/d/file") + VOLUMES)
+    assert etcd.data == data
+    assert owners_only("n1", etcd) is None
+
+
+@pytest.mark.parametrize(
+    ("command", "script", "run_by"),
+    [
+        (RUN, "", "store.service"),
+        (RUN.replace("--name store ", ""), "", "store.service"),
+        ("/usr/local/bin/etcd", f'{RUN} "$@"', "store.service"),
+        ("/usr/bin/docker start -a store", "", "store.service"),
+        ("/usr/bin/docker compose -f /app/compose.yml up", "", "store.service"),
+        ("/usr/bin/docker compose -f /app/compose.yml up -d", "", "docker:store"),
+        ("/usr/bin/docker compose --project-directory /app up", "", "store.service"),
+        ("/bin/sh -c cd /app && docker compose up", "", "store.service"),
+        ("/usr/bin/docker run etcd etcd grpc-proxy start --data-dir /p", "", "docker:store"),
+        ("/usr/bin/docker run --link store app", "", "docker:store"),
+        ("/usr/bin/docker run -v /srv/store:/d etcd etcdutl defrag --data-dir /d", "", "docker:store"),
+    ],
+)
+def test_only_the_unit_that_would_start_a_container_again_runs_it(command, script, run_by):
+    (etcd,) = candidates(container(pid=7, labels=PROJECT) + unit(command, 5, script=script))
+    assert etcd.runner.key == run_by
+    assert etcd.undeclared == ()
+
+
+def test_a_container_that_runs_beside_its_stopped_unit_was_started_by_hand():
+    assert find(container(pid=7) + unit(RUN), run_by="store.service", data_dir="/srv/store").pid == 7
+
+
+def test_an_edited_unit_would_start_with_other_data():
+    edited = RUN.replace("/srv/store", "/new")
+    assert find(container(pid=7) + unit(edited, 5)).undeclared == ("volume",)
+    assert find(container() + unit(edited)).data == "/new"
+
+
+def test_the_inventory_tells_what_the_variables_of_a_script_hide():
+    output = unit("/usr/local/bin/etcd", script=RUN.replace("/srv", "$BASE"))
+    assert not find(output).has_volume
+    etcd = find(output, run_by="store.service", data_dir="/srv/store")
+    assert etcd.data == "/srv/store"
+    assert etcd.remembered
+
+
+REASONS = {
+    "no mount": (container(pid=7, Mounts=[]), "no volume"),
+    "nfs": (container(Mounts=volume("remote")), "no volume"),
+    "anonymous": (container(pid=7, Mounts=volume(ANONYMOUS)) + unit(RUN, 5), "no volume"),
+    "other engine": (unit("/usr/bin/nerdctl run -v /q:/d etcd etcd --data-dir /d"), "no volume"),
+    "own mounts": (process("etcd", own_mounts="yes") + unit("/usr/bin/etcd", 7), "no volume"),
+    "--rm": (container(pid=7, HostConfig={"AutoRemove": True}), "delete its container"),
+    "down -v": (
+        container(pid=7, labels=PROJECT)
+        + unit("docker compose up", 5, shown="WorkingDirectory=/app\nExecStop=docker compose down -v"),
+        "deletes volumes",
+    ),
+    "down -v in a script": (
+        container(pid=7) + unit("/run.sh", 5, script=f"docker compose down -v\n{RUN}"),
+        "deletes",
+    ),
+    "variables": (
+        container(pid=7) + unit("/run.sh", 5, script="docker run --name $NAME $IMAGE"),
+        "may start it",
+    ),
+    "unknown project": (
+        container(pid=7, labels=PROJECT) + unit("/run.sh", 5, script="docker compose up"),
+        "may start it",
+    ),
+    "RKE1": (container(labels={"io.rancher.rke.container.name": "etcd"}), "RKE1"),
+}
+
+
+@pytest.mark.parametrize("case", REASONS)
+def test_a_member_that_might_not_come_back_with_its_data_is_left_to_its_owner(case):
+    output, reason = REASONS[case]
+    assert reason in owners_only("n1", find(output + VOLUMES)).reason
+
+
+def test_an_inline_script_is_read_from_the_call_of_etcd():
+    script = "# don't fail\nmkdir -p /d/a && exec etcd --data-dir '/d/a'"
+    assert find(container(Path="sh", Args=["-c", script])).data == "/srv/store/a"
+
+
+def test_old_data_is_not_taken_while_a_member_of_that_name_runs_in_a_container():
+    output = container(command="etcd --name n1 --data-dir /d", pid=7) + unit("/usr/bin/etcd --data-dir /old")
+    with pytest.raises(Refused, match="one with its name runs"):
+        find(output, run_by="store.service", data_dir="/old")
+
+
+def test_a_plain_unit_may_start_a_container_beside_etcd():
+    output = process("etcd", "--data-dir=/d") + unit("/run.sh", 7, script="docker start exporter")
+    assert find(output).data == "/d"
+
+
+def test_the_name_of_a_container_leads_to_the_unit_around_it():
+    assert find(container(pid=7) + unit(RUN, 5), run_by="docker:store").runner.key == "store.service"

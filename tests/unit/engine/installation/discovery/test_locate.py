@@ -1,0 +1,135 @@
+"""Finding a member in what a host prints."""
+
+from __future__ import annotations
+
+import pytest
+import yaml
+
+from etcdctl_remote.engine.installation.discovery.candidates import OPENSHIFT_MANIFEST
+from etcdctl_remote.engine.installation.discovery.listeners import endpoint_of, metrics_endpoint_of
+from etcdctl_remote.errors import Failed, Refused
+from etcdctl_remote.remote.runners import KUBEADM_MANIFEST, Container, MissingRunner, StaticPod, Unit
+
+from .scans import candidates, container, find, process, section, unit
+
+
+def test_a_stopped_unit_is_read_with_its_variables_and_despite_a_wrong_flag():
+    (found,) = candidates(
+        unit("/usr/bin/etcd --nonsense 1 $MORE", variables='ETCD_NAME="a"\nMORE=--data-dir /d')
+    )
+    assert (found.runner, found.flags, found.pid) == (
+        Unit("store.service"),
+        {"name": "a", "data-dir": "/d"},
+        0,
+    )
+
+
+def test_a_running_member_has_the_settings_of_its_process():
+    (found,) = candidates(process("etcd", "--name", "then") + unit("/usr/bin/etcd --name=edited", 7))
+    assert (found.flags, found.user, found.pid) == ({"name": "then"}, "998", 7)
+
+
+def test_a_unit_that_merely_contains_the_process_does_not_run_it():
+    assert list(candidates(process("etcd") + unit("/usr/sbin/cron -f", 3))) == []
+
+
+@pytest.mark.parametrize("program", ["/usr/local/bin/k3s", "/proc/self/exe"])
+def test_k3s_has_its_settings_beside_its_data_and_a_port_for_metrics(program):
+    config = "listen-client-http-urls: https://127.0.0.1:2382\nlisten-metrics-urls: http://127.0.0.1:2381"
+    etcd = find(
+        process(program, "server") + unit("/usr/local/bin/k3s server", 7), {"/srv/etcd/config": config}
+    )
+    assert etcd.platform.name == "k3s"
+    assert metrics_endpoint_of(etcd).geturl() == "http://127.0.0.1:2381"
+
+
+def test_rke2_is_found_without_its_manifest_below_its_own_data_dir():
+    output = unit(
+        "/usr/bin/rke2 server --data-dir /r", name="rke2-server.service", config="data-dir: /overruled"
+    )
+    assert (
+        find(output, {"/r/server/db/etcd/config": "data-dir: /r/server/db/etcd"}).data == "/r/server/db/etcd"
+    )
+
+
+def test_the_data_of_a_pod_is_where_its_volume_says():
+    container = {
+        "name": "etcd",
+        "image": "etcd:3.5.15-0",
+        "command": ["etcd", "--data-dir=/var/lib/etcd"],
+        "volumeMounts": [{"name": "data", "mountPath": "/var/lib/etcd"}],
+        "livenessProbe": {"failureThreshold": 8},
+    }
+    spec = {"containers": [container], "volumes": [{"name": "data", "hostPath": {"path": "/restored"}}]}
+    (found,) = candidates(section(f"pod {KUBEADM_MANIFEST}", {"manifest": yaml.safe_dump({"spec": spec})}))
+    assert found.runner == StaticPod(KUBEADM_MANIFEST, 70)
+    assert found.on_host("/var/lib/etcd") == "/restored"
+    assert found.on_host("/var/lib/etcd2") == "/proc/0/root/var/lib/etcd2"
+
+
+def test_a_container_with_its_own_network_is_never_asked_at_the_loopback_of_the_host():
+    (found,) = candidates(container())
+    assert (found.runner, endpoint_of(found).geturl()) == (
+        Container("docker", "store"),
+        "http://192.0.2.7:2379",
+    )
+
+
+@pytest.mark.parametrize("text", ["", "[]", "{", "spec: 1", "[{}]", "spec: {containers: [1]}"])
+def test_what_cannot_be_read_is_left_out(text):
+    titles = (f"pod {KUBEADM_MANIFEST}", "container docker 1f", "unit a.service")
+    assert (
+        list(
+            candidates(
+                "".join(
+                    section(each, dict.fromkeys(("manifest", "inspect", "show"), text)) for each in titles
+                )
+            )
+        )
+        == []
+    )
+
+
+def test_a_stopped_member_is_preferred_to_another_etcd_that_runs():
+    other = container("events", "etcd --listen-client-urls https://0.0.0.0:2383", pid=7)
+    assert find(other + container()).runner.key == "docker:store"
+
+
+def test_no_etcd_and_two_equal_ones_are_refused():
+    with pytest.raises(Failed, match="no etcd was found"):
+        find("")
+    for pid in (0, 7):
+        with pytest.raises(Refused, match="several etcd"):
+            find(container("a", pid=pid) + container("b", pid=2 * pid))
+
+
+def test_what_is_observed_wins_over_the_inventory():
+    assert find(container(), run_by="docker:store", data_dir="/former").data == "/srv/store"
+    assert find(container(), run_by="former.service", data_dir="/srv/store").runner.key == "docker:store"
+    moved = process("etcd", "--name=n1", "--data-dir=/new") + unit("/usr/bin/etcd", 7)
+    assert find(moved, run_by="docker:former", data_dir="/former").data == "/new"
+
+
+def test_another_container_does_not_stand_in_for_one_that_is_gone():
+    etcd = find(container("other", pid=7), run_by="docker:store", data_dir="/srv/store")
+    assert etcd.runner == MissingRunner("docker:store", "/srv/store")
+
+
+def test_a_unit_that_has_lost_its_settings_is_not_offered_for_a_start():
+    etcd = find(unit("/usr/bin/etcd"), run_by="store.service", data_dir="/d")
+    assert isinstance(etcd.runner, MissingRunner)
+
+
+@pytest.mark.parametrize(
+    ("output", "place"),
+    [
+        (section(f"pod {OPENSHIFT_MANIFEST}", {"manifest": "x"}), "OpenShift"),
+        (process("etcd", contained="yes", cgroup="0::/kubepods.slice/a"), "may move between hosts"),
+        (container(labels={"com.docker.swarm.task.id": "1"}), "may move between hosts"),
+        (process("etcd", contained="yes", cgroup="0::/user.slice/libpod-1"), "rootless"),
+    ],
+    ids=["openshift", "pod", "swarm", "rootless"],
+)
+def test_an_unsupported_place_is_named(output, place):
+    with pytest.raises(Refused, match=place):
+        find(output)

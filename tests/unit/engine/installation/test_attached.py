@@ -1,0 +1,111 @@
+"""What keeps an attached cluster from a restore in place, and the hosts' record of one."""
+
+from __future__ import annotations
+
+import base64
+from dataclasses import replace
+from pathlib import Path
+from types import SimpleNamespace
+from urllib.parse import urlsplit
+
+import pytest
+
+from etcdctl_remote.desired.inventory import editing, reader
+from etcdctl_remote.engine.installation.attached.owners_only import refuse_owners_restore
+from etcdctl_remote.engine.installation.attached.record import (
+    RestoreRun,
+    Restores,
+    read_restores,
+    write_step,
+)
+from etcdctl_remote.engine.installation.attached.stop_checks import obstacles_to_new_data
+from etcdctl_remote.engine.installation.discovery.found import FoundEtcd
+from etcdctl_remote.engine.installation.discovery.locate import Located
+from etcdctl_remote.engine.installation.discovery.platforms import BY_UNIT
+from etcdctl_remote.errors import Refused
+from etcdctl_remote.observed.state import HostState
+from etcdctl_remote.remote.fleet import Fleet
+from etcdctl_remote.remote.runners import KUBEADM_ETCD, Container, Unit
+
+INVENTORY = 'cluster: k8s\nmanaged: false\ncluster_id: a\nversion: "3.6.18"\nnodes: {n1: 192.0.2.1}\n'
+CLUSTER = reader.parse(INVENTORY, Path("inventory.yaml"))
+UNIT = Unit("etcd.service")
+FIRST = RestoreRun("restore", "a.db", "20260102T030405", ("n1",), (0xA, 0xB))
+SECOND = replace(FIRST, stamp="20250102T030405", ids=(0xA, 0xB, 0xC))
+
+
+def member(runner=UNIT, flags=None, **more):
+    return Located(
+        FoundEtcd(runner, {"data-dir": "/d", **(flags or {})}, **more), urlsplit("https://127.0.0.1:2379")
+    )
+
+
+@pytest.mark.parametrize(
+    ("found", "facts", "said"),
+    [
+        (member(flags={"wal-dir": "/w"}), {}, "Keep that setting"),
+        (member(undeclared=("data-dir",)), {}, "differ in data-dir"),
+        (member(user="etcd"), {"owner": "0", "user": "101"}, "`sudo chown etcd /d`"),
+        (member(KUBEADM_ETCD), {}, "kubelet does not run"),
+        (member(), {"other_database": "/e/member/snap/db"}, "and not the data in /d"),
+        (member(former_data="/e"), {}, "was attached with /e"),
+        (member(Container("docker", "store")), {}, "only the image knows"),
+        (member(remembered=True), {}, "no log there proves"),
+        (member(), {"api_server": "1", "kubelet": "1", "strays": "/m/a b"}, "`sudo mv -b '/m/a b' /root/`"),
+    ],
+)
+def test_obstacles(found, facts, said):
+    (obstacle,) = obstacles_to_new_data(found, HostState("n1"), facts)
+    assert said in obstacle
+
+
+@pytest.mark.parametrize(
+    ("found", "way"),
+    [
+        (member(KUBEADM_ETCD, {"data-dir": "/proc/7/root/d"}), "with a volume"),
+        (member(platform=BY_UNIT["snap.etcd.etcd.service"]), "Move /d/member aside"),
+        (member(flags={"data-dir": "/k/server/db/etcd"}, platform=BY_UNIT["k3s.service"]), "--data-dir=/k`"),
+        (member(platform=BY_UNIT["rke2-server.service"]), "systemctl stop rke2-server"),
+    ],
+)
+def test_other_runners_get_their_own_way(found, way):
+    with pytest.raises(Refused) as refused:
+        refuse_owners_restore("n1", found)
+    assert way in refused.value.hint
+
+
+def read(*records):
+    """Each host has an unfinished and a last run, or None."""
+
+    def host(name, runs):
+        files = (write_step(name, "/record", run).files[0].data if run else b"" for run in runs)
+        answer = SimpleNamespace(text=b"\n".join(map(base64.b64encode, files)).decode())
+        return SimpleNamespace(name=name, run=lambda command: answer)
+
+    fleet = Fleet({f"n{number}": host(f"n{number}", runs) for number, runs in enumerate(records)})
+    return read_restores(SimpleNamespace(cluster=CLUSTER, fleet=fleet), strict=True)
+
+
+def test_the_newest_record_counts_whatever_its_date():
+    assert read((None, FIRST), (SECOND, FIRST)) == Restores(SECOND, FIRST)
+    assert read((FIRST, None), (None, SECOND)) == Restores(None, SECOND)
+
+
+def test_the_record_of_another_cluster_is_ignored():
+    assert read((replace(FIRST, ids=(1, 2)), None)) == Restores()
+
+
+def test_a_stamp_cannot_name_another_path():
+    with pytest.raises(Refused, match="is damaged"):
+        read((replace(FIRST, stamp="20260102T030405/../.."), None))
+
+
+@pytest.mark.parametrize("id", [0xABC, 0x123, 0x1E5])
+def test_the_inventory_gets_an_id_that_looks_like_a_number(tmp_path, id):
+    (path := tmp_path / "inventory.yaml").write_text(INVENTORY)
+    editing.set_cluster_id(path, id)
+    assert reader.load(path).cluster_id == id
+
+
+def test_data_that_an_interrupted_run_has_prepared_proves_the_directory():
+    assert list(obstacles_to_new_data(member(remembered=True), HostState("n1"), {"prepared": "yes"})) == []

@@ -1,0 +1,65 @@
+"""What forbids the next start of an attached member, and its restart."""
+
+from __future__ import annotations
+
+from types import SimpleNamespace
+
+import pytest
+
+from etcdctl_remote.engine.installation.attached.next_start import overrides
+from etcdctl_remote.engine.installation.attached.owners_only import refuse_owners_restart
+from etcdctl_remote.engine.installation.discovery.found import FoundEtcd
+from etcdctl_remote.engine.installation.discovery.platforms import BY_UNIT
+from etcdctl_remote.errors import Refused
+from etcdctl_remote.remote.runners import Unit
+from tests.simulation.rebuilds import Operator, new_operator
+
+FORCE = "force-new-cluster"
+
+
+@pytest.fixture
+def operator(tmp_path, monkeypatch):
+    return new_operator("attached", tmp_path, monkeypatch)
+
+
+def starts(operator):
+    return [machine.starts for machine in operator.world.machines.values()]
+
+
+@pytest.mark.parametrize(
+    ("flags", "changed", "program", "forbidden"),
+    [
+        ({FORCE: "true"}, (), "/bin/etcd", True),
+        ({}, (FORCE,), "/bin/etcd", True),
+        ({FORCE: "true"}, (FORCE,), "/bin/etcd", False),
+        ({}, ("data-dir",), "/bin/etcd", True),
+        ({}, ("config-file",), "", False),
+    ],
+)
+def test_the_next_start_counts_and_not_the_last(flags, changed, program, forbidden):
+    etcd = FoundEtcd(Unit("a.service"), flags, program=program, undeclared=changed)
+    assert any(overrides(etcd)) == forbidden
+
+
+def test_k3s_is_not_restarted():
+    etcd = FoundEtcd(Unit("k3s.service"), {"data-dir": "/d"}, platform=BY_UNIT["k3s.service"])
+    with pytest.raises(Refused, match="only its owner restarts"):
+        refuse_owners_restart("n1", SimpleNamespace(etcd=etcd))
+
+
+@pytest.mark.parametrize("task", [Operator.restart, Operator.restore])
+def test_bad_settings_of_the_last_member_stop_none(operator, task):
+    before = starts(operator)
+    operator.world.bad_settings.add(operator.world.leader)
+    with pytest.raises(Refused, match="would not start"):
+        task(operator)
+    assert starts(operator) == before
+    operator.assert_serves("first", "second")
+
+
+def test_a_killed_restart_is_finished_by_the_next(operator):
+    for killed in operator.killed_everywhere(Operator.restart):
+        before = starts(killed)
+        killed.restart()
+        assert starts(killed) == [count + 1 for count in before]
+        killed.assert_serves("first", "second")

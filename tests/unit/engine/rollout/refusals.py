@@ -1,0 +1,31 @@
+"""Set up what a deploy refuses, and catch the refusal."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import pytest
+
+from etcdctl_remote.engine.rollout.desired_state import DesiredState
+from etcdctl_remote.engine.rollout.planner import plan
+from etcdctl_remote.errors import Refused
+from etcdctl_remote.observed.state import HostState
+from tests.simulation.cluster import ClusterWorld
+
+
+def with_release(host: HostState, version: str | None, program: str | None = None) -> HostState:
+    """The same host, whose etcd says it is of this release (None: it says nothing)."""
+    assert host.endpoint
+    endpoint = replace(host.endpoint, version=version) if version else None
+    members = host.members if version else None
+    unit = replace(host.unit, program=program or host.unit.program)
+    return replace(host, endpoint=endpoint, members=members, unit=unit)
+
+
+def deploy_refusal(want: DesiredState, world: ClusterWorld) -> Refused:
+    """The refusal; nothing may have been done."""
+    before = list(world.done)
+    with pytest.raises(Refused) as caught:
+        plan(want, world.observe())
+    assert world.done == before
+    return caught.value

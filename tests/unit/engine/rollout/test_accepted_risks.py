@@ -1,0 +1,51 @@
+"""No run takes a risk that takes the cluster's name, and that its operator never saw."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from etcdctl_remote.desired.inventory.model import Version
+from etcdctl_remote.engine.rollout import stability
+from etcdctl_remote.errors import Failed
+from etcdctl_remote.operations.releases import put_back
+from etcdctl_remote.operations.releases.release_change import ReleaseChange
+from etcdctl_remote.plan.permit import limit_risks, permit, risks
+from etcdctl_remote.plan.quorum_gate import Act, Intent, Risk
+from etcdctl_remote.plan.step import Plan, Stage
+from etcdctl_remote.plan.steps.node import RestartEtcd
+from tests.simulation.deployment import Deployment, SimulatedSession
+from tests.simulation.releases import release_deployment
+
+THIN = Stage(
+    "Restart n1",
+    (RestartEtcd("n1"),),
+    gate=permit(Intent(Act.RESTART, "n1"), accepted=(Risk.THIN, Risk.SPARE)),
+)
+
+
+@pytest.fixture
+def two(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Deployment:
+    """Two members: none can restart without an outage."""
+    monkeypatch.setattr(stability, "SETTLE", 0.0)
+    monkeypatch.setattr(stability, "INTERVAL", 0.0)
+    return release_deployment(tmp_path, "3.6.14", size=2)
+
+
+def test_plan_allows_only_the_risks_that_were_confirmed() -> None:
+    assert risks(limit_risks(Plan("a", (THIN,)), [Risk.SPARE, Risk.OUTAGE])) == (Risk.SPARE,)
+
+
+def test_rollback_takes_only_the_confirmed_risks(two: Deployment, monkeypatch: pytest.MonkeyPatch) -> None:
+    two.world.stop("n1")
+    done: list[Plan] = []
+    monkeypatch.setattr(put_back, "plan", lambda *args: Plan("put n1 back", (THIN,)))
+    monkeypatch.setattr(put_back, "_tried", lambda *args: True)
+    monkeypatch.setattr(SimulatedSession, "execute", lambda self, todo: done.append(todo))
+    road = ReleaseChange(two.cluster, two.held, agreed=(Risk.SPARE,))
+    version = Version(3, 6, 14)
+    change = put_back.Fallback(version, version, road.spec(version, two.world.observe(), "n1"))
+    with pytest.raises(Failed, match="was rolled back to"):
+        put_back.put_back(two.session(), road, change, Failed("it is gone"))
+    assert [risks(todo) for todo in done] == [(Risk.SPARE,)]

@@ -1,0 +1,59 @@
+"""What a plan says of a release that no host has yet."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from etcdctl_remote.desired.etcd import upgrade_path
+from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, ReleaseSpec, Version
+from etcdctl_remote.engine.rollout.apply import acquire_all_archives, acquire_archives
+from etcdctl_remote.engine.session.session import Session
+from etcdctl_remote.engine.session.user_interface import UserInterface
+from etcdctl_remote.errors import UsageError
+from etcdctl_remote.observed.state import ClusterState, HostState
+from etcdctl_remote.remote.fleet import Fleet
+
+NEW = Version(3, 6, 99)
+NOW = ClusterState({"n1": HostState("n1", arch="amd64")})
+
+
+def session(release: ReleaseSpec, messages: list[str]) -> Session:
+    cluster = ClusterSpec("demo", NEW, (NodeSpec("n1", "h1"),), Path("i.yaml"), release=release)
+    return Session(cluster, Fleet({}), None, UserInterface(messages.append))
+
+
+def test_a_release_that_is_not_there_is_refused_in_a_dry_run(tmp_path: Path) -> None:
+    nowhere = ReleaseSpec(archive=f"{tmp_path}/etcd-v{{version}}-linux-{{arch}}.tar.gz")
+    with pytest.raises(UsageError, match=r"there is no such archive \(etcd 3\.6\.99, amd64\)"):
+        acquire_archives(session(nowhere, []), NEW, NOW, dry_run=True)
+
+
+@pytest.mark.parametrize("dry_run", [True, False])
+def test_all_missing_archives_are_named_at_once(tmp_path: Path, dry_run: bool) -> None:
+    nowhere = ReleaseSpec(archive=f"{tmp_path}/etcd-v{{version}}-linux-{{arch}}.tar.gz")
+    running = dict.fromkeys(("n1", "n2"), Version(3, 5, 30))
+    stops = upgrade_path.find_upgrade_path(running, Version(3, 6, 18))
+    now = ClusterState({"n1": HostState("n1", arch="amd64"), "n2": HostState("n2", arch="arm64")})
+    why = upgrade_path.intermediates(running, stops)
+    with pytest.raises(UsageError) as caught:
+        acquire_all_archives(session(nowhere, []), stops, now, dry_run, why)
+    message = caught.value.message
+    assert message.startswith(
+        "intermediate version 3.5.37 is required because every member must run 3.5.32 or newer before"
+    )
+    assert [f"etcd-v{stop}-linux-{arch}" in message for stop in stops for arch in ("amd64", "arm64")] == [
+        True
+    ] * 4
+    assert caught.value.hint.count("put the archive there") == 1
+
+
+def test_unreachable_mirror_is_only_reported_in_a_dry_run(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """What would be done is still worth knowing."""
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
+    messages: list[str] = []
+    assert acquire_archives(session(ReleaseSpec("https://127.0.0.1:1"), messages), NEW, NOW, dry_run=True)
+    assert messages[0].startswith("could not check whether etcd 3.6.99 is available: https://127.0.0.1:1/")

@@ -1,0 +1,103 @@
+"""Deploy and start where etcd's own auth denies us the status of members."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from etcdctl_remote.engine.rollout.planner import plan
+from etcdctl_remote.errors import Refused
+from etcdctl_remote.observed.state import ClusterState
+from etcdctl_remote.operations.deploy.start_stop import plan_start
+from etcdctl_remote.plan import conditions
+from etcdctl_remote.plan.permit import permit
+from etcdctl_remote.plan.quorum_gate import Act, Intent
+from tests.simulation.builders import deployed_world, desired_cluster
+
+ALL = ("n1", "n2", "n3")
+DENIAL = "etcd's auth is enabled and denies `endpoint status` to the certificate etcdctl-"
+
+
+def denied(now: ClusterState, nodes: Collection[str] = ALL) -> ClusterState:
+    """The same, as those see it who are no root user of etcd's: 3.5.30 still gives the member list."""
+    hosts = dict(now.hosts)
+    for node in nodes:
+        host = hosts[node]
+        if host.endpoint:
+            ids = host.endpoint.cluster_id, host.endpoint.member_id
+            error = "etcdserver: user name not found"
+            hosts[node] = replace(
+                host, endpoint=None, endpoint_error=error, listed_by=ids if host.members else None
+            )
+    return replace(now, hosts=hosts)
+
+
+def test_unchanged_cluster_has_an_empty_plan_when_status_is_denied(tmp_path: Path) -> None:
+    want = desired_cluster(tmp_path)
+    assert not plan(want, denied(deployed_world(want).observe()))
+
+
+def test_member_ids_come_from_the_member_list_when_status_is_denied(tmp_path: Path) -> None:
+    want = desired_cluster(tmp_path)
+    now = denied(deployed_world(want).observe())
+    host = now.hosts["n2"]
+    assert host.marker
+    hosts = {**now.hosts, "n2": replace(host, listed_by=(host.marker.cluster_id, 0xBEEF))}
+    members = tuple(replace(each, id=0xBEEF) if each.name == "n2" else each for each in now.members)
+    todo = plan(
+        want, replace(now, hosts={name: replace(seen, members=members) for name, seen in hosts.items()})
+    )
+    (step,) = [step for stage in todo.stages for step in stage.steps]
+    assert (step.host, "beef" in step.diff) == ("n2", True)
+
+
+@pytest.mark.parametrize("nodes", [ALL, ("n2",)])
+def test_restart_is_refused_when_auth_denies_the_status(tmp_path: Path, nodes: tuple[str, ...]) -> None:
+    """Nobody would see who has caught up; the users that help are named."""
+    world = deployed_world(desired_cluster(tmp_path))
+    want = desired_cluster(tmp_path, settings="snapshot-count: 5000")
+    with pytest.raises(Refused) as caught:
+        plan(want, denied(world.observe(), nodes))
+    problem = caught.value
+    assert "nothing was changed" in problem.message
+    assert problem.hosts == {node: f"{DENIAL}{node} (user name not found)" for node in nodes}
+    assert f"user add etcdctl-{nodes[0]} --no-password" in problem.hint
+    assert f"user grant-role etcdctl-{nodes[0]} root" in problem.hint
+    assert plan(want, world.observe())
+
+
+def test_auth_enabled_during_a_deploy_closes_the_gates(tmp_path: Path) -> None:
+    want = desired_cluster(tmp_path)
+    now = denied(deployed_world(want).observe(), ["n3"])
+    for gate in (permit(Intent(Act.RESTART, "n1")), conditions.caught_up(["n1"])):
+        assert gate(now) == f"n3: {DENIAL}n3 (user name not found)"
+
+
+def test_a_start_is_done_when_reads_go_through(tmp_path: Path) -> None:
+    want = desired_cluster(tmp_path)
+    world = deployed_world(want)
+    world.stop_all()
+    todo = plan_start(want.cluster, denied(world.observe()), want.generation)
+    (stage,) = todo.stages
+    assert stage.until
+    assert stage.until(denied(world.observe())) is not None
+    for step in stage.steps:
+        world.apply(step)
+    assert stage.until(denied(world.observe())) is None
+
+
+def test_unknown_quorum_under_auth_is_refused_with_advice_to_start(tmp_path: Path) -> None:
+    """One denied member left: `start` first, since no user can be made without a quorum."""
+    want = desired_cluster(tmp_path)
+    world = deployed_world(want)
+    world.stop("n2")
+    world.stop("n3")
+    with pytest.raises(Refused) as caught:
+        plan(want, denied(world.observe()))
+    problem = caught.value
+    assert "cannot determine whether there is a quorum" in problem.message
+    assert problem.hosts["n1"] == f"{DENIAL}n1 (user name not found)"
+    assert problem.hint.startswith("run `start` to start the members that are down. ")

@@ -1,0 +1,386 @@
+"""The canary with members that are a dictionary: who is asked, who is not, and how it ends."""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Callable, Mapping
+from contextlib import suppress
+from dataclasses import dataclass, field
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from etcdctl_remote.engine.rollout import canary as operation
+from etcdctl_remote.engine.rollout.canary import EXPIRED, Canary, with_canary
+from etcdctl_remote.engine.session.session import Session
+from etcdctl_remote.engine.session.user_interface import UserInterface
+from etcdctl_remote.errors import ConnectionLost, Failed
+from etcdctl_remote.etcd_api.gateway import STATUS, Gateway, decoded
+from etcdctl_remote.plan.events import Event, Watched
+from etcdctl_remote.plan.step import Plan, Stage
+from etcdctl_remote.plan.steps.node import LoadUnit, RestartEtcd
+from etcdctl_remote.remote.fleet import Fleet
+from tests.simulation.deployment import parse_inventory
+from tests.simulation.execution import NamedHost
+from tests.waiting import PATIENCE, until
+
+RESTARTS = Plan("restart", (Stage("Restart n1", (RestartEtcd("n1"),)),))
+LOADS = Plan("load", (Stage("Load", (LoadUnit("n1"),)),))
+
+
+@dataclass
+class Store:
+    """What all members share."""
+
+    keys: dict[str, str] = field(default_factory=dict)
+    away: dict[str, Exception] = field(default_factory=dict)
+    """What comes of asking a member, instead of an answer."""
+    missed: set[str] = field(default_factory=set)
+    """Who was asked how it is, and was away."""
+    dialled: list[str] = field(default_factory=list)
+    asked: list[tuple[str, str]] = field(default_factory=list)
+    stalled: set[str] = field(default_factory=set)
+    """Who takes requests, and carries them out once it goes on."""
+    later: list[tuple[Fake, str, Mapping[str, Any]]] = field(default_factory=list)
+    blind: bool = False
+    """Whether a read sees nothing."""
+    leases: set[str] = field(default_factory=set)
+    lock: threading.Lock = field(default_factory=threading.Lock)
+
+    def go_on(self) -> None:
+        """Have the stalled ones carry out what they were asked."""
+        self.stalled.clear()
+        for fake, path, body in self.later:
+            with suppress(ConnectionError):
+                fake.ask(path, body)
+        self.later.clear()
+
+    def connect(self, session: Session, name: str) -> Fake:
+        self.dialled.append(name)
+        if name in self.away:
+            raise self.away[name]
+        return Fake(self, name)
+
+
+@dataclass
+class Fake:
+    """A connection to one of them."""
+
+    store: Store
+    name: str
+    closed: bool = False
+
+    def ask(self, path: str, body: Mapping[str, Any]) -> dict[str, Any]:
+        if self.name in self.store.away:
+            if path == STATUS:
+                self.store.missed.add(self.name)
+            raise self.store.away[self.name]
+        if self.name in self.store.stalled and path != STATUS:
+            self.store.later.append((self, path, body))
+            raise TimeoutError("timed out")
+        with self.store.lock:
+            self.store.asked.append((self.name, path))
+            return self._answer(path.rpartition("/")[2], body)
+
+    def _answer(self, verb: str, body: Mapping[str, Any]) -> dict[str, Any]:
+        keys = self.store.keys
+        low = str(body.get("key", ""))
+        inside = [
+            key
+            for key in sorted(keys, key=decoded)
+            if key == low
+            or ("range_end" in body and decoded(low) <= decoded(key) < decoded(body["range_end"]))
+        ]
+        match verb:
+            case "put" if body["lease"] not in self.store.leases:
+                raise ConnectionError('HTTP 404: {"error":"etcdserver: requested lease not found"}')
+            case "put":
+                keys[low] = str(body["value"])
+            case "range" if self.store.blind:
+                self.store.blind = False
+            case "range":
+                return {"kvs": [{"key": key, "value": keys[key]} for key in inside]}
+            case "grant" if body["ID"] in self.store.leases:
+                raise ConnectionError('HTTP 400: {"error":"etcdserver: lease already exists"}')
+            case "grant":
+                self.store.leases.add(body["ID"])
+                return {"ID": body["ID"]}
+            case "revoke" if body["ID"] not in self.store.leases:
+                raise ConnectionError('HTTP 404: {"error":"etcdserver: requested lease not found"}')
+            case "revoke":
+                self.store.leases.discard(body["ID"])
+                keys.clear()
+            case "status":
+                return {"raftTerm": "2", "leader": "9"}
+        return {}
+
+    def close(self) -> None:
+        self.closed = True
+
+
+@pytest.fixture
+def store(monkeypatch: pytest.MonkeyPatch) -> Store:
+    """Members that answer at once."""
+    made = Store()
+    monkeypatch.setattr(operation, "connect", made.connect)
+    monkeypatch.setattr(operation, "PAUSE", 0.001)
+    monkeypatch.setattr(operation, "LOOK", 0.001)
+    monkeypatch.setattr(operation, "END", PATIENCE)
+    return made
+
+
+@pytest.fixture
+def session(tmp_path: Path) -> Callable[..., Session]:
+    """A session with three hosts, whose events go to a list."""
+
+    def make(heard: list[Event], *, canary: bool = True, settings: str = "") -> Session:
+        hosts: dict[str, Any] = {f"n{number}": NamedHost(f"n{number}") for number in (1, 2, 3)}
+        ui = UserInterface(listen=heard.append, canary=canary)
+        return Session(parse_inventory(tmp_path, settings=settings), Fleet(hosts), None, ui)
+
+    return make
+
+
+@pytest.fixture
+def impatient(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Where no write comes through, the first is not waited for."""
+    monkeypatch.setattr(operation, "FIRST", 0.0)
+
+
+def sung(canary: Canary, more: int = 5) -> None:
+    """Wait for so many more writes."""
+    wanted = canary.acknowledged + more
+    until(lambda: canary.acknowledged >= wanted, "it does not write")
+
+
+def test_canary_writes_during_a_plan_and_cleans_up_afterwards(
+    store: Store, session: Callable[..., Session]
+) -> None:
+    heard: list[Event] = []
+    with with_canary(session(heard), RESTARTS) as canary:
+        sung(canary)
+    assert heard == [Watched(canary.report)]  # type: ignore[arg-type]
+    assert canary.report
+    assert (canary.report.lost, canary.report.why) == (0, "")
+    assert not store.keys
+    assert not store.leases
+    assert len({name for name, path in store.asked if path == "/v3/kv/put"}) == 1
+
+
+@pytest.mark.parametrize(
+    "kept",
+    [
+        partial(with_canary, plan=LOADS),
+        partial(with_canary, plan=Plan("nothing")),
+        partial(with_canary, plan=RESTARTS, on=False),
+    ],
+)
+def test_no_canary_without_disruptive_steps_or_without_a_quorum(
+    store: Store, session: Callable[..., Session], kept: Callable[..., Any]
+) -> None:
+    heard: list[Event] = []
+    with kept(session(heard)) as canary:
+        pass
+    assert (canary.report, heard, store.dialled) == (None, [], [])
+
+
+def test_no_canary_option_disables_the_canary(store: Store, session: Callable[..., Session]) -> None:
+    heard: list[Event] = []
+    with with_canary(session(heard, canary=False), RESTARTS) as canary:
+        pass
+    assert (canary.report, heard, store.dialled) == (None, [], [])
+
+
+@pytest.mark.parametrize("trouble", [TimeoutError("no answer"), EOFError(), ValueError("no JSON")])
+def test_canary_fails_over_to_the_next_member(
+    store: Store, session: Callable[..., Session], trouble: Exception
+) -> None:
+    with with_canary(session([]), RESTARTS) as canary:
+        for name in ("n1", "n2", "n3"):
+            sung(canary)
+            store.away[name] = trouble
+            sung(canary)
+            until(lambda: name in store.missed)  # noqa: B023 (asked at once)
+            del store.away[name]
+            before = len(store.dialled)
+            while not {"n1", "n2", "n3"} <= set(store.dialled[: before + 50]):
+                sung(canary, 1)
+    assert canary.report
+    assert canary.report.lost == 0
+    assert any(canary.report.stops.values())
+
+
+def test_lost_ssh_connection_is_not_reopened(store: Store, session: Callable[..., Session]) -> None:
+    with with_canary(session([]), RESTARTS) as canary:
+        sung(canary)
+        store.away["n1"] = ConnectionLost("n1: lost the SSH connection")
+        sung(canary)
+        tries = store.dialled.count("n1")
+        until(lambda: not canary._tally.knows("n1"))
+        sung(canary, 20)
+        assert store.dialled.count("n1") - tries <= 1
+    assert canary.report
+    assert canary.report.stops["n1"] is None
+    assert canary.report.lost == 0
+
+
+def test_request_applied_late_by_a_stalled_member_loses_no_write(
+    store: Store, session: Callable[..., Session]
+) -> None:
+    """A member whose disk stalled does what it was asked after others have answered: no write goes by that."""
+    store.stalled.add("n1")
+    with with_canary(session([]), RESTARTS) as canary:
+        sung(canary)
+        while not store.later:
+            sung(canary, 1)
+        store.go_on()
+        sung(canary)
+        assert len(store.keys) >= 10
+    assert canary.report
+    assert (canary.report.lost, canary.report.stale) == (0, 0)
+    assert not store.leases
+
+
+def test_expired_lease_is_not_counted_as_lost_writes(store: Store, session: Callable[..., Session]) -> None:
+    """A laptop that slept keeps no lease: what was written is gone by that, and nobody lost it."""
+    with with_canary(session([]), RESTARTS) as canary:
+        sung(canary)
+        with store.lock:
+            store.leases.clear()
+            store.keys.clear()
+        canary._writer.join(PATIENCE)
+        assert not canary._writer.is_alive()
+    assert canary.report
+    assert (canary.report.lost, canary.report.stale, canary.report.why) == (None, 0, EXPIRED)
+
+
+def test_missing_key_is_counted_as_a_lost_write(store: Store, session: Callable[..., Session]) -> None:
+    with with_canary(session([]), RESTARTS) as canary:
+        sung(canary)
+        with store.lock:
+            del store.keys[min(store.keys, key=decoded)]
+        sung(canary)
+    assert canary.report
+    assert canary.report.lost == 1
+
+
+def test_a_read_that_misses_a_write_is_stale(
+    store: Store, session: Callable[..., Session], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(operation, "READ", 0.001)
+    with with_canary(session([]), RESTARTS) as canary:
+        sung(canary)
+        store.blind = True
+        while store.blind:
+            sung(canary, 1)
+    assert canary.report
+    assert (canary.report.stale, canary.report.lost) == (1, 0)
+
+
+@pytest.mark.usefixtures("impatient")
+def test_sshd_that_forbids_forwarding_is_tried_once_and_reported(
+    store: Store, session: Callable[..., Session]
+) -> None:
+    said = "to 10.0.0.1 port 2379: sshd forbids forwarding"
+    store.away = dict.fromkeys(("n1", "n2", "n3"), PermissionError(1, said))
+    with with_canary(session([]), RESTARTS) as canary:
+        until(lambda: len(store.dialled) == 3 and canary.trouble)
+    assert canary.report
+    assert canary.report.why == "n1: to 10.0.0.1 port 2379: sshd forbids forwarding"
+    assert sorted(store.dialled) == ["n1", "n2", "n3"]
+
+
+def test_canary_reports_and_cleans_up_when_the_plan_fails(
+    store: Store, session: Callable[..., Session]
+) -> None:
+    heard: list[Event] = []
+
+    def fail() -> None:
+        with with_canary(session(heard), RESTARTS) as canary:
+            sung(canary)
+            raise Failed("the step")
+
+    with pytest.raises(Failed, match="the step"):
+        fail()
+    assert len(heard) == 1
+    assert not store.keys
+
+
+def test_an_interrupted_run_waits_for_nothing(store: Store, session: Callable[..., Session]) -> None:
+    """Its connections are closed by then; the lease takes the keys away."""
+    heard: list[Event] = []
+    opened = session(heard)
+    waited = list[float]()
+
+    def press() -> None:
+        with with_canary(opened, RESTARTS) as canary:
+            sung(canary)
+            store.away = dict.fromkeys(("n1", "n2", "n3"), OSError("Socket is closed"))
+            opened.fleet.stopping.set()
+            canary._writer.join = waited.append  # type: ignore[assignment]
+            raise KeyboardInterrupt
+
+    with pytest.raises(KeyboardInterrupt):
+        press()
+    assert waited == []
+    (event,) = heard
+    assert isinstance(event, Watched)
+    assert event.report.lost is None
+    assert event.report.why
+
+
+def test_no_canary_thread_outlives_the_run(store: Store, session: Callable[..., Session]) -> None:
+    others = threading.enumerate()  # what an interrupted one left a moment ago may not have ended
+    with with_canary(session([]), RESTARTS) as canary:
+        sung(canary)
+        mine = [
+            each for each in threading.enumerate() if each.name.startswith("canary-") and each not in others
+        ]
+        assert len(mine) == 5
+        assert all(thread.daemon for thread in mine)
+    for thread in mine:
+        thread.join(PATIENCE)
+        assert not thread.is_alive()
+
+
+@pytest.mark.usefixtures("impatient")
+def test_report_gives_the_reason_when_no_member_answers(
+    store: Store, session: Callable[..., Session]
+) -> None:
+    store.away = dict.fromkeys(("n1", "n2", "n3"), ConnectionRefusedError("refused"))
+    heard: list[Event] = []
+    with with_canary(session(heard), RESTARTS) as canary:
+        until(lambda: canary.trouble)
+    assert canary.report
+    assert (canary.report.acknowledged, canary.report.why) == (0, "n1: refused")
+
+
+@pytest.mark.usefixtures("impatient")
+def test_report_says_when_auth_denies_the_canary(store: Store, session: Callable[..., Session]) -> None:
+    store.away = dict.fromkeys(("n1", "n2", "n3"), PermissionError("etcd's auth denies it"))
+    with with_canary(session([]), RESTARTS) as canary:
+        until(lambda: canary.trouble)
+    assert canary.report
+    assert "auth denies" in canary.report.why
+
+
+def test_election_timeout_comes_from_the_inventory_or_the_default(session: Callable[..., Session]) -> None:
+    assert session([]).cluster.election_timeout == 1.0
+    assert session([], settings="election-timeout: 2500").cluster.election_timeout == 2.5
+
+
+def test_canary_connects_through_the_hosts_loopback_address(
+    monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+) -> None:
+    """By the loopback of its host: a plan may give it another address, which the inventory learns last."""
+    dialled: list[tuple[str, int]] = []
+
+    def to(host: NamedHost, address: str, port: int, context: object, wait: float) -> None:
+        dialled.append((address, port))
+
+    monkeypatch.setattr(Gateway, "to", to)
+    cluster = parse_inventory(tmp_path)
+    operation.connect(Session(cluster, Fleet({"n1": NamedHost("n1")}), None, UserInterface()), "n1")  # type: ignore[dict-item]
+    assert dialled == [("127.0.0.1", 2379)]

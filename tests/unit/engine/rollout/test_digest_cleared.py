@@ -1,0 +1,23 @@
+"""A drop-in is blamed for a missing digest only where the process was there to be read."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from etcdctl_remote.engine.rollout.checks.host_setup import digest_cleared
+from tests.simulation.builders import deployed_world, desired_cluster
+
+
+@pytest.mark.parametrize(("active", "blamed"), [("active", ["n1"]), ("activating", [])])
+def test_drop_in_is_blamed_for_a_missing_digest_only_on_a_live_process(
+    tmp_path: Path, active: str, blamed: list[str]
+) -> None:
+    """One that ends at each start may be gone between systemd's answer and the look at its environment."""
+    want = desired_cluster(tmp_path)
+    now = deployed_world(want).observe()
+    host = now.hosts["n1"]
+    host = replace(host, unit=replace(host.unit, active=active, digest=None), dropins=("mine.conf",))
+    assert list(digest_cleared(want, replace(now, hosts={**now.hosts, "n1": host}))) == blamed

@@ -1,0 +1,142 @@
+"""First starts that were cut off: what a deploy plans for them, and what it waits for."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from etcdctl_remote.engine.rollout.checks.data_unchanged import data_unchanged
+from etcdctl_remote.engine.rollout.desired_state import DesiredState
+from etcdctl_remote.engine.rollout.planner import plan
+from etcdctl_remote.observed.host.unit_state import UnitState
+from etcdctl_remote.observed.state import ClusterState, Data
+from etcdctl_remote.plan.step import Plan, Stage
+from etcdctl_remote.plan.steps.data import SetAside
+from etcdctl_remote.plan.steps.node import StartEtcd, StopEtcd
+from tests.simulation.builders import desired_cluster, first_stage_done
+from tests.simulation.cluster import ClusterWorld, run
+
+LOOPING = UnitState(active="activating", sub="auto-restart", enabled="enabled")
+NAMES = ("n1", "n2", "n3")
+
+
+def left(want: DesiredState, data: Data, unit: UnitState | None = None, on: str = "n1") -> ClusterState:
+    """Installed hosts, one of them with what its first start left."""
+    now = first_stage_done(want)[0].observe()
+    host = replace(now.hosts[on], data=data)
+    return replace(now, hosts={**now.hosts, on: replace(host, unit=unit) if unit else host})
+
+
+def steps(todo: Plan, kind: type) -> list[str]:
+    return [step.host for stage in todo.stages for step in stage.steps if isinstance(step, kind)]
+
+
+@pytest.mark.parametrize(
+    ("data", "unit", "stopped", "aside"),
+    [
+        (Data.EMPTY, None, [], []),
+        (Data.NO_LOG, None, [], ["n1"]),
+        (Data.EMPTY, LOOPING, ["n1"], ["n1"]),
+        (Data.NO_LOG, LOOPING, ["n1"], ["n1"]),
+        (Data.NO_LOG, replace(LOOPING, pid=7), ["n1"], ["n1"]),
+        (Data.MEMBER, LOOPING, [], []),
+    ],
+)
+def test_data_without_wal_records_or_marker_is_moved_aside(
+    tmp_path: Path, data: Data, unit: UnitState | None, stopped: list[str], aside: list[str]
+) -> None:
+    want = desired_cluster(tmp_path)
+    todo = plan(want, left(want, data, unit))
+    assert (steps(todo, StopEtcd), steps(todo, SetAside)) == (stopped, aside)
+    assert steps(todo, StartEtcd) == list(NAMES)
+    titles = [stage.title for stage in todo.stages]
+    assert titles.index("Start all members together") == len(titles) - 1
+
+
+def formed_without(want: DesiredState, name: str) -> ClusterWorld:
+    """Two members that serve, and a founding one that ends at each start."""
+    world = first_stage_done(want)[0]
+    world.machines[name].stuck = True
+    for each in NAMES:
+        world.start(each)
+    return world
+
+
+def stage(todo: Plan, title: str) -> Stage:
+    return next(stage for stage in todo.stages if stage.title == title)
+
+
+def test_crash_looping_founding_member_is_reset_beside_a_quorum(tmp_path: Path) -> None:
+    """Else every deploy would be refused with: the next run sets it aside."""
+    want = desired_cluster(tmp_path)
+    world = formed_without(want, "n1")
+    now = world.observe()
+    assert now.has_quorum
+    assert (now.hosts["n1"].unit.sub, now.hosts["n1"].data) == ("auto-restart", Data.NO_LOG)
+    todo = plan(want, now)
+    assert (steps(todo, StopEtcd), steps(todo, SetAside)) == (["n1"], ["n1"])
+    run(todo, world)
+    assert all(host.health.serves_reads and host.marker for host in world.observe().hosts.values())
+    assert not plan(want, world.observe()).stages
+
+
+def test_member_with_a_process_or_with_data_is_not_reset(tmp_path: Path) -> None:
+    want = desired_cluster(tmp_path)
+    world = formed_without(want, "n1")
+    now = world.observe()
+    host = now.hosts["n1"]
+    for other in (replace(host, unit=replace(LOOPING, pid=7)), replace(host, data=Data.MEMBER)):
+        todo = plan(want, replace(now, hosts={**now.hosts, "n1": other}))
+        assert (steps(todo, StopEtcd), steps(todo, SetAside)) == ([], [])
+
+
+def test_a_member_that_began_since_the_plan_was_made_is_not_stopped(tmp_path: Path) -> None:
+    want = desired_cluster(tmp_path)
+    world = formed_without(want, "n1")
+    gate = stage(plan(want, world.observe()), "Stop first starts that are stuck").gate
+    assert gate
+    assert gate(world.observe()) is None
+    now = world.observe()
+    assert gate(replace(now, hosts={"n2": now.hosts["n2"]}, unreachable={"n1": "no route"})) == "n1: no route"
+    world.stop("n2")
+    assert "n1: the other members no longer report" in (gate(world.observe()) or "")
+    world.start("n2")
+    world.stop("n1")
+    world.machines["n1"].stuck = False
+    world.start("n1")
+    assert "n1: the other members no longer report" in (gate(world.observe()) or "")
+
+
+def test_no_member_is_stopped_once_a_leader_is_elected(tmp_path: Path) -> None:
+    """The others may have elected one since the plan was made."""
+    want = desired_cluster(tmp_path)
+    running = left(want, Data.NO_LOG, replace(LOOPING, pid=7))
+    stop = plan(want, running).stages[0]
+    assert stop.gate
+    assert stop.gate(running) is None
+    assert "elected a leader" in (stop.gate(formed_without(want, "n1").observe()) or "")
+
+
+@pytest.mark.parametrize(
+    ("before", "unit", "after", "fine"),
+    [
+        (Data.NO_LOG, None, Data.EMPTY, True),
+        (Data.NO_LOG, None, Data.NO_LOG, False),
+        (Data.NO_LOG, None, Data.MEMBER, False),
+        (Data.NO_LOG, LOOPING, Data.MEMBER, True),
+        (Data.EMPTY, LOOPING, Data.MEMBER, True),
+        (Data.EMPTY, LOOPING, Data.NO_LOG, False),
+        (Data.EMPTY, None, Data.NO_LOG, False),
+        (Data.EMPTY, LOOPING, Data.OTHER, False),
+        (Data.MEMBER, None, Data.EMPTY, False),
+    ],
+)
+def test_start_gate_accepts_only_expected_data_directory_changes(
+    tmp_path: Path, before: Data, unit: UnitState | None, after: Data, fine: bool
+) -> None:
+    want = desired_cluster(tmp_path)
+    gate = data_unchanged(want, left(want, before, unit), NAMES)
+    reason = gate(left(want, after))
+    assert (reason is None) is fine, reason

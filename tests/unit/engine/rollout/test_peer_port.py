@@ -1,0 +1,96 @@
+"""Another peer port on a cluster that serves: one member at a time, each told to the others before it restarts there."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from etcdctl_remote.engine.rollout.desired_state import DesiredState
+from etcdctl_remote.engine.rollout.planner import plan
+from etcdctl_remote.errors import Refused
+from etcdctl_remote.plan.steps.membership import MoveMember
+from tests.simulation.builders import desired_cluster
+from tests.simulation.cluster import Crash, run
+from tests.simulation.kills import killed_runs
+from tests.simulation.membership import MembershipWorld, membership_world
+from tests.unit.operations.plan_steps import moves_and_restarts
+
+
+def begun(tmp_path: Path, size: int, **ports: int) -> tuple[DesiredState, MembershipWorld]:
+    """A cluster that serves, and the wish to have it on other ports."""
+    want = desired_cluster(tmp_path, size)
+    world = membership_world(want)
+    world.lowest_alive = None
+    cluster = replace(want.cluster, ports=replace(want.cluster.ports, **ports))
+    return replace(want, cluster=cluster), world
+
+
+@pytest.mark.parametrize("size", [1, 3, 5])
+def test_each_member_gets_its_new_peer_url_and_then_restarts(tmp_path: Path, size: int) -> None:
+    want, world = begun(tmp_path, size, peer=12380)
+    todo = plan(want, world.observe())
+    turns = [host for what, host in moves_and_restarts(todo) if what == "RestartEtcd"]
+    assert moves_and_restarts(todo) == [
+        (what, host) for host in turns for what in ("MoveMember", "RestartEtcd")
+    ]
+    assert turns[-1] == world.leader
+    run(todo, world)
+    assert not plan(want, world.observe())
+    assert {entry.peer.rpartition(":")[2] for entry in world.roster.values()} == {"12380"}
+    assert all(machine.starts == 2 for machine in world.machines.values())
+    assert size == 1 or (world.lowest_alive or 0) >= size - 1
+
+
+def test_killed_after_each_step_a_second_run_finishes(tmp_path: Path) -> None:
+    want, start = begun(tmp_path, 3, peer=12380)
+    for cut, world in enumerate(killed_runs(start, lambda world: plan(want, world.observe()))):
+        world.write("between")
+        run(plan(want, world.observe()), world)
+        assert not plan(want, world.observe()), f"not converged after a kill at step {cut}"
+        assert all(machine.log == world.acknowledged for machine in world.machines.values())
+
+
+def test_stopped_member_gets_its_new_peer_url_before_starting(tmp_path: Path) -> None:
+    want, world = begun(tmp_path, 3, peer=12380)
+    world.stop("n3")
+    todo = plan(want, world.observe())
+    assert moves_and_restarts(todo)[0] == ("MoveMember", "n3")
+    assert ("RestartEtcd", "n3") not in moves_and_restarts(todo)
+    run(todo, world)
+    assert not plan(want, world.observe())
+    assert {entry.peer.rpartition(":")[2] for entry in world.roster.values()} == {"12380"}
+
+
+def test_rerun_converges_if_a_member_reboots_during_the_port_change(tmp_path: Path) -> None:
+    """The run was cut off before each step in turn, and the host of the first one boots: its unit may have the new port."""
+    for cut in range(1, 5):
+        want, world = begun(tmp_path, 3, peer=12380)
+        todo = plan(want, world.observe())
+        first = todo.stages[0].hosts[0]
+        world.budget = cut
+        with pytest.raises(Crash):
+            run(todo, world)
+        world.budget = None
+        world.stop(first)
+        world.start(first)
+        run(plan(want, world.observe()), world)
+        assert not plan(want, world.observe()), f"not converged after a kill at step {cut}"
+
+
+def test_last_peer_url_update_goes_through_a_member_on_the_new_port(tmp_path: Path) -> None:
+    want, world = begun(tmp_path, 3, peer=12380, client=12379)
+    todo = plan(want, world.observe())
+    moves = [step for stage in todo.stages for step in stage.steps if isinstance(step, MoveMember)]
+    assert [step.host for step in moves] == [moves[2].target, moves[2].target, moves[0].target]
+    assert [":12379" in " ".join(step.etcdctl) for step in moves] == [False, False, True]
+
+
+def test_peer_port_change_is_refused_while_a_learner_exists(tmp_path: Path) -> None:
+    """etcd once made one of a learner that was moved: it is promoted first."""
+    want, world = begun(tmp_path, 3, peer=12380)
+    world.roster[world.who["n2"]].learner = True
+    with pytest.raises(Refused) as caught:
+        plan(want, world.observe())
+    assert "`promote --name n2` first" in caught.value.hosts["n2"]

@@ -1,0 +1,243 @@
+"""An interrupted removal or replacement is noted on a host: the advice finishes it, from any laptop."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from etcdctl_remote.desired.host.spec import FileSpec
+from etcdctl_remote.desired.inventory import editing, reader
+from etcdctl_remote.desired.layout import Layout
+from etcdctl_remote.engine.rollout import lost_certificates, pending_change
+from etcdctl_remote.engine.rollout.desired_state import DesiredState
+from etcdctl_remote.engine.session.session import Session
+from etcdctl_remote.engine.session.user_interface import UserInterface
+from etcdctl_remote.errors import Failed, Refused, UsageError
+from etcdctl_remote.operations.deploy import destroy
+from etcdctl_remote.operations.deploy.deploy import deploy
+from etcdctl_remote.operations.members.remove import remove_node
+from etcdctl_remote.operations.members.replace import replace_node
+from etcdctl_remote.operations.status.members import members
+from etcdctl_remote.operations.status.status import status
+from etcdctl_remote.pki.store import Store
+from etcdctl_remote.plan.step import Plan
+from etcdctl_remote.remote.fleet import Fleet
+from tests.simulation.builders import desired_cluster
+from tests.simulation.cluster import Crash, run
+from tests.simulation.consent import unattended_consent
+from tests.simulation.deployment import SimulatedSession
+from tests.simulation.execution import FileDeletingHost
+from tests.simulation.fake_hosts import CannedHost, fake_session
+from tests.simulation.machine import Machine
+from tests.simulation.membership import MembershipWorld, lose_data, membership_world
+from tests.unit.operations.members.inventories import THREE_NODES
+from tests.unit.operations.members.replacement_plans import plan_replacement
+
+REMOVAL = "`remove-node --name n3` has not finished: run it again before you do anything else to n3"
+
+OFF_THE_LIST = 3
+"""Steps of the removal of a follower until it is off the list: the note, the hand-over, the removal."""
+
+
+@pytest.fixture
+def want(tmp_path: Path) -> DesiredState:
+    """Three nodes, with their inventory and their certificates on disk."""
+    found = desired_cluster(tmp_path)
+    found.cluster.source.write_text(THREE_NODES)
+    (tmp_path / "certs").rename(tmp_path / "kept")
+    (tmp_path / "certs").mkdir()
+    (tmp_path / "kept").rename(Store.beside(found.cluster).root)
+    return found
+
+
+def opened(want: DesiredState, world: MembershipWorld) -> SimulatedSession:
+    """Open a session on the inventory as it is now, without a journal."""
+    cluster = reader.load(want.cluster.source)
+    fleet = Fleet({node.name: FileDeletingHost(node.name, world) for node in cluster.nodes})
+    return SimulatedSession(cluster, fleet, None, UserInterface(), world=world)
+
+
+def remove(want: DesiredState, world: MembershipWorld, name: str) -> Plan:
+    return remove_node(opened(want, world), unattended_consent([], confirm="demo"), name)
+
+
+def half_removed(want: DesiredState) -> MembershipWorld:
+    world = membership_world(want)
+    world.budget = OFF_THE_LIST
+    with pytest.raises(Crash):
+        remove(want, world, "n3")
+    world.budget = None
+    assert world.entry("n3") is None
+    return world
+
+
+def commands(world: MembershipWorld) -> list[str]:
+    return [change.command for change in pending_change.read(world.observe())]
+
+
+def test_members_and_deploy_advise_to_finish_a_removal(want: DesiredState) -> None:
+    """Its node is off the list and in the inventory: the usual advice would add it again."""
+    world = half_removed(want)
+    assert [row.fix for row in members(opened(want, world)).rows] == ["", "", REMOVAL]
+    with pytest.raises(Refused) as caught:
+        deploy(opened(want, world), unattended_consent([], dry_run=True))
+    assert list(caught.value.hosts) == ["n3"]
+    assert caught.value.hosts["n3"] == REMOVAL
+
+
+def test_status_advises_only_to_finish_the_removal(
+    want: DesiredState, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    world = half_removed(want)
+    monkeypatch.setattr(Session, "observe", lambda self, *asked: world.observe(*asked))
+    monkeypatch.setattr("etcdctl_remote.operations.status.status.SHORT_SETTLE", -1.0)  # nothing will change
+    monkeypatch.setattr(lost_certificates, "store_is_lost", lambda session: False)
+    assert status(fake_session(*map(CannedHost, world.machines), spec=want.cluster)).advice == (REMOVAL,)
+
+
+def test_the_note_goes_when_the_removal_is_done(want: DesiredState) -> None:
+    world = half_removed(want)
+    remove_node(opened(want, world), unattended_consent([], dry_run=True), "n3")
+    assert commands(world) == ["remove-node --name n3"]
+    assert remove(want, world, "n3")
+    assert commands(world) == []
+    del world.machines["n3"]
+    again = remove(want, world, "n3")
+    assert not again
+    assert "n3 was already removed" in again.notes[0]
+    assert not replace_node(opened(want, world), unattended_consent([]), "n3", "n2")
+    with pytest.raises(UsageError, match="no node or member is named n9"):
+        remove(want, world, "n9")
+    with pytest.raises(UsageError, match="no node or member is named n9"):
+        replace_node(opened(want, world), unattended_consent([]), "n9", "n2")
+
+
+def test_replacing_an_already_removed_node_is_refused(want: DesiredState) -> None:
+    """The task would only add a member, and the one that was meant would stay."""
+    world = membership_world(want)
+    remove(want, world, "n3")
+    want.cluster.source.write_text(THREE_NODES.replace("n3: 10.0.0.3", "n4: 10.0.0.4"))
+    del world.machines["n3"]
+    world.machines["n4"] = Machine("n4", "https://10.0.0.4:2380")
+    with pytest.raises(UsageError, match="n3 is no longer a node or a member") as caught:
+        replace_node(opened(want, world), unattended_consent([], dry_run=True), "n3", "n4")
+    assert "`add-node --name n4`" in caught.value.hint
+
+
+def test_replacing_a_removed_node_keeps_another_replacements_note(want: DesiredState) -> None:
+    """Without its note, the next run would replace the new member once more."""
+    world = membership_world(want)
+    run(plan_replacement(want, world.observe(), "n2", ""), world)
+    noted = {Layout.PENDING_CHANGE: world.machines["n2"].paths[Layout.PENDING_CHANGE]}
+    remove(want, world, "n3")
+    del world.machines["n3"]
+    world.machines["n2"].paths.update(noted)
+    with pytest.raises(UsageError, match="n3 is no longer a node or a member") as caught:
+        replace_node(opened(want, world), unattended_consent([]), "n3", "n2")
+    assert caught.value.hint.startswith("another change of n2 has not finished")
+    assert commands(world) == ["replace-node --name n2"]
+
+
+def test_the_note_stays_while_the_node_is_in_the_inventory(
+    want: DesiredState, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Without it `members` would advise to add the node again."""
+    world = half_removed(want)
+    drop_node = editing.drop_node
+
+    def full(path: Path, name: str, *, trial: bool = False) -> None:
+        if not trial:
+            raise Failed("no space left on device")
+
+    monkeypatch.setattr(editing, "drop_node", full)
+    with pytest.raises(Failed, match="no space"):
+        remove(want, world, "n3")
+    assert members(opened(want, world)).rows[-1].fix == REMOVAL
+    monkeypatch.setattr(editing, "drop_node", drop_node)
+    editing.drop_node(want.cluster.source, "n3")
+    del world.machines["n3"]
+    remove_node(opened(want, world), unattended_consent([], dry_run=True), "n3")
+    assert commands(world) == ["remove-node --name n3"]
+    remove(want, world, "n3")
+    assert commands(world) == []
+
+
+def test_a_removal_that_was_given_up_is_not_advised_during_a_replacement(want: DesiredState) -> None:
+    """It was killed before it removed the member. Followed, its note would take the node out for good."""
+    world = membership_world(want)
+    world.leader = "n3"
+    world.budget = 1
+    with pytest.raises(Crash):
+        remove(want, world, "n2")
+    world.budget = None
+    todo = plan_replacement(want, world.observe(), "n2", "")
+    run(replace(todo, stages=todo.stages[:3]), world)
+    assert world.entry("n2") is None
+    assert pending_change.advice(want.cluster, world.observe())["n2"].startswith("`replace-node --name n2`")
+
+
+def test_unfinished_removal_of_a_node_not_in_the_inventory_is_refused(want: DesiredState) -> None:
+    """It was taken out of the inventory by hand: its etcd may still run."""
+    world = half_removed(want)
+    want.cluster.source.write_text(THREE_NODES.replace("  n3: 10.0.0.3 # third\n", ""))
+    with pytest.raises(UsageError, match="its removal has not finished") as caught:
+        remove(want, world, "n3")
+    assert "put n3 back into" in caught.value.hint
+
+
+def test_a_replacement_that_did_all_its_steps_only_deletes_its_note(want: DesiredState) -> None:
+    world = membership_world(want)
+    run(plan_replacement(want, world.observe(), "n2", ""), world)
+    new = world.who["n2"]
+    assert commands(world) == ["replace-node --name n2"]
+    assert not replace_node(opened(want, world), unattended_consent([], confirm="demo"), "n2", "n2")
+    assert (world.who["n2"], commands(world)) == (new, [])
+
+
+def test_the_advice_names_both_nodes_of_a_replacement(tmp_path: Path) -> None:
+    """Otherwise the new node would be added, and the old one stay."""
+    wider = desired_cluster(tmp_path, 4)
+    world = membership_world(desired_cluster(tmp_path), [wider])
+    lose_data(world, "n3")
+    todo = plan_replacement(wider, world.observe(), "n3", "n4")
+    run(replace(todo, stages=todo.stages[:3]), world)  # the binaries, the note, the removal
+    advice = pending_change.advice(wider.cluster, world.observe())
+    assert list(advice) == ["n3", "n4"]
+    assert all(line.startswith("`replace-node --name n3 --with n4`") for line in advice.values())
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "remove-node n2 77\n",
+        "replace-node n2 77\n",
+        "remove-node n9 77\n",
+        "destroy n3 77\n",
+        "remove-node n3`;x 77\n",
+        "remove-node n3 77\nmore\n",
+        "remove-node n3",
+        "",
+    ],
+)
+def test_a_note_that_is_stale_or_damaged_gives_no_advice(want: DesiredState, text: str) -> None:
+    world = half_removed(want)
+    world.write_files("n1", [FileSpec(Layout.PENDING_CHANGE, text.encode())])
+    assert pending_change.advice(want.cluster, world.observe()) == {}
+
+
+def test_destroy_deletes_the_pending_change_note(want: DesiredState) -> None:
+    world = half_removed(want)
+    now = world.observe(destroy.installed_paths(want.cluster))
+    run(
+        destroy.plan(
+            want.cluster,
+            now,
+            dict.fromkeys(now.hosts, "20261121T060000"),
+            token=want.generation.token,
+            delete_data=False,
+        ),
+        world,
+    )
+    assert commands(world) == []

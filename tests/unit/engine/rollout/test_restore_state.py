@@ -1,0 +1,184 @@
+"""A restore that has not finished: which tasks run, and how `start` ends it."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from datetime import timedelta
+from pathlib import Path
+
+import pytest
+
+from etcdctl_remote.engine.installation.ours import OurInstallation
+from etcdctl_remote.engine.rollout.restore_state import (
+    RestoreNote,
+    note_at_login,
+    read_note,
+    refuse_task,
+)
+from etcdctl_remote.engine.session.duties import Duties, rebuilding
+from etcdctl_remote.engine.session.records import Records
+from etcdctl_remote.engine.session.session import Session
+from etcdctl_remote.errors import Refused, Unreachable
+from etcdctl_remote.etcd_files.wal import HardState, Tail
+from etcdctl_remote.observed.host.change_record import HostRecord
+from etcdctl_remote.observed.host.file_state import PathState
+from etcdctl_remote.observed.state import ClusterState
+from etcdctl_remote.operations.backups.surviving_logs import Survivor
+from etcdctl_remote.operations.deploy.deploy import deploy
+from etcdctl_remote.operations.deploy.end_restore import refuse_half_swapped, with_restore_ended
+from etcdctl_remote.operations.deploy.start_stop import start
+from etcdctl_remote.operations.recovery.resume import note_to_continue
+from etcdctl_remote.operations.status.status import status
+from etcdctl_remote.plan.step import Plan, Stage
+from etcdctl_remote.tasks.deploy import START
+from tests.simulation.consent import unattended_consent
+from tests.simulation.deployment import Deployment, new_deployment
+from tests.simulation.fake_hosts import CannedHost, cluster_spec, fake_session
+
+PAST = RestoreNote("20261121T050000", ("n1", "n2", "n3"), done=False)
+
+
+@pytest.fixture
+def deployment(tmp_path: Path) -> Deployment:
+    """A cluster whose last restore was cut off."""
+    cluster = new_deployment(tmp_path)
+    for machine in cluster.world.machines.values():
+        machine.paths[cluster.cluster.paths.restore_note] = PathState("file", text=f"{PAST.stamp}\n")
+    return cluster
+
+
+def seen(deployment: Deployment) -> ClusterState:
+    return deployment.world.observe(
+        dict.fromkeys(deployment.world.machines, (deployment.cluster.paths.restore_note,))
+    )
+
+
+def test_restore_notes_are_parsed_and_invalid_notes_ignored(deployment: Deployment) -> None:
+    path = deployment.cluster.paths.restore_note
+    machines = deployment.world.machines
+    assert read_note(deployment.cluster, seen(deployment)) == PAST
+    machines["n2"].paths[path] = PathState("file", text=f"{PAST.stamp} recover done\n")
+    past = read_note(deployment.cluster, seen(deployment))
+    assert past == replace(PAST, done=True, task="recover")
+    assert str(past).startswith("the recovery that started on 2026-11-21")
+    for text in ("restore done\n", "20269999T999999 restore\n", ""):
+        for machine in machines.values():
+            machine.paths[path] = PathState("file", text=text)
+        assert read_note(deployment.cluster, seen(deployment)) is None
+
+
+def test_restore_whose_data_was_used_for_long_counts_as_finished(deployment: Deployment) -> None:
+    """All members were stopped since, so nobody serves: the logs tell. Else an undo would go back weeks."""
+    deployment.world.stop_all()
+    now = seen(deployment)
+
+    def done(hours: float, term: int = 2) -> bool:
+        log = Survivor(
+            "n1",
+            Tail(term, 9, HardState(term, 0, 1), 100, 0, 7),
+            "0.wal",
+            PAST.began + timedelta(hours=hours),
+            1,
+        )
+        return (
+            note_to_continue(
+                OurInstallation(deployment.session()), now, {"n1": log}, PAST.began + timedelta(days=14)
+            )
+            is None
+        )
+
+    assert done(24)
+    assert not done(0.5), "its members had only just begun to serve"
+    assert not done(24, term=1), "nobody was ever elected"
+
+
+def noting(*texts: str | Exception) -> RestoreNote | None:
+    """The note of hosts that answer with these texts."""
+    hosts = {
+        f"n{at}": HostRecord(restore_note=text) for at, text in enumerate(texts, 1) if isinstance(text, str)
+    }
+    return note_at_login(replace(fake_session(), records=Records(hosts)))
+
+
+@pytest.mark.parametrize("task", ["deploy", "replace-node", "upgrade", "defrag", "rotate-certs", "readdress"])
+def test_other_tasks_are_refused_during_an_unfinished_restore(task: str) -> None:
+    note = noting(f"{PAST.stamp} restore\n", "20250101T000000 restore done\n", Unreachable("n3: timed out"))
+    with pytest.raises(
+        Refused, match=r"the restore that started on 2026-11-21 .* has not finished"
+    ) as caught:
+        refuse_task(cluster_spec(), note, Duties(task))
+    assert caught.value.hint.startswith("run `start` to end it and keep the current data")
+    assert "`restore --undo --confirm demo`" in caught.value.hint
+
+
+def test_tasks_that_can_end_an_unfinished_restore_are_allowed() -> None:
+    note = f"{PAST.stamp} readdress\n"
+    for task in (rebuilding("restore", outdated=False), START, Duties("readdress")):
+        refuse_task(cluster_spec(), noting(note, note, note), task)
+    with pytest.raises(Refused) as caught:
+        refuse_task(cluster_spec(), noting(note, note, note), Duties("deploy"))
+    assert caught.value.hint.startswith("run `readdress --confirm demo` to finish it")
+    refuse_task(cluster_spec(), noting(note, f"{PAST.stamp} readdress done\n", ""), Duties("deploy"))
+    refuse_task(cluster_spec(), noting("", "", ""), Duties("deploy"))
+
+
+def swapped(deployment: Deployment, *names: str) -> None:
+    for name in names:
+        deployment.world.machines[name].paths[f"/var/lib/etcd/moved-aside.{PAST.stamp}/whole"] = PathState(
+            "file"
+        )
+
+
+def test_start_ends_an_unfinished_restore_without_stopping_members(deployment: Deployment) -> None:
+    """A cluster may have served for weeks with such a note: `plan` refuses, and after `start` has nothing to do."""
+    swapped(deployment, "n1", "n2", "n3")
+    starts = deployment.starts()
+    with pytest.raises(Refused, match="has not finished"):
+        deploy(deployment.session(), unattended_consent([], dry_run=True))
+    start(deployment.session(), unattended_consent([]))
+    assert read_note(deployment.cluster, seen(deployment)) == replace(PAST, done=True)
+    assert not deploy(deployment.session(), unattended_consent([], dry_run=True))
+    assert deployment.starts() == starts
+
+
+def test_start_ends_a_half_swapped_restore_if_a_majority_serves(
+    deployment: Deployment, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """After a reboot the majority serves. `status` names `start` alone, which ends it first and names the other host."""
+    swapped(deployment, "n1", "n2")
+    now = seen(deployment)
+    other = now.hosts["n3"]
+    assert other.marker
+    other = replace(other, marker=replace(other.marker, cluster_id=0xBAD), members=None)
+    assert other.endpoint
+    other = replace(other, endpoint=replace(other.endpoint, cluster_id=0xBAD))
+    now = replace(now, hosts={**now.hosts, "n3": other})
+    refuse_half_swapped(OurInstallation(deployment.session()), now)
+    todo = with_restore_ended(
+        OurInstallation(deployment.session()), now, Plan("start demo", (Stage("Start all members", ()),))
+    )
+    assert [stage.title for stage in todo.stages] == [
+        "Record that the task has finished",
+        "Start all members",
+    ]
+    assert todo.notes[1:] == (
+        "n3 is not in the running cluster: run `sudo systemctl stop etcd` on n3, then `replace-node --name n3`",
+    )
+    monkeypatch.setattr(Session, "observe", lambda self, *asked: now)
+    monkeypatch.setattr("etcdctl_remote.operations.status.status.SHORT_SETTLE", -1.0)  # nothing will change
+    advice = status(fake_session(*map(CannedHost, now.hosts), spec=deployment.cluster)).advice
+    assert "has not finished: run `start` to end it" in advice[0]
+    assert not any("replace-node" in line for line in advice)
+
+
+def test_start_says_whether_the_data_is_from_the_backup_or_from_before(deployment: Deployment) -> None:
+    todo = Plan("start demo", ())
+    nothing = with_restore_ended(OurInstallation(deployment.session()), seen(deployment), todo)
+    assert nothing.notes[0].startswith("the data is from before the restore that started on 2026-11-21")
+    assert "remove" in str(nothing.stages[0].steps[0])
+    swapped(deployment, "n1", "n2", "n3")
+    brought = with_restore_ended(OurInstallation(deployment.session()), seen(deployment), todo)
+    assert brought.notes[0].startswith(
+        "the data on n1, n2, n3 is from the restore that started on 2026-11-21"
+    )
+    assert "that the task has finished" in str(brought.stages[0].steps[0])

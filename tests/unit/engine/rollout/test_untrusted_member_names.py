@@ -1,0 +1,256 @@
+"""A member may call itself anything: units of others get the lines that they should have, and it can be taken out."""
+
+from __future__ import annotations
+
+import json
+import re
+from dataclasses import replace
+from typing import cast
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from etcdctl_remote.desired.inventory.model import ClusterSpec
+from etcdctl_remote.desired.layout import Layout
+from etcdctl_remote.engine.rollout import membership, restore_state
+from etcdctl_remote.errors import Failed, Problem, Refused
+from etcdctl_remote.observed.host.file_state import Marker, PathState
+from etcdctl_remote.observed.host.unit_state import UnitConfig, UnitState
+from etcdctl_remote.observed.member import etcdctl
+from etcdctl_remote.observed.member.member_state import Endpoint, Member
+from etcdctl_remote.observed.state import ClusterState, Data, HostState
+from etcdctl_remote.operations.compare import hashes
+from etcdctl_remote.operations.connect.interface_addresses import candidates
+from etcdctl_remote.operations.members import initial_cluster, readdress_rolling
+from etcdctl_remote.operations.members.target import find
+from etcdctl_remote.operations.status import logs
+from etcdctl_remote.operations.upkeep import compact
+from etcdctl_remote.remote import fence
+from etcdctl_remote.remote.host import Host
+from etcdctl_remote.values import untrusted
+from tests.simulation.fake_hosts import CannedHost, cluster_spec, command_result, fake_session
+from tests.unit import untrusted_input
+from tests.unit.desired import systemd
+from tests.unit.observed.recorded_answers import recorded_host
+
+UNIT = (recorded_host("deployed").paths[Layout.UNIT].text or "").replace("10.212.158.1", "10.0.0.")
+CLUSTER = cluster_spec()
+IDS = {"n1": 0xA1, "n2": 0xA2, "n3": 0xA3}
+OURS = [
+    {"ID": id, "name": name, "peerURLs": [f"https://10.0.0.{name[1]}:2380"], "clientURLs": ["https://x:1"]}
+    for name, id in IDS.items()
+]
+URLS = st.lists(st.just("https://10.9.9.9:2380") | untrusted_input.TEXT, max_size=3)
+UNIT_CONFIG = UnitConfig(
+    "/var/lib/etcd", "", "/etc/etcd", "/usr/local/bin/etcdctl", "https://10.0.0.1:2379", "token"
+)
+
+
+def listed(*more: dict[str, object]) -> tuple[Member, ...]:
+    """Read a list of our three members and these."""
+    return etcdctl.members(json.dumps({"members": [*OURS, *more]}))
+
+
+def state(members: tuple[Member, ...], spec: ClusterSpec = CLUSTER) -> ClusterState:
+    """All nodes serve, and give this list."""
+
+    def host(name: str) -> HostState:
+        endpoint = Endpoint(1, IDS[name], "3.6.14", IDS["n1"], 2, 9, 9, 1, 1, False, 5)
+        return HostState(
+            name, unit=UnitState("active", "running", pid=1), installed=UNIT_CONFIG, data=Data.MEMBER, endpoint=endpoint,
+            members=members, marker=Marker(spec.name, 1, IDS[name], name),
+            paths={Layout.UNIT: PathState("file", text=UNIT)},
+        )  # fmt: skip
+
+    return ClusterState({node.name: host(node.name) for node in spec.nodes})
+
+
+@untrusted_input.few_examples
+@given(untrusted_input.TEXT, URLS)
+def test_hostile_member_name_cannot_inject_lines_into_units(name: str, urls: list[str]) -> None:
+    members = listed({"ID": 0xBAD, "name": name, "peerURLs": urls, "clientURLs": urls})
+    wanted = initial_cluster.value(CLUSTER, members)
+    before, after = (systemd.lines(text) for text in (UNIT, initial_cluster.in_unit(UNIT, wanted)))
+    assert [line for line in after if line[1] != "ExecStart"] == [
+        line for line in before if line[1] != "ExecStart"
+    ]
+    (was,), (now) = (
+        [systemd.arguments(value) for _, key, value in lines if key == "ExecStart"]
+        for lines in (before, after)
+    )
+    assert [word for word in now[0] if word not in was] == (
+        [f"--initial-cluster={wanted}"] if wanted not in str(was) else []
+    )
+    pairs = [pair.partition("=") for pair in wanted.split(",")]
+    assert {(who, url) for who, _, url in pairs} >= {
+        (node.name, CLUSTER.peer_url(node)) for node in CLUSTER.nodes
+    }
+    assert len({who for who, _, url in pairs if "10.9.9.9" not in url}) == len(CLUSTER.nodes)
+    assert all(untrusted.url(url) for _, _, url in pairs)
+
+
+@untrusted_input.few_examples
+@given(untrusted_input.TEXT, URLS)
+def test_member_with_a_hostile_name_can_be_selected_for_removal(name: str, urls: list[str]) -> None:
+    now = state(listed({"ID": 0xBAD, "name": name, "peerURLs": urls, "clientURLs": urls}))
+    (ghost,) = (member for member in now.members if member.id == 0xBAD)
+    for called in (membership.gate_name(now, ghost), "bad"):
+        found = find(CLUSTER, now, called).member
+        assert found
+        assert found.id == 0xBAD
+    for node in CLUSTER.nodes:
+        if name != node.name:
+            target = find(CLUSTER, now, node.name)
+            assert target.member
+            assert target.member.id == IDS[node.name]
+
+
+def test_duplicate_member_name_is_replaced_by_the_id_in_initial_cluster() -> None:
+    """etcd makes one member of two entries with one name, and whoever joins would not start."""
+    members = listed({"ID": 0xBAD, "name": "n3", "peerURLs": ["https://10.9.9.9:2380"]})
+    assert "bad=https://10.9.9.9:2380" in initial_cluster.value(CLUSTER, members).split(",")
+
+
+def test_member_id_wins_over_another_members_identical_name() -> None:
+    now = state(listed({"ID": 0xBAD, "name": "bae"}, {"ID": 0xBAE, "name": "bad"}))
+    for id in (0xBAD, 0xBAE):
+        found = find(CLUSTER, now, f"{id:x}").member
+        assert found
+        assert found.id == id
+
+
+# -- what else they say ------------------------------------------------------------------------
+
+
+@untrusted_input.few_examples
+@given(
+    untrusted_input.damaged_json(
+        '[{"Endpoint":"e","HashKV":{"header":{"revision":5},"hash":7,"compact_revision":1}}]'
+    )
+    | untrusted_input.TEXT
+)
+def test_any_hashkv_output_gives_valid_numbers_or_an_error(text: str) -> None:
+    host = cast(
+        Host, CannedHost("n1", {"compute the hash": command_result(text.encode("utf-8", "replace").decode())})
+    )
+    found, why = untrusted_input.result_or_refusal(lambda: hashes.ask_for_hash(host, UNIT_CONFIG, 0), Failed)
+    if found is None:
+        assert "unexpected output from `etcdctl endpoint hashkv`" in why
+        return
+    assert all(
+        type(number) is int and 0 <= number < 1 << 64
+        for number in (found.revision, found.compacted, found.value)
+    )
+
+
+@pytest.mark.parametrize("before", ["", '{"level":"warn","msg":"unrecognized environment variable"}\n'])
+def test_hash_of_a_never_compacted_member_is_parsed(before: str) -> None:
+    """What etcd 3.6.14 answers; 3.4.23, 3.5.33 and 3.7.1 say -1, too."""
+    text = (
+        '[{"Endpoint":"unix://localhost:0","HashKV":{"header":{"cluster_id":8986172062007614940,"member_id":'
+        '1904773793635818400,"revision":3,"raft_term":2},"hash":3628877040,"compact_revision":-1,"hash_revision":2}}]\n'
+    )
+    host = cast(Host, CannedHost("n1", {"compute the hash": command_result(before + text)}))
+    assert hashes.ask_for_hash(host, UNIT_CONFIG, 2) == hashes.Hash(2, 0, 3628877040)
+    assert hashes.ask_for_hash(host, UNIT_CONFIG, hashes.NEWEST) == hashes.Hash(3, 0, 3628877040)
+
+
+@untrusted_input.few_examples
+@given(
+    untrusted_input.damaged_json('{"header":{"revision":5},"kvs":[{"key":"eA==","value":"NDI="}]}')
+    | untrusted_input.TEXT
+)
+def test_value_of_compact_rev_key_never_appears_in_messages(text: str) -> None:
+    """In it kube-apiservers agree on who compacts: nothing of its value is in what is said."""
+    answer = command_result(text.encode("utf-8", "replace").decode())
+    opened = fake_session(
+        *(CannedHost(node.name, {"read compact_rev_key": answer}) for node in CLUSTER.nodes)
+    )
+    result, why = untrusted_input.result_or_refusal(
+        lambda: compact.find_apiserver(opened, state(listed())), Failed
+    )
+    if result is None:
+        assert "unexpected output from `etcdctl get`" in why
+        return
+    for danger in result:
+        assert re.fullmatch(r"a kube-apiserver uses this cluster \(compact_rev_key exists\) [a-z ,]+", danger)
+
+
+def test_one_members_implausible_revision_is_ignored_for_compaction() -> None:
+    now = state(listed())
+    endpoint = now.hosts["n3"].endpoint
+    assert endpoint
+    odd = replace(now.hosts["n3"], endpoint=replace(endpoint, revision=1 << 63))
+    assert (
+        compact.require_revision(now)
+        == compact.require_revision(replace(now, hosts={**now.hosts, "n3": odd}))
+        == (5, 1)
+    )
+
+
+@untrusted_input.few_examples
+@given(
+    untrusted_input.damaged_json('{"__REALTIME_TIMESTAMP":"1795242735594963","MESSAGE":"started"}')
+    | untrusted_input.LINE
+)
+def test_any_journal_line_gives_a_valid_timestamp_or_is_skipped(text: str) -> None:
+    host = cast(Host, CannedHost("n1", journal=(text, *untrusted_input.DEEP)))
+    for at, node, _ in logs.entries(host, logs.LogFilter(1)):
+        assert node == "n1"
+        assert 0 <= at < 10**16
+
+
+@untrusted_input.few_examples
+@given(untrusted_input.TEXT | st.from_regex(r"\d{4,5}\d{4}T\d{6}( \w+)*", fullmatch=True))
+def test_any_restore_note_is_well_formed_or_ignored(text: str) -> None:
+    """Its stamp becomes part of a path: it is one as we write it, or there is no note."""
+    now = state(listed())
+    host = now.hosts["n2"]
+    paths = {**host.paths, CLUSTER.paths.restore_note: PathState("file", text=text)}
+    found = restore_state.read_note(
+        CLUSTER, replace(now, hosts={**now.hosts, "n2": replace(host, paths=paths)})
+    )
+    if found:
+        assert found.stamp == restore_state.stamp_of(found.began)
+        assert found.hosts == ("n2",)
+        assert found.task in restore_state.TASKS
+
+
+@untrusted_input.few_examples
+@given(
+    untrusted_input.damaged_json('{"who": "ann", "task": "deploy", "since": "now"}') | untrusted_input.TEXT,
+    untrusted_input.TEXT,
+    untrusted_input.TEXT,
+)
+def test_any_lock_holder_text_gives_a_safe_one_line_message(holder: str, process: str, number: str) -> None:
+    for problem in (
+        fence.lock_error("n1", f"{holder}\n{process}\n{number}\n"),
+        fence.busy_error("n1", f"{holder} {process}"),
+    ):
+        assert isinstance(problem, Problem)
+        assert untrusted_input.is_one_line(problem.message)
+        assert untrusted_input.is_one_line(problem.hint)
+    hint = fence.lock_error("n1", f"{{}}\n{process}\n{number}\n").hint
+    assert "sudo kill" not in hint or process.strip().split("\n")[0].isdigit()
+
+
+@untrusted_input.few_examples
+@given(
+    untrusted_input.garbled_output(
+        "2: eth0    inet 10.8.0.11/24 brd 10.8.0.255 scope global eth0\\       valid_lft forever\n3: eth0 inet6 fd00::1/64\n"
+    )
+)
+def test_any_interface_output_gives_only_valid_addresses(text: str) -> None:
+    """They come to stand in certificates and in units of others: each is one that a member can have."""
+    for found in candidates(text):
+        assert untrusted.url(f"https://[{found}]:1" if ":" in found else f"https://{found}:1")
+
+
+def test_host_claiming_another_members_id_cannot_move_that_member() -> None:
+    now = state(listed())
+    endpoint = now.hosts["n2"].endpoint
+    assert endpoint
+    forged = replace(now.hosts["n1"], endpoint=replace(endpoint, member_id=IDS["n2"]))
+    with pytest.raises(Refused, match="not certain which member n1 is"):
+        readdress_rolling.refuse_taken(CLUSTER, replace(now, hosts={**now.hosts, "n1": forged}), ["n1"])

@@ -1,0 +1,20 @@
+"""What is left after a run was never confirmed."""
+
+from __future__ import annotations
+
+import pytest
+
+from etcdctl_remote.engine.rollout.desired_state import DesiredState
+from etcdctl_remote.engine.rollout.verify import verify_converged
+from etcdctl_remote.errors import Failed
+
+
+def test_member_that_was_stopped_during_the_run_is_reported_and_not_started(make_deployment):
+    deployment = make_deployment()
+    session = deployment.session()
+    before = deployment.starts()
+    deployment.world.stop("n2")
+    with pytest.raises(Failed) as failed:
+        verify_converged(DesiredState(deployment.cluster, session.certs.prepare()), session)
+    assert (failed.value.code, failed.value.hosts) == ("not-in-plan", {"n2": "start etcd"})
+    assert deployment.starts() == before

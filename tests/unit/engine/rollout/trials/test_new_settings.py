@@ -1,0 +1,50 @@
+"""Who asks etcd whether it takes its settings: a host that can."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import replace
+
+from etcdctl_remote.engine.rollout.desired_state import DesiredState
+from etcdctl_remote.engine.rollout.trials.new_settings import refuse_unstartable, trial_starts
+from etcdctl_remote.observed.host.file_state import PathState
+from tests.simulation.deployment import Deployment
+from tests.simulation.fake_hosts import CannedHost, fake_session
+
+
+def test_trial_start_skips_a_host_without_the_etcd_user(make_deployment: Callable[..., Deployment]) -> None:
+    """A package's purge deletes it: nothing could start as him there, and `replace-node` makes him anew."""
+    deployment = make_deployment()
+    now = deployment.world.observe({})
+    hosts = {
+        name: replace(host, releases=frozenset({"3.6.14"}), user_exists=name != "n3")
+        for name, host in now.hosts.items()
+    }
+    want = DesiredState(deployment.cluster, deployment.session().certs.prepare(), {})
+    asked = [CannedHost(name) for name in hosts]
+    assert str(deployment.cluster.version) == "3.6.14"
+    refuse_unstartable(fake_session(*asked), want, replace(now, hosts=hosts), ["n2", "n3"])
+    assert {host.name: len(host.asked) for host in asked} == {"n1": 1, "n2": 1, "n3": 0}
+
+
+def test_trial_unit_tolerates_directories_not_yet_created(make_deployment: Callable[..., Deployment]) -> None:
+    """The unit is tried before its directories are there, as `restore` does; a mistyped one is found."""
+    deployment = make_deployment()
+    cluster = replace(deployment.cluster, service={"ReadOnlyPaths": ("/etc/etcd /srv/mistyped",)})
+    want = DesiredState(cluster, deployment.session().certs.prepare(), {})
+    now = deployment.world.observe({})
+    step = next(trial_starts(want, now, ["n1"]))
+    assert "\nReadWritePaths=-/var/lib/etcd\n" in step.unit
+    assert "\nReadOnlyPaths=-/etc/etcd /srv/mistyped\n" in step.unit
+
+
+def test_trial_start_does_not_write_to_a_data_directory_owned_by_root(
+    make_deployment: Callable[..., Deployment],
+) -> None:
+    deployment = make_deployment()
+    want = DesiredState(deployment.cluster, deployment.session().certs.prepare(), {})
+    now = deployment.world.observe({})
+    assert "/var/lib/etcd/." in next(trial_starts(want, now, ["n1"])).writes
+    paths = {**now.hosts["n1"].paths, "/var/lib/etcd": PathState("directory", 0o755, "root", "root")}
+    now = replace(now, hosts={**now.hosts, "n1": replace(now.hosts["n1"], paths=paths)})
+    assert next(trial_starts(want, now, ["n1"])).writes == ()

@@ -1,0 +1,61 @@
+"""Who is cut off: only a member that ran all along, in silence, beside ports that are closed."""
+
+from __future__ import annotations
+
+import pytest
+
+from etcdctl_remote.engine.rollout.trials.peer_links import closed_port_refusal, refuse_partitioned
+from etcdctl_remote.observed.host.findings import Finding, Grade
+from etcdctl_remote.observed.host.unit_state import UnitState
+from etcdctl_remote.observed.member.member_state import Endpoint, Member
+from etcdctl_remote.observed.state import ClusterState, HostState
+from tests.simulation.fake_hosts import CannedHost, fake_session
+from tests.unit.preflight.host_facts import certificates
+
+CLOSED = [
+    Finding("n1", "network", Grade.FAIL, "port 2380 of n1 cannot be reached from n2"),
+    Finding("n2", "network", Grade.FAIL, "port 2380 of n2 cannot be reached from n1"),
+    Finding("n1", "network", Grade.FAIL, "port 2380 of n1 cannot be reached from n3"),
+]
+
+
+def cluster(*silent: HostState) -> ClusterState:
+    """Three members that serve, but for those given."""
+    members = (Member(1, "n1", ("p",), ("c",)),)
+    serving = Endpoint(7, 1, "3.6.14", 1, 2, 9, 9, 1, 1, False, 1)
+    hosts = {
+        name: HostState(name, unit=UnitState(active="active", pid=5), endpoint=serving, members=members)
+        for name in ("n1", "n2", "n3")
+    }
+    return ClusterState(hosts | {host.node: host for host in silent})
+
+
+def running(active: str = "active", pid: int = 5) -> HostState:
+    """n1, which runs and does not serve."""
+    return HostState("n1", unit=UnitState(active=active, pid=pid))
+
+
+@pytest.mark.parametrize("active", ["active", "activating"])
+def test_partitioned_member_is_refused_with_the_blocked_ports(active: str) -> None:
+    refusal = closed_port_refusal(cluster(running(active)), CLOSED, cluster(running(active)))
+    assert refusal is not None
+    assert refusal.exit_code == 4
+    assert refusal.message.startswith("n1 is running but disconnected from its peers")
+    assert refusal.hosts["n1"].count("port 2380 of n1") == 2
+    assert "from n1" in refusal.hosts["n2"]
+
+
+@pytest.mark.parametrize(
+    "after",
+    [running(pid=6), running(pid=0), running("deactivating"), None],
+    ids=["restarted", "gone", "being stopped", "serves by now"],
+)
+def test_port_closed_by_a_restart_is_not_taken_for_a_firewall(after: HostState | None) -> None:
+    assert closed_port_refusal(cluster(running()), CLOSED, cluster(*([after] if after else []))) is None
+
+
+def test_no_links_are_probed_while_all_running_members_are_healthy() -> None:
+    host = CannedHost("n1")
+    for state in (cluster(), cluster(running(pid=0)), cluster(running("deactivating"))):
+        refuse_partitioned(fake_session(host), certificates(), state)
+    assert host.asked == []

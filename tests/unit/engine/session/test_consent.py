@@ -1,0 +1,144 @@
+"""Who agrees to what: --yes to a plan, the cluster's name to a loss, nobody to a dry run."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field, replace
+
+import pytest
+
+from etcdctl_remote.engine.session.consent import STALE, Consent, Declined
+from etcdctl_remote.errors import Refused, UsageError
+from etcdctl_remote.plan.step import Plan, Stage
+from etcdctl_remote.plan.steps.node import StopEtcd
+
+PLAN = Plan("stop demo", (Stage("stop", (StopEtcd("n1"), StopEtcd("n2"))),))
+DANGEROUS = replace(PLAN, dangers=("all is lost",))
+
+
+@dataclass
+class Somebody:
+    """Answers what it is told to, and remembers the questions."""
+
+    answer: bool = True
+    asked: list[str] = field(default_factory=list)
+
+    def confirm(self, question: str) -> bool:
+        self.asked.append(question)
+        return self.answer
+
+    def typed(self, cluster: str, cost: str) -> bool:
+        self.asked.append(f"{cluster}: {cost}")
+        return self.answer
+
+
+def consent(somebody: Somebody, shown: list[Plan], **flags) -> Consent:
+    return Consent(shown.append, somebody, cluster="demo", **flags)
+
+
+def test_plan_is_shown_and_then_confirmed_with_one_question() -> None:
+    somebody = Somebody()
+    shown = list[Plan]()
+    assert consent(somebody, shown).obtain(PLAN)
+    assert (somebody.asked, shown) == (["Run this plan?"], [PLAN])
+
+
+def test_answering_no_exits_4() -> None:
+    with pytest.raises(Declined, match="nothing was changed") as caught:
+        consent(Somebody(answer=False), []).obtain(PLAN)
+    assert caught.value.exit_code == 4
+
+
+def test_yes_shows_the_plan_without_asking() -> None:
+    somebody = Somebody(answer=False)
+    shown = list[Plan]()
+    assert consent(somebody, shown, yes=True).obtain(PLAN)
+    assert (somebody.asked, shown) == ([], [PLAN])
+
+
+@pytest.mark.parametrize("yes", [True, False])
+@pytest.mark.parametrize("confirm", ["", "demo", "other"])
+def test_a_dry_run_agrees_to_nothing(yes: bool, confirm: str) -> None:
+    somebody = Somebody()
+    chosen = consent(somebody, [], yes=yes, dry_run=True, confirm=confirm)
+    assert not chosen.obtain(PLAN)
+    assert not chosen.obtain(DANGEROUS)
+    assert not somebody.asked
+
+
+def test_yes_does_not_skip_the_question_for_the_cluster_name() -> None:
+    somebody = Somebody(answer=False)
+    with pytest.raises(Declined):
+        consent(somebody, [], yes=True).obtain(DANGEROUS)
+    assert somebody.asked == ["demo: all is lost"]
+
+
+def test_cluster_name_is_accepted_as_a_flag_or_at_the_prompt() -> None:
+    somebody = Somebody()
+    assert consent(somebody, [], confirm="demo").obtain(DANGEROUS)
+    assert not somebody.asked
+    assert consent(somebody, []).obtain(DANGEROUS)
+
+
+@pytest.mark.parametrize("given", ["other", "Demo", "demo ", "yes"])
+def test_another_name_is_wrong_usage(given: str) -> None:
+    """The wrong inventory, most likely: not even asked."""
+    somebody = Somebody()
+    with pytest.raises(UsageError, match="is not the cluster's name"):
+        consent(somebody, [], yes=True, confirm=given).obtain(DANGEROUS)
+    assert not somebody.asked
+
+
+def test_the_name_also_confirms_a_plan_without_risk() -> None:
+    """A script that gives --confirm need not know in advance whether its plan is risky."""
+    somebody = Somebody(answer=False)
+    shown = list[Plan]()
+    assert replace(consent(somebody, shown), cluster="demo", confirm="demo").obtain(PLAN)
+    assert (somebody.asked, shown) == ([], [PLAN])
+
+
+@pytest.mark.parametrize("yes", [True, False])
+def test_another_name_is_refused_for_a_plan_without_risk(yes: bool) -> None:
+    """The operator meant another cluster, so --yes does not help."""
+    with pytest.raises(UsageError, match="--confirm staging is not the cluster's name"):
+        replace(consent(Somebody(), [], yes=yes), cluster="prod", confirm="staging").obtain(PLAN)
+
+
+@dataclass
+class Slow(Somebody):
+    """Says yes after a while."""
+
+    after: float = 0.0
+    now: float = 0.0
+
+    def confirm(self, question: str) -> bool:
+        self.now += self.after
+        return super().confirm(question)
+
+    def typed(self, cluster: str, cost: str) -> bool:
+        self.now += self.after
+        return super().typed(cluster, cost)
+
+
+def test_two_minutes_are_time_enough_to_read_a_plan() -> None:
+    for after in (120.0, STALE):
+        somebody = Slow(after=after)
+        assert replace(consent(somebody, []), clock=lambda who=somebody: who.now).obtain(PLAN)
+
+
+def test_a_yes_to_a_stale_plan_is_refused() -> None:
+    somebody = Slow(after=STALE + 1)
+    asking = replace(consent(somebody, []), clock=lambda: somebody.now)
+    with pytest.raises(Refused, match=r"was not run: it is more than 5 minutes old") as caught:
+        asking.obtain(PLAN)
+    assert "run the task again" in caught.value.hint
+    with pytest.raises(Refused, match="more than 5 minutes old"):
+        asking.obtain(DANGEROUS)
+
+
+def test_inventory_edited_during_the_question_is_refused() -> None:
+    def edited() -> None:
+        raise Refused("edited", "")
+
+    with pytest.raises(Refused, match="edited"):
+        replace(consent(Somebody(), []), unedited=edited).obtain(PLAN)
+    assert replace(consent(Somebody(), [], yes=True), unedited=edited).obtain(PLAN)

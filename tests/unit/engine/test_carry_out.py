@@ -1,0 +1,113 @@
+"""The duties that every change of a cluster has, and that no task can leave out."""
+
+from __future__ import annotations
+
+import re
+from contextlib import contextmanager
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+import etcdctl_remote
+from etcdctl_remote.console.run.plans import document
+from etcdctl_remote.engine import carry_out as module
+from etcdctl_remote.engine.carry_out import carry_out
+from etcdctl_remote.engine.session.consent import Consent
+from etcdctl_remote.engine.session.session import Session
+from etcdctl_remote.errors import Refused, UsageError
+from etcdctl_remote.plan.permit import Permit
+from etcdctl_remote.plan.step import Plan, Stage
+from etcdctl_remote.plan.steps.node import LoadUnit
+from etcdctl_remote.values.codes import Coded
+
+PLAN = Plan("reload demo", (Stage("Reload", (LoadUnit("n1"),)),))
+SOURCE = Path(etcdctl_remote.__file__).parent
+
+
+class NoTerminal:
+    def confirm(self, question):
+        raise UsageError("no terminal")
+
+    def typed(self, cluster, cost):
+        raise UsageError(cost)
+
+
+@pytest.fixture
+def run(make_deployment, monkeypatch):
+    """Carry a plan out on a simulated cluster, and return what happened, in order."""
+    cluster = make_deployment()
+
+    def run(todo, **flags):
+        events = []
+
+        @contextmanager
+        def canary(session, todo, *, on):
+            events.append("canary started")
+            yield
+            events.append("canary stopped")
+
+        def change(session):
+            events.append("signed")
+            for _ in range(2):
+                session.guards.begin()
+                events.append("changed")
+
+        monkeypatch.setattr(module, "with_canary", canary)
+        monkeypatch.setattr(module, "refuse_unreachable_peers", lambda *_: events.append("peers checked"))
+        consent = Consent(lambda plan: events.append("shown"), NoTerminal(), cluster="demo", **flags)
+        assert carry_out(cluster.session(), consent, todo, cluster.world.observe(), change) != consent.dry_run
+        return events
+
+    return run
+
+
+def test_checks_come_before_the_question_and_one_canary_covers_all_changes(run):
+    """The canary starts only after signing, which may ask for a passphrase."""
+    assert run(PLAN, yes=True) == [
+        *("peers checked", "shown", "signed"),
+        *("canary started", "changed", "changed", "canary stopped"),
+    ]
+
+
+def test_a_dry_run_asks_nothing_and_runs_nothing(run):
+    assert run(PLAN, yes=True, confirm="demo", dry_run=True) == []
+
+
+@pytest.mark.parametrize("dry_run", [False, True])
+def test_a_plan_whose_gate_stays_closed_is_refused_before_its_first_step(run, dry_run):
+    """Otherwise the run would end half-way."""
+    last = Stage("Restart n1", (), gate=Permit((), lasting_refusals=(Coded("too-few-voters", "n3 is down"),)))
+    with pytest.raises(Refused, match="Restart n1: n3 is down; nothing was changed") as refused:
+        run(replace(PLAN, stages=(*PLAN.stages, last)), yes=True, dry_run=dry_run)
+    assert refused.value.code == "too-few-voters"
+
+
+def test_a_plan_with_dangers_needs_the_name_and_its_json_says_so(run):
+    todo = replace(PLAN, dangers=(Coded("loses-writes", "all is lost"),))
+    with pytest.raises(UsageError, match="all is lost"):
+        run(todo, yes=True)
+    assert "changed" in run(todo, confirm="demo")
+    assert (document(PLAN)["confirm"], document(todo)["confirm"]) == (False, True)
+    assert (document(todo)["dangers"], document(todo)["danger_codes"]) == (["all is lost"], ["loses-writes"])
+
+
+def test_a_session_that_did_not_come_from_carry_out_executes_nothing(make_deployment):
+    """So a new task cannot skip the duties."""
+    with pytest.raises(RuntimeError, match="outside `carry_out`"):
+        Session.execute(make_deployment().session(), PLAN)
+
+
+@pytest.mark.parametrize("duty", ["with_canary", "refuse_closed_gates", "refuse_unreachable_peers"])
+def test_only_carry_out_calls_a_duty(duty):
+    call = re.compile(rf"(?<!def ){duty}\(")
+    assert [path.name for path in SOURCE.rglob("*.py") if call.search(path.read_text())] == ["carry_out.py"]
+
+
+def test_a_task_cannot_execute_a_step_that_it_did_not_show(make_deployment):
+    cluster = make_deployment()
+    other = Plan("reload demo", (Stage("Reload", (LoadUnit("n2"),)),))
+    consent = Consent(lambda plan: None, NoTerminal(), yes=True)
+    now = cluster.world.observe()
+    with pytest.raises(Refused, match="not in the confirmed plan"):
+        carry_out(cluster.session(), consent, PLAN, now, lambda ready: Session.execute(ready, other))
