@@ -1,0 +1,206 @@
+"""The order of a change's parts, and the one question that covers them. Each part's own work is only recorded."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field, replace
+from types import SimpleNamespace
+
+import pytest
+
+from etcdctl_remote.engine.carry_out import carry_out
+from etcdctl_remote.engine.session.duties import Duties
+from etcdctl_remote.engine.session.session import Guards, Session
+from etcdctl_remote.errors import Failed
+from etcdctl_remote.observed.state import ClusterState, HostState
+from etcdctl_remote.operations.auth import node_users
+from etcdctl_remote.operations.backups import schedule
+from etcdctl_remote.operations.backups import with_schedule as schedule_part
+from etcdctl_remote.operations.clients import with_clients as clients_part
+from etcdctl_remote.operations.clients.endpoint_change import EndpointChange
+from etcdctl_remote.operations.connect.perform import perform
+from etcdctl_remote.operations.patroni import with_patroni as patroni_part
+from etcdctl_remote.operations.patroni.outage_pause import PlannedOutage
+from etcdctl_remote.plan.step import Plan, Stage
+from etcdctl_remote.plan.steps.node import Remove
+from tests.simulation.consent import unattended_consent
+from tests.simulation.fake_hosts import cluster_spec, fake_session
+
+STATE = ClusterState({})
+
+
+def plan_of(title):
+    return Plan(title, (Stage(title, (Remove("n1", title, ("/file",)),)),))
+
+
+def titles(plan):
+    return [stage.title for stage in plan.stages]
+
+
+def own_task(session, consent):
+    carry_out(session, consent, plan_of("task"), STATE, canary=False)
+    return plan_of("task")
+
+
+def idle_task(session, consent):
+    return Plan("task")
+
+
+@dataclass
+class Run:
+    """A cluster on which the clients and the schedule each have one stage to run."""
+
+    events: list[str] = field(default_factory=list)
+    shown: list[Plan] = field(default_factory=list)
+    forecasts: list[tuple[str, list[str]]] = field(default_factory=list)
+    """Each forecast that was computed, with the stages that it saw."""
+    hooks: dict[str, list[str]] = field(default_factory=dict)
+    """The parts that were told of each stage."""
+    failing: str = ""
+    error: BaseException = field(default_factory=lambda: Failed("it failed"))
+
+    def perform(self, operation=own_task, *, dry_run=False):
+        session = fake_session(spec=replace(cluster_spec(), auth=True))
+        session.contact.listening["n1"] = HostState("n1", scheduled=True)
+        guards = Guards(record_change=lambda: self.events.append("record"))
+        consent = unattended_consent(self.shown, dry_run=dry_run)
+        return perform(replace(session, guards=guards), consent, Duties("deploy"), operation)
+
+    def execute(self, session, plan):
+        session.guards.confirmed.admit(plan)
+        session.guards.begin()
+        session.guards.record_change()
+        for stage in plan.stages:
+            session.guards.before_stage(stage)
+            if stage.title == self.failing:
+                raise self.error
+            self.events.append(stage.title)
+
+    @property
+    def stages(self):
+        return [event for event in self.events if event != "record"]
+
+
+@pytest.fixture
+def run(monkeypatch):
+    run = Run()
+
+    def hook(part):
+        return lambda _, stage: run.hooks.setdefault(stage.title, []).append(part)
+
+    def forecast_endpoints(_, plan):
+        run.forecasts.append(("clients", titles(plan)))
+        return Plan("")
+
+    def forecast_pause(outage, plan):
+        run.forecasts.append(("patroni", titles(plan)))
+        outage.may_have_paused = True
+        return real_forecast(outage, plan)
+
+    def plan_schedule(session, reports):
+        return Plan("") if "schedule" in run.events else plan_of("schedule")
+
+    real_forecast = PlannedOutage.forecast
+    monkeypatch.setattr(Session, "execute", lambda session, plan: run.execute(session, plan))
+    monkeypatch.setattr(EndpointChange, "forecast", forecast_endpoints)
+    monkeypatch.setattr(EndpointChange, "before_stage", hook("clients"))
+    monkeypatch.setattr(PlannedOutage, "forecast", forecast_pause)
+    monkeypatch.setattr(PlannedOutage, "before_stage", hook("patroni"))
+    monkeypatch.setattr(clients_part, "survey", lambda *given, ahead: (None, None))
+    monkeypatch.setattr(clients_part, "forecast", lambda *given: plan_of("clients"))
+    monkeypatch.setattr(
+        clients_part, "deliver", lambda session, job: session.execute(plan_of("clients")) or {}
+    )
+    monkeypatch.setattr(schedule, "read_node_reports", lambda session: {"n1": SimpleNamespace()})
+    monkeypatch.setattr(schedule_part, "_plan_update", plan_schedule)
+    monkeypatch.setattr(schedule_part, "WriteFiles", Remove)
+    monkeypatch.setattr(patroni_part, "resume", lambda session: run.events.append("resume") or Plan(""))
+    return run
+
+
+def test_one_question_covers_all_parts_which_then_run_in_order(run):
+    plan = run.perform()
+    (shown,) = run.shown
+    assert titles(shown) == titles(plan) == ["task", "clients"]
+    assert schedule_part.AFTERWARDS in shown.notes
+    assert run.stages == ["task", "clients", "schedule", "resume"]
+
+
+def test_each_forecast_sees_the_plan_so_far_and_only_that_for_patroni_is_computed_again(run):
+    def asks_twice(session, consent):
+        consent.obtain(plan_of("first"))
+        return own_task(session, consent)
+
+    run.perform(asks_twice)
+    assert run.forecasts == [
+        ("clients", ["first"]),
+        ("patroni", ["first", "clients"]),
+        ("patroni", ["task", "clients"]),
+    ]
+
+
+def test_without_a_plan_of_the_task_the_first_part_with_work_asks_for_the_later_ones_too(run):
+    run.perform(idle_task)
+    (shown,) = run.shown
+    assert (titles(shown), schedule_part.AFTERWARDS in shown.notes) == (["clients"], True)
+    assert run.stages == ["clients", "schedule", "resume"]
+
+
+def test_a_later_part_asks_if_only_it_has_work(run, monkeypatch):
+    monkeypatch.setattr(clients_part, "forecast", lambda *given: Plan(""))
+    run.perform(idle_task)
+    assert [titles(shown) for shown in run.shown] == [["schedule"]]
+
+
+def test_missing_users_get_a_question_of_their_own_and_no_record_of_a_change(run, monkeypatch):
+    def create(session, consent):
+        carry_out(session, consent, plan_of("users"), STATE, canary=False)
+
+    monkeypatch.setattr(node_users, "create_before_task", create)
+    run.perform()
+    assert [titles(shown) for shown in run.shown] == [["users"], ["task", "clients"]]
+    assert run.events[:3] == ["users", "record", "task"]
+    assert "clients" not in run.hooks.get("users", [])
+
+
+def test_a_task_may_ask_by_itself_or_run_a_plan_without_the_forecasts(run):
+    def task(session, consent):
+        consent.obtain(Plan("task", notes=("only a note",)))
+        own_task(session, replace(consent, extend=lambda plan: plan))
+        return Plan("task")
+
+    run.perform(task)
+    assert [titles(shown) for shown in run.shown] == [["clients"], ["task"]]
+    assert run.stages == ["task", "clients", "schedule", "resume"]
+
+
+def test_a_part_has_only_the_hooks_of_later_parts(run):
+    run.perform()
+    assert run.hooks == {"task": ["clients", "patroni"], "clients": ["patroni"], "schedule": ["patroni"]}
+
+
+def test_a_failure_of_the_clients_skips_the_schedule_but_resumes_patroni(run):
+    run.failing = "clients"
+    with pytest.raises(Failed, match="it failed"):
+        run.perform()
+    assert run.stages == ["task", "resume"]
+
+
+def test_a_failure_of_the_schedule_only_makes_the_plan_incomplete(run):
+    run.failing = "schedule"
+    assert run.perform().incomplete
+    assert run.stages == ["task", "clients", "resume"]
+
+
+def test_ctrl_c_does_not_wait_for_patroni(run):
+    run.failing = "clients"
+    run.error = KeyboardInterrupt()
+    with pytest.raises(KeyboardInterrupt):
+        run.perform()
+    assert run.stages == ["task"]
+
+
+def test_a_dry_run_has_the_forecasts_although_the_task_never_asks(run):
+    plan = run.perform(lambda session, consent: plan_of("task"), dry_run=True)
+    assert (titles(plan), schedule_part.AFTERWARDS in plan.notes) == (["task", "clients"], True)
+    assert run.forecasts == [("clients", ["task"]), ("patroni", ["task", "clients"])]
+    assert run.events == []
