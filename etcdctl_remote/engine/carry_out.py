@@ -11,7 +11,7 @@ from ..errors import unchanged
 from ..observed.state import ClusterState
 from ..plan.confirmed import ConfirmedPlan
 from ..plan.permit import refuse_closed_gates
-from ..plan.step import Plan, Stage, Step
+from ..plan.step import Plan, Step
 from ..plan.unsafe_starts import unsafe_start
 from .rollout.canary import with_canary
 from .rollout.checks.left_behind import refuse_unlinked_log
@@ -59,41 +59,6 @@ def carry_out(
     return True
 
 
-class Sequel:
-    """Steps that follow a task's own plan, such as updating the clients. The operator confirms both at once."""
-
-    def __init__(self, consent: Consent, forecast: Callable[[Plan], Plan]) -> None:
-        self._forecast = forecast
-        self._part: Plan | None = None
-        self._extend = consent.extend
-        self.consent = replace(consent, extend=self._show)
-        """The consent for the task's own plan. It also shows the steps of this sequel to the operator."""
-        self.asked = False
-
-    def part(self, own_plan: Plan) -> Plan:
-        """Return the plan of this sequel. It is computed only at the first call."""
-        if self._part is None:
-            self._part = self._forecast(own_plan)
-        return self._part
-
-    def after(self, own_plan: Plan) -> Plan:
-        """Return the task's own plan, followed by the steps of this sequel."""
-        return own_plan.then(self.part(own_plan))
-
-    def _show(self, own_plan: Plan) -> Plan:
-        self.asked = True
-        return self._extend(self.after(own_plan))
-
-    def confirm(self, session: Session, own_plan: Plan) -> Session:
-        """Return a session that may run the steps of this sequel. Do not call this in a dry run.
-
-        If the task's own plan needed no confirmation, the operator is asked now.
-        """
-        if not self.asked:
-            self.consent.obtain(own_plan)
-        return confirmed_session(session, self.part(own_plan))
-
-
 def confirmed_session(session: Session, part: Plan) -> Session:
     """Return a session without the canary, for a `part` of a confirmed plan that disturbs no member."""
     return replace(session, guards=replace(session.guards, begin=lambda: None, confirmed=ConfirmedPlan(part)))
@@ -108,16 +73,6 @@ def allow_announced(session: Session, *kinds: type[Step]) -> Session:
     if confirmed:
         confirmed = replace(confirmed, announced=(*confirmed.announced, *kinds))
     return replace(session, guards=replace(session.guards, confirmed=confirmed))
-
-
-def before_each_stage(session: Session, prepare: Callable[[Stage], None]) -> Session:
-    """Return a session that calls `prepare` before each stage, and then the earlier `before_stage`."""
-
-    def before_stage(stage: Stage) -> None:
-        prepare(stage)
-        session.guards.before_stage(stage)
-
-    return replace(session, guards=replace(session.guards, before_stage=before_stage))
 
 
 def take_back(session: Session, undo: Plan) -> None:

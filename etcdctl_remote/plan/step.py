@@ -186,7 +186,7 @@ class Plan:
             left_out=(*self.left_out, *other.left_out),
             incomplete=self.incomplete or other.incomplete,
             dangers=(*self.dangers, *other.dangers),
-            if_empty=self.if_empty,
+            if_empty=other.if_empty or self.if_empty,
         )
 
     @property

@@ -88,7 +88,7 @@ def rotate_certs(
         mistakes.append(UsageError("--fresh needs --ca", "add --ca"))
     refuse_mistakes([*mistakes, *_unknown_values(flags.inventory, node, ca_only)])
     if passwords:
-        from ..operations.clients.with_clients import change_passwords
+        from ..operations.clients.part import change_passwords
 
         duties = replace(RENEWAL, unshared=unshared, clients=Job(sets_auth=True, new_passwords=True))
         change(duties, change_passwords, flags, "done", journal_flags={"passwords": True})

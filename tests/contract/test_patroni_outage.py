@@ -8,6 +8,7 @@ from dataclasses import dataclass, field, replace
 
 import pytest
 
+from etcdctl_remote.engine.change import Change
 from etcdctl_remote.engine.session.contact import Contact
 from etcdctl_remote.engine.session.session import Session
 from etcdctl_remote.engine.session.user_interface import UserInterface
@@ -17,8 +18,8 @@ from etcdctl_remote.lab.releases import FOR_TESTS
 from etcdctl_remote.observed.clients.patroni import read
 from etcdctl_remote.observed.data.keys import text
 from etcdctl_remote.operations.patroni import outage_pause, patroni, resume
+from etcdctl_remote.operations.patroni.part import PatroniPart
 from etcdctl_remote.operations.patroni.record import read_records
-from etcdctl_remote.operations.patroni.with_patroni import with_patroni
 from etcdctl_remote.operations.unfinished.in_etcd import has_our_pause
 from etcdctl_remote.plan.events import Waiting
 from etcdctl_remote.plan.permit import permit_for_steps
@@ -87,9 +88,9 @@ class Cluster:
                 raise error
             return plan
 
-        return with_patroni(operation, revives=revives)(
-            self.session, unattended_consent([], confirm="demo", dry_run=dry_run)
-        )
+        session = self.session
+        consent = unattended_consent([], confirm="demo", dry_run=dry_run)
+        return Change(session, consent, [PatroniPart(session, revives=revives)]).run(operation)
 
 
 @pytest.fixture

@@ -1,1 +1,1 @@
-"""The applications of the inventory: their files, users and passwords. Start with `with_clients.py`."""
+"""The applications of the inventory: their files, users and passwords. Start with `part.py`."""

@@ -1,1 +1,1 @@
-"""Keep PostgreSQL's primary while etcd changes. Start with `with_patroni.py`."""
+"""Keep PostgreSQL's primary while etcd changes. Start with `part.py`."""

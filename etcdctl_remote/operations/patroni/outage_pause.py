@@ -81,11 +81,11 @@ class PlannedOutage:
     """None if Patroni's keys could not be read for the plan, as in `adopt`, which has no certificates yet."""
 
     def forecast(self, plan: Plan) -> Plan:
-        """Decide whether the plan needs a pause, and return it with the notes that say so."""
+        """Decide whether the plan needs a pause, and return the notes that say so."""
         # `adopt` sees the old installation's members in its own way, and refuses unless they serve.
         serves = serving(self.session) or any(isinstance(step, TakeOver) for step in plan.steps)
         if not (serves and has_temporary_outage(plan)):
-            return plan
+            return Plan("")
         names = ["a Patroni that uses this cluster"]
         with suppress(Failed):
             self._scopes = ask(self.session, patroni.read, again=False)
@@ -98,7 +98,7 @@ class PlannedOutage:
         else:
             self.notes = tuple(Fact(f"{name} {_PAUSED}") for name in names)
             self._due = True
-        return plan.with_notes(self.notes)
+        return Plan("", notes=self.notes)
 
     def before_stage(self, stage: Stage) -> None:
         """Pause Patroni if the outage begins with this stage."""

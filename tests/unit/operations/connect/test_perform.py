@@ -13,12 +13,11 @@ from etcdctl_remote.engine.session.session import Guards, Session
 from etcdctl_remote.errors import Failed
 from etcdctl_remote.observed.state import ClusterState, HostState
 from etcdctl_remote.operations.auth import node_users
-from etcdctl_remote.operations.backups import schedule
-from etcdctl_remote.operations.backups import with_schedule as schedule_part
-from etcdctl_remote.operations.clients import with_clients as clients_part
+from etcdctl_remote.operations.backups import schedule, schedule_part
+from etcdctl_remote.operations.clients import part as clients_part
 from etcdctl_remote.operations.clients.endpoint_change import EndpointChange
 from etcdctl_remote.operations.connect.perform import perform
-from etcdctl_remote.operations.patroni import with_patroni as patroni_part
+from etcdctl_remote.operations.patroni import part as patroni_part
 from etcdctl_remote.operations.patroni.outage_pause import PlannedOutage
 from etcdctl_remote.plan.step import Plan, Stage
 from etcdctl_remote.plan.steps.node import Remove

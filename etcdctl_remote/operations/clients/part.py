@@ -1,4 +1,4 @@
-"""Add the clients' part to a task. That part is shown and confirmed with the task's plan, and is done after it."""
+"""The clients' part of a change. It is shown and confirmed with the task's plan, and is done after it."""
 
 from __future__ import annotations
 
@@ -6,12 +6,13 @@ from collections.abc import Mapping
 from dataclasses import replace
 
 from ...engine import tokens
-from ...engine.carry_out import Operation, Sequel, allow_announced, before_each_stage
+from ...engine.carry_out import allow_announced
+from ...engine.change import Change, Part
 from ...engine.session.consent import Consent
 from ...engine.session.duties import Job
 from ...engine.session.session import Session
 from ...errors import Failed, Problem, Refused
-from ...plan.step import Fact, Plan
+from ...plan.step import Fact, Plan, Stage
 from ...plan.steps.auth import ChangeAuth
 from ..patroni import patroni
 from .deliver import STEPS, deliver, departed, forecast, survey
@@ -21,28 +22,29 @@ from .state import Place
 AFTERWARDS = Fact("at the end, any client whose files or user are out of date is updated and reloaded")
 
 
-def with_clients(operation: Operation, job: Job) -> Operation:
-    """Return the operation, followed by the `job`."""
+class ClientsPart(Part):
+    """Does a task's `Job`: the clients' files, users and reloads, and etcd's auth."""
 
-    def run(session: Session, consent: Consent) -> Plan:
-        endpoint_change = EndpointChange(session)
-        sequel = Sequel(
-            consent,
-            lambda task_plan: endpoint_change.forecast(task_plan).then(_forecast(session, job, task_plan)),
-        )
-        task_plan = operation(before_each_stage(session, endpoint_change.before_stage), sequel.consent)
-        clients_plan = sequel.part(task_plan)
-        announced_steps = STEPS if sequel.asked else ()
-        if consent.dry_run:
-            return sequel.after(task_plan)
-        has_work = _has_clients_or_auth(session) if sequel.asked else bool(clients_plan)
+    def __init__(self, session: Session, job: Job) -> None:
+        self._session = session
+        self._job = job
+        self._endpoint_change = EndpointChange(session)
+
+    def forecast(self, plan: Plan) -> Plan:
+        return self._endpoint_change.forecast(plan).then(_forecast(self._session, self._job, plan))
+
+    def before_stage(self, stage: Stage) -> None:
+        self._endpoint_change.before_stage(stage)
+
+    def finish(self, change: Change, plan: Plan) -> Plan:
+        shown = change.forecast(self, plan)
+        # After a plan of the task, the clients may need steps that could not be foreseen.
+        announced_steps = STEPS if change.asked else ()
+        has_work = _has_clients_or_auth(self._session) if change.asked else bool(shown)
         if not has_work:
-            return sequel.after(task_plan)
-        behind = _finish(allow_announced(sequel.confirm(session, task_plan), *announced_steps), job)
-        clients_plan = _without_served(clients_plan, behind)
-        return _with_result(task_plan.then(clients_plan), clients_plan, behind, job)
-
-    return run
+            return shown
+        behind = _finish(allow_announced(change.confirm(self, plan), *announced_steps), self._job)
+        return _with_result(_without_served(shown, behind), behind, self._job)
 
 
 def change_passwords(session: Session, consent: Consent) -> Plan:
@@ -118,9 +120,11 @@ def _without_served(shown: Plan, behind: Mapping[Place, str]) -> Plan:
     return replace(shown.with_notes(notes), left_out=left_out, incomplete=False)
 
 
-def _with_result(plan: Plan, shown: Plan, behind: Mapping[Place, str], job: Job) -> Plan:
+def _with_result(shown: Plan, behind: Mapping[Place, str], job: Job) -> Plan:
     """Add the places that turned out to stay behind. The task then exits with 1."""
     newly_behind = {str(place): why for place, why in behind.items() if str(place) not in shown.left_out}
     notes = [f"{place} is left out: {why}" for place, why in newly_behind.items()]
     advice = [f"when that is fixed, {_advise_finishing(job)}"] if behind else []
-    return plan.then(Plan("", notes=(*notes, *advice), left_out=tuple(newly_behind), incomplete=bool(behind)))
+    return shown.then(
+        Plan("", notes=(*notes, *advice), left_out=tuple(newly_behind), incomplete=bool(behind))
+    )

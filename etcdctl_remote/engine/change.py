@@ -1,0 +1,93 @@
+"""A change: a task's own operation, and then the parts that follow it. One question covers them all."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass, field, replace
+
+from ..plan.step import Plan, Stage
+from .carry_out import Operation, confirmed_session
+from .session.consent import Consent
+from .session.session import Session
+
+
+class Part:
+    """Work that follows a task's own plan, such as updating the clients. `connect/perform.py` lists the parts."""
+
+    forecasts_again = False
+    """Whether `forecast` is called for each plan that is shown, instead of once."""
+
+    def forecast(self, plan: Plan) -> Plan:
+        """Return what this part will do after `plan`, for the question or a dry run."""
+        return Plan("")
+
+    def before_stage(self, stage: Stage) -> None:
+        """Prepare for a stage of the task, or of an earlier part."""
+
+    def finish(self, change: Change, plan: Plan) -> Plan:
+        """Do this part's work after `plan` has run, and return what it adds to the result."""
+        return change.forecast(self, plan)
+
+    def after_failure(self, error: BaseException) -> None:
+        """React to an error of the task or of an earlier part. `finish` is then not called."""
+
+
+@dataclass
+class Change:
+    """One run of an operation with its parts."""
+
+    session: Session
+    consent: Consent
+    parts: Sequence[Part]
+    asked: bool = False
+    """Whether a plan was shown for confirmation. It had the forecasts of all parts that were still to run."""
+    _forecasts: dict[Part, Plan] = field(default_factory=dict)
+
+    def run(self, operation: Operation) -> Plan:
+        """Run the operation and then each part. Return the whole plan; in a dry run, the one that would run."""
+        waiting = list(self.parts)
+        try:
+            plan = operation(self._with_hooks(self.parts), self._with_forecasts(self.parts))
+            while waiting:
+                part = waiting.pop(0)
+                plan = plan.then(
+                    self.forecast(part, plan) if self.consent.dry_run else part.finish(self, plan)
+                )
+        except BaseException as error:
+            for part in waiting:
+                part.after_failure(error)
+            raise
+        return plan
+
+    def forecast(self, part: Part, plan: Plan) -> Plan:
+        """Return the forecast of a part, as the operator has seen it or will see it."""
+        if part.forecasts_again or part not in self._forecasts:
+            self._forecasts[part] = part.forecast(plan)
+        return self._forecasts[part]
+
+    def confirm(self, part: Part, plan: Plan) -> Session:
+        """Return a session that may run the steps that a part has forecast. If nobody has asked yet, ask now.
+
+        The session has no canary, because a part disturbs no member. It has only the hooks of later parts: a delivery
+        could otherwise enter its own hook.
+        """
+        place = self.parts.index(part)
+        if not self.asked:
+            self._with_forecasts(self.parts[place:]).obtain(plan)
+        return confirmed_session(self._with_hooks(self.parts[place + 1 :]), self.forecast(part, plan))
+
+    def _with_forecasts(self, parts: Sequence[Part]) -> Consent:
+        def extend(plan: Plan) -> Plan:
+            self.asked = True
+            for part in parts:
+                plan = plan.then(self.forecast(part, plan))
+            return plan
+
+        return replace(self.consent, extend=extend)
+
+    def _with_hooks(self, parts: Sequence[Part]) -> Session:
+        def before_stage(stage: Stage) -> None:
+            for part in parts:
+                part.before_stage(stage)
+
+        return replace(self.session, guards=replace(self.session.guards, before_stage=before_stage))

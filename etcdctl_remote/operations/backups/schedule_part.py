@@ -1,0 +1,80 @@
+"""The part of a change that keeps the backup schedule current.
+
+Its files name the members, etcd's user and etcd's programs. A cluster has a schedule while any of its hosts has the
+timer. Nothing here may hold up a repair, so a problem only makes the task incomplete.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from ...backups.on_nodes import OnNode
+from ...engine.carry_out import allow_announced
+from ...engine.change import Change, Part
+from ...engine.session.session import Session
+from ...errors import Problem
+from ...plan.step import Fact, Plan
+from ...plan.steps.node import WriteFiles
+from ...plan.steps.timer import InstallTimer, TakeBackup
+from . import schedule
+
+AFTERWARDS = Fact(
+    "at the end, the backup schedule is updated where needed, and then takes a backup if one is due"
+)
+
+
+class SchedulePart(Part):
+    """Updates the schedule that the nodes had before the task."""
+
+    def __init__(self, session: Session) -> None:
+        self._session = session
+        self._earlier_reports: Mapping[str, OnNode] = {}
+
+    def forecast(self, plan: Plan) -> Plan:
+        if not any(host.scheduled for host in self._session.contact.listening.values()):
+            return Plan("")
+        try:
+            self._earlier_reports = schedule.read_node_reports(self._session)
+            return (
+                Plan("", notes=(AFTERWARDS,)) if plan else _plan_update(self._session, self._earlier_reports)
+            )
+        except Problem as problem:
+            return _not_updated(problem)
+
+    def finish(self, change: Change, plan: Plan) -> Plan:
+        shown = change.forecast(self, plan)
+        if not (self._earlier_reports and (plan or shown)):
+            return shown
+        confirmed = allow_announced(change.confirm(self, plan), WriteFiles, InstallTimer, TakeBackup)
+        try:
+            if update := _plan_update(self._session, self._earlier_reports):
+                confirmed.execute(update)
+                schedule.refuse_unfinished(_plan_update(self._session, self._earlier_reports))
+        except Problem as problem:
+            return shown.then(_not_updated(problem))
+        return shown
+
+
+def _plan_update(session: Session, earlier_reports: Mapping[str, OnNode]) -> Plan:
+    """Plan to install the schedule that most nodes reported before the task. The task may have removed those nodes.
+
+    The plan is empty if nothing but a backup is due.
+    """
+    installed = schedule.most_common_schedule(earlier_reports)
+    if installed is None:
+        return Plan("")
+    request = schedule.ScheduleRequest(installed.every, installed.keep, installed.days, installed.max_size)
+    plan = schedule.plan(session.cluster, schedule.observe(session), request)
+    if all(isinstance(step, TakeBackup) for step in plan.steps):
+        return Plan("")
+    return Plan(f"update the backup schedule of {session.cluster.name}", plan.stages)
+
+
+def _not_updated(problem: Problem) -> Plan:
+    hosts = (f"{name}: {message}" for name, message in problem.hosts.items())
+    notes = (
+        f"the backup schedule is not updated: {problem.what}",
+        *hosts,
+        "when that is fixed, run `backup.schedule`",
+    )
+    return Plan("", notes=notes, left_out=("the backup schedule",), incomplete=True)

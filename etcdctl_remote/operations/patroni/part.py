@@ -1,0 +1,67 @@
+"""Patroni's part of every change: pause it before an outage (`outage_pause.py`), and resume it at the end (`resume.py`)."""
+
+from __future__ import annotations
+
+from ...engine.change import Change, Part
+from ...engine.session.session import Session
+from ...errors import Failed, Problem
+from ...plan.step import Plan, Stage
+from ...plan.steps.edit_snapshot import EditSnapshot
+from ...plan.steps.restore import PutBack, SwapData
+from .outage_pause import PlannedOutage
+from .resume import MAY_BE_PAUSED, resume, resume_led, with_resume_notes
+
+
+class PatroniPart(Part):
+    """Keeps Patroni paused during an outage in the task's plan.
+
+    A task that `revives` the cluster, or that has set a pause, fails unless all pauses that tasks have set end. Any other
+    task may be the rerun of a killed one, so it ends the pause of each scope whose primary leads.
+    """
+
+    forecasts_again = True
+
+    def __init__(self, session: Session, *, revives: bool) -> None:
+        self._session = session
+        self._revives = revives
+        self._outage = PlannedOutage(session)
+
+    def forecast(self, plan: Plan) -> Plan:
+        pause = self._outage.forecast(plan)
+        replaces_keys = any(isinstance(step, SwapData | PutBack) for step in plan.steps)
+        return with_resume_notes(self._session, pause) if self._revives and not replaces_keys else pause
+
+    def before_stage(self, stage: Stage) -> None:
+        self._outage.before_stage(stage)
+
+    def finish(self, change: Change, plan: Plan) -> Plan:
+        pause = Plan("", notes=self._outage.notes)
+        expected = self._outage.may_have_paused or any(isinstance(step, EditSnapshot) for step in plan.steps)
+        if self._revives and not change.asked:  # no host had to change, so no plan was shown
+            for note in with_resume_notes(self._session, Plan("")).notes:
+                self._session.ui.tell(note)
+        if expected or self._revives:
+            return pause.then(_resume(self._session, expected=expected))
+        resume_led(self._session)
+        return pause
+
+    def after_failure(self, error: BaseException) -> None:
+        """A majority may serve, and PostgreSQL must not wait for the repair of one member or client."""
+        paused = self._outage.may_have_paused
+        if isinstance(error, KeyboardInterrupt) and paused:
+            self._session.ui.warn(MAY_BE_PAUSED)
+        if (isinstance(error, Problem) and paused) or (isinstance(error, Failed) and self._revives):
+            for warning in _resume(self._session, expected=paused).notes:
+                self._session.ui.warn(warning)
+
+
+def _resume(session: Session, *, expected: bool) -> Plan:
+    """End our pauses. Keys that cannot be read fail the task only if a pause is `expected`."""
+    try:
+        return resume(session)
+    except Failed as problem:
+        if problem.hosts:
+            session.ui.tell(problem.what)
+        if expected:
+            return Plan("", notes=(MAY_BE_PAUSED,), left_out=("Patroni",), incomplete=True)
+        return Plan("")
