@@ -78,6 +78,14 @@ def test_a_silent_connection_counts_as_plain_and_confirm_overrules(lab3, tmp_pat
                 True,
             ), refused
             assert "n1: http" not in refused.err
+            for flags in ((), ("-y",)):
+                refused = drive.run(lab3, "deploy", *flags, "-o", "json")
+                error = refused.json()
+                assert (refused.code, error["error_code"], list(error["hosts"])) == (
+                    4,
+                    "plain-clients",
+                    ["n2"],
+                )
             assert deploy(lab3, "on", "on", "--confirm", lab3.name).code == 0
         assert schemes(lab3, "clientURLs") == schemes(lab3, "peerURLs") == {"https"}
 

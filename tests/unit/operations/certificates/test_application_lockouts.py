@@ -103,6 +103,18 @@ def test_plan_ends_at_the_state_that_waits_for_applications(
     )
 
 
+def test_without_a_terminal_a_lockout_keeps_its_exit_code_and_json_code(
+    make_deployment: DeploymentFactory, tmp_path: Path
+) -> None:
+    deployment = make_deployment()
+    issuing(deployment, tmp_path / "sql", kind="patroni")
+    for dry_run in (False, False, True):
+        with pytest.raises(Refused, match="The next state would lock out patroni") as caught:
+            deployment.replace_ca(dry_run=dry_run)
+        assert (caught.value.exit_code, caught.value.code) == (4, "refused")
+        assert ca_state(deployment) is State.TRUST_BOTH
+
+
 @pytest.mark.parametrize("begun", [False, True])
 def test_confirm_continues_without_waiting_for_applications(
     make_deployment: DeploymentFactory, tmp_path: Path, begun: bool
