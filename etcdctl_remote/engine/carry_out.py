@@ -37,6 +37,7 @@ def carry_out(
     session that it gets can execute plans, and only the steps of `plan`. Pass `canary=False` if the cluster will not
     take writes anyway.
     """
+    consent.uphold_objection(plan)
     if refusal := unsafe_start(plan.steps, state):
         raise unchanged(refusal)
     refuse_unlinked_log(plan, state)

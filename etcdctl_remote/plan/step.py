@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass, replace
 from typing import Protocol
 
+from ..errors import Refused
 from ..observed.state import ClusterState
 from ..remote.host import Host
 from ..values.codes import Coded, code_of
@@ -160,6 +161,10 @@ class Plan:
     """What may be lost. A plan with dangers must be confirmed with the cluster's name: see `permit.dangers`."""
     if_empty: str = ""
     """Why there is nothing to do, if the plan has no steps."""
+    objection: Refused | None = None
+    """Why the operator should rather do something else first. Where nobody can be asked, the task ends with it."""
+    limiting_flags: tuple[str, ...] = ()
+    """Flags without which a run that was confirmed in advance would do more than this plan."""
 
     def __bool__(self) -> bool:
         return bool(self.steps)
@@ -172,6 +177,10 @@ class Plan:
         """Return the plan with more dangers. JSON lists them among the notes too."""
         added = tuple(dangers)
         return replace(self.with_notes(added), dangers=(*self.dangers, *added))
+
+    def with_objection(self, objection: Refused) -> Plan:
+        """Mark the plan's dangers as avoidable. The hint of the `objection` says how, and becomes a note."""
+        return replace(self.with_notes([f"the safe way: {objection.hint}"]), objection=objection)
 
     def as_outline(self) -> Plan:
         """Return the plan with all its stages `outlined`."""
@@ -187,6 +196,8 @@ class Plan:
             incomplete=self.incomplete or other.incomplete,
             dangers=(*self.dangers, *other.dangers),
             if_empty=other.if_empty or self.if_empty,
+            objection=self.objection or other.objection,
+            limiting_flags=(*self.limiting_flags, *other.limiting_flags),
         )
 
     @property

@@ -208,8 +208,8 @@ def certs_revoke(
     This cannot be undone. The task succeeds only after it has seen every
     member reject the certificate. The first revocation for a port restarts
     the members one at a time; later ones need no restart. For a serial that
-    the certificate store does not know, you must type the cluster's name or
-    give --confirm CLUSTER; --yes is not enough.
+    the certificate store does not know, you must type the cluster's name;
+    --yes is not enough.
 
     Example: `etcdctl-remote certs.revoke --name billing`
     """

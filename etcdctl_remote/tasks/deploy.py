@@ -131,7 +131,7 @@ def deploy(context: Context, flags: ChangeFlags, unshared: bool = False) -> None
     Shows the plan and asks once. The first deploy starts all members together.
     Later deploys restart members one at a time, and only if needed. With one
     or two members a restart makes the cluster unavailable, so you must type
-    the cluster's name or give --confirm CLUSTER.
+    the cluster's name.
 
     Example: `etcdctl-remote deploy`
     """
@@ -178,9 +178,9 @@ def stop(
 
     Everything that needs etcd stops working until you run `start`. No data is
     lost. A host that reboots starts its member again. You must type the
-    cluster's name or give --confirm CLUSTER; --yes is not enough.
+    cluster's name; --yes is not enough.
 
-    Example: `etcdctl-remote stop --confirm demo`
+    Example: `etcdctl-remote stop`
     """
     from ..operations.deploy.start_stop import stop as operation
 
@@ -208,9 +208,9 @@ def restart(
 
     The leader transfers leadership and restarts last. A safety check runs
     before each restart. With one or two members the cluster is unavailable
-    meanwhile, so you must type the cluster's name or give --confirm CLUSTER.
-    After an interrupted run, the next run restarts every member again; use
-    --node to restart only the rest.
+    meanwhile, so you must type the cluster's name. After an interrupted run,
+    the next run restarts every member again; use --node to restart only the
+    rest.
 
     Example: `etcdctl-remote restart --node n2`
     """
@@ -287,10 +287,10 @@ def destroy(
 
     Removes what `deploy` installed. Each data directory is moved aside, with
     the date in its new name, unless you give --delete-data. You must type the
-    cluster's name or give --confirm CLUSTER; --yes is not enough. To leave out
-    members that the inventory lacks, add --outdated.
+    cluster's name; --yes is not enough. To leave out members that the
+    inventory lacks, add --outdated.
 
-    Example: `etcdctl-remote destroy --confirm demo`
+    Example: `etcdctl-remote destroy`
     """
     from ..operations.deploy.destroy import destroy as operation
     from ..operations.deploy.undo_destroy import undo_destroy

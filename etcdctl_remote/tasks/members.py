@@ -106,7 +106,7 @@ def remove_node(context: Context, flags: ChangeFlags, name: str = "") -> None:
     Removes the member from the member list, from its host (if reachable) and
     from the inventory. Its data is moved aside. If no spare member would be
     left, one more failure stops the cluster, so you must type the cluster's
-    name or give --confirm CLUSTER.
+    name.
 
     Example: `etcdctl-remote remove-node --name n3`
     """
@@ -161,8 +161,7 @@ def readdress(context: Context, flags: ChangeFlags, name: str = "", address: str
     Change the addresses in the inventory first, or give --name and --address.
     Members move one at a time. If the old addresses are gone and the members
     cannot reach each other, all move together; you must then type the
-    cluster's name or give --confirm CLUSTER. All data is kept. Applications
-    need the new endpoints.
+    cluster's name. All data is kept. Applications need the new endpoints.
 
     Example: `etcdctl-remote readdress --name n2 --address 10.0.1.12`
     """

@@ -52,8 +52,7 @@ def restore(
     Without them, the cluster loses everything written after the backup. Works
     on the same hosts or on blank ones. The backup is checked and prepared
     before any member stops. The current data is moved aside; if a majority of
-    the members had data, --undo puts it back. You must type the cluster's name
-    or give --confirm CLUSTER.
+    the members had data, --undo puts it back. You must type the cluster's name.
 
     Example: `etcdctl-remote restore --from latest --prefix /app/`
     """
@@ -162,7 +161,9 @@ def _fetch_and_accept(flags: ChangeFlags, source: str, folder: Path, *, foreign:
         out.warn(plan.title)
 
     consent = consent_on(out, yes=flags.yes, dry_run=flags.dry_run)
-    consent = replace(consent, show=show, cluster=cluster.name, confirm=flags.confirm)
+    consent = replace(
+        consent, show=show, cluster=cluster.name, inventory=cluster.source, confirm=flags.confirm
+    )
     out.note(accept(cluster, backup, consent))
     return backup
 
@@ -197,7 +198,7 @@ def recover(
     sure that the lost members are off and stay off, or you will have two live
     clusters. Every host in the inventory must be reachable: put a blank host at
     the address of a lost one, or remove it from the inventory. You must type
-    the cluster's name or give --confirm CLUSTER.
+    the cluster's name.
 
     If every member is damaged, it salvages the sound parts of the database and
     the log, and says exactly what comes back.

@@ -56,7 +56,7 @@ def upgrade(context: Context, flags: ChangeFlags, to: str = "", pause: bool = Fa
     intermediate version that etcd needs. Updates `version` in the inventory.
     A member that does not start is rolled back, as long as etcd allows it.
     With one or two members, or for a version with serious known bugs, you must
-    type the cluster's name or give --confirm CLUSTER.
+    type the cluster's name.
 
     Example: `etcdctl-remote upgrade --to 3.6.18`
     """

@@ -67,10 +67,10 @@ def rotate_certs(
 
     --ca replaces the CAs in three steps: trust both CAs, switch to new node
     certificates, drop the old CA. This takes two rolling restarts. The clients
-    of the inventory get their files in each step. Unless you give --confirm,
-    the task stops with exit 4 before it would lock out an application from
-    `certs.issue`. For other applications, use the two --pause flags. If a CA
-    has expired, all members restart together.
+    of the inventory get their files in each step. The task stops with exit 4
+    before it would lock out an application from `certs.issue`; the next run
+    asks whether to go on. For other applications, use the two --pause flags.
+    If a CA has expired, all members restart together.
 
     Example: `etcdctl-remote rotate-certs --within 30d`
     """

@@ -113,7 +113,7 @@ def may(
 
     Runs the safety check that other tasks run before they disturb a member,
     and shows which members count for the quorum. Changes nothing. Exits 0 if
-    the action is safe, and 4 if it is refused or needs --confirm CLUSTER.
+    the action is safe, and 4 if it is refused or puts the quorum at risk.
 
     Example: `etcdctl-remote may --act restart --node n2`
     """

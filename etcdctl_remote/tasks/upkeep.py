@@ -65,8 +65,7 @@ def compact(context: Context, flags: ChangeFlags, revision: int = 0, older_than:
     Give --revision or --older-than. Current values stay. Discarded history can
     only be restored from a backup. --older-than works only if a backup or an
     earlier `compact` recorded a revision that old. If a kube-apiserver
-    compacts this cluster, you must type the cluster's name or give
-    --confirm CLUSTER.
+    compacts this cluster, you must type the cluster's name.
 
     Example: `etcdctl-remote compact --older-than 24h`
     """

@@ -9,18 +9,25 @@ from dataclasses import replace
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import each
 from etcdctl_remote.plan.journal_entries import beside
-from etcdctl_remote.tasks import namespace
 from tests.attached_commands import refused_commands
 from tests.waiting import until
 
 from . import adopting, drive, installers, killing
-from .follow_advice import TASKS, next_command
+from .follow_advice import TASKS, answered, next_command
 from .installers import INSTALLERS, installed
 
 
 def run(lab, command, code=0):
     """Run a task. What it prints must name no task that would be refused."""
-    done = drive.run(lab, *command.split())
+    return _checked(command, drive.run(lab, *command.split()), code)
+
+
+def obey(lab, command):
+    """Run an advised task, and answer its question."""
+    return _checked(command, answered(lab, *command.split()), 0)
+
+
+def _checked(command, done, code):
     print(f"$ {command}\n{done}")  # shown if the test then fails
     assert done.code == code, done
     assert refused_commands(done.out + done.err) == [], done
@@ -55,9 +62,7 @@ def follow_status(lab):
     """Type the first command that `status` advises, and return it."""
     command = next_command(status(lab)["advice"], lab)
     if command.words[0] in TASKS:
-        flags = {flag.name for flag in namespace[command.words[0]].get_arguments()}
-        asks_for_name = "confirm" in flags and "--confirm" not in command.words
-        run(lab, f"{command.text} --confirm {lab.name}" if asks_for_name else f"{command.text} -y")
+        obey(lab, command.text)
     else:
         execute(lab.node(command.host) if command.host else lab.nodes[0], command.text)
     return command.text

@@ -14,7 +14,7 @@ from __future__ import annotations
 import re
 import shlex
 import subprocess
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 
 from etcdctl_remote.errors import Failed
@@ -50,6 +50,7 @@ OWN = ("ssh-keygen -R ", "ssh ")
 """Beginnings of what is done on the operator's own computer."""
 PLACEHOLDER = re.compile(r"\b(?!INPUT|OUTPUT|ACCEPT|CONT)[A-Z]{2,}\b")
 LIMIT = 3
+_HOW_TO_CONFIRM = re.compile(r"to confirm, give (--confirm \S+(?: --[a-z-]+)*)")
 
 
 @dataclass(frozen=True)
@@ -149,25 +150,33 @@ def _run(talk: Transcript, command: Command) -> list[str]:
     text = command.text
     for name, value in talk.known.items():
         text = re.sub(rf"\b{name}\b", lambda _, value=value: shlex.quote(value), text)
-    if left := PLACEHOLDER.findall(re.sub(r"--confirm \S+", "", text)):
+    if left := PLACEHOLDER.findall(text):
         raise talk.fail(f"nobody can type this: {command.text} ({', '.join(left)})")
     words = shlex.split(text)
     if text.startswith(OWN):
         return _own(words)
     if words[0] not in TASKS:
         return _on_host(talk, command.host, text)
-    done = _answered(talk, words)
+    done = answered(talk.lab, *words)
+    talk.said.append(f"$ {text}\n{done.out}{done.err}")
     return error_lines(done) if done.code else []
 
 
-def _answered(talk: Transcript, words: list[str]) -> drive.Done:
-    """Run a task, say yes, and type the cluster's name if that is asked for."""
-    words = words if words[0] in LOOKING or "--confirm" in words else [*words, "-y"]
-    done = drive.run(talk.lab, *words)
-    talk.said.append(f"$ {shlex.join(words)}\n{done.out}{done.err}")
-    if done.code == 2 and f"to confirm, give --confirm {talk.lab.name}" in done.err:
-        return _answered(talk, [*words, "--confirm", talk.lab.name])
+def answered(lab: Lab, *words: str, env: Mapping[str, str] | None = None) -> drive.Done:
+    """Run an advised task, and agree to the plan that it shows."""
+    assert "--confirm" not in words, f"the advice answers its own question: {shlex.join(words)}"
+    asks = any(flag.name == "yes" for flag in namespace[words[0]].get_arguments())
+    agreeing = [*words, "-y"] if asks else words
+    done = drive.run(lab, *agreeing, env=env)
+    if flags := confirming_flags(done):
+        return drive.run(lab, *agreeing, *flags, env=env)
     return done
+
+
+def confirming_flags(done: drive.Done) -> list[str]:
+    """Return the flags that a task without a terminal names in place of its question; none if it has not asked."""
+    found = _HOW_TO_CONFIRM.search(done.err)
+    return found[1].split() if found and done.code in (2, 4) else []
 
 
 def _own(words: list[str]) -> list[str]:

@@ -18,7 +18,7 @@ printf changed! | dd of="$log" bs=1 seek="$at" conv=notrunc 2>/dev/null"""
 
 
 def advised_command(lab, damaged_file):
-    """Wait until `status` names the file, and return the only command in its advice that changes anything."""
+    """Wait until `status` names the file, and return the only change that it advises, with the answer to its question."""
     advice = []
 
     def names_the_file():
@@ -27,5 +27,5 @@ def advised_command(lab, damaged_file):
 
     until(names_the_file, lambda: advice, pause=1.0)
     commands = set(re.findall("`(.+?)`", " ".join(advice))) - {"logs"}
-    assert commands == {f"recover --confirm {lab.name}"}, advice
-    return commands.pop().split()
+    assert commands == {"recover"}, advice
+    return [commands.pop(), "--confirm", lab.name]

@@ -28,7 +28,7 @@ def test_recover_keeps_every_write_in_the_survivors_log(lab3: Lab, tmp_path: Pat
     logged = set(map(int, execute(survivor, LOGGED).split()))
     assert {number for number, _ in seen["fresh"].acked} & logged
 
-    drive.fails(lab3, 4, "lost its quorum", f"`recover --confirm {lab3.name}`")
+    drive.fails(lab3, 4, "lost its quorum", "`recover`")
     drive.must(lab3, "recover", "--confirm", lab3.name)
     found = execute(others[0], "etcdctl.sh get --prefix fresh/ --keys-only | grep . | cut -d/ -f2")
     assert set(map(int, found.split())) >= logged

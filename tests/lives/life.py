@@ -162,7 +162,7 @@ class Life:
             self.model.in_use = None
         done = drive.run(self.here, *words, *(["-y"] if asks else []), program=program or self.program)
         self.log(f"$ {line}    # {done.seconds:.1f} s\n{done}")
-        if done.code == 2 and f"to confirm, give {self.confirm}" in done.err:
+        if done.code == 2 and follow_advice.confirming_flags(done) == self.confirm.split():
             return self.attempt(f"{line} {self.confirm}", program)
         if done.code == REFUSED and "`certs.restore --from FILE" in done.err + done.out and self._catch_up():
             return self.attempt(line, program)

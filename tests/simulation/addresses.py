@@ -62,7 +62,7 @@ def change_addresses(deployment: Deployment) -> None:
 
 
 def readdress(deployment: Deployment, folder: Path, *, dry_run: bool = False) -> Plan:
-    """What the advice says: `readdress --confirm demo`."""
+    """What the advice says: `readdress`."""
     agreed = unattended_consent(deployment.shown, dry_run=dry_run, confirm="demo")
     return follow_inventory(proven_session(deployment), agreed, folder, "")
 

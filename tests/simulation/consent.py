@@ -2,19 +2,37 @@
 
 from __future__ import annotations
 
+from dataclasses import dataclass
+
+from etcdctl_remote import errors
 from etcdctl_remote.engine.session.consent import Consent
-from etcdctl_remote.errors import UsageError
 from etcdctl_remote.plan.step import Plan
 
 
 class NoTerminal:
     """There is no terminal."""
 
+    present = False
+
     def confirm(self, question: str) -> bool:
-        raise UsageError("there is nobody to ask")
+        raise errors.NoTerminal("there is nobody to ask")
 
     def typed(self, cluster: str, cost: str) -> bool:
-        raise UsageError("there is nobody to ask")
+        raise errors.NoTerminal("there is nobody to ask")
+
+
+@dataclass
+class Person:
+    """Gives the same answer to every question."""
+
+    agrees: bool = True
+    present = True
+
+    def confirm(self, question: str) -> bool:
+        return self.agrees
+
+    def typed(self, cluster: str, cost: str) -> bool:
+        return self.agrees
 
 
 def unattended_consent(shown: list[Plan], *, dry_run: bool = False, confirm: str = "") -> Consent:

@@ -15,6 +15,7 @@ from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.desired.inventory.model import ClusterSpec
 from etcdctl_remote.engine.rollout import planner
 from etcdctl_remote.engine.rollout.desired_state import DesiredState
+from etcdctl_remote.engine.session.consent import Asker
 from etcdctl_remote.engine.session.session import Session
 from etcdctl_remote.engine.session.user_interface import UserInterface
 from etcdctl_remote.errors import CommandFailed, Problem, Unreachable
@@ -146,9 +147,11 @@ class Deployment:
         agreed = unattended_consent(self.shown, dry_run=dry_run, confirm=confirm)
         return roll_back(self.session(), agreed) if back else rotate(self.session(), agreed, due)
 
-    def replace_ca(self, *, dry_run: bool = False, confirm: str = "", **task: Any) -> Plan:
+    def replace_ca(
+        self, *, dry_run: bool = False, confirm: str = "", asker: Asker | None = None, **task: Any
+    ) -> Plan:
         agreed = unattended_consent(self.shown, dry_run=dry_run, confirm=confirm)
-        return replace_ca(self.session(), agreed, CaRequest(**task))
+        return replace_ca(self.session(), replace(agreed, asker=asker or agreed.asker), CaRequest(**task))
 
     def deploy(self) -> Plan:
         """What a deploy does once its preflight is content."""

@@ -121,6 +121,13 @@ def test_commands_in_pages_have_real_tasks_and_flags(path):
         assert set(re.findall(r" (--?[a-z][\w-]*)", rest)) <= accepted | {"--help"}, task + rest
 
 
+def test_no_example_for_people_answers_the_question_for_the_clusters_name():
+    """An example for scripts says so on its line."""
+    pages = [path.read_text("utf-8") for path in documents() if path.name != "CHANGELOG.md"]
+    for_people = (re.sub(r".*\bscripts?\b.*", "", page) for page in pages)
+    assert [task + rest for page in for_people for task, rest in commands(page) if "--confirm" in rest] == []
+
+
 def test_every_command_of_a_page_is_found():
     page = (
         "Run `start -n`, not `ls -l`.\n```\netcdctl-remote backup && etcdctl-remote backup.prune --yes\n```"

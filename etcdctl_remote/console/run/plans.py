@@ -24,7 +24,7 @@ MAX_LISTED_LINES = 30
 MAX_UNFOLDED_STAGES = 6
 """With more stages than this, a terminal shows a repeated stage as one line."""
 
-HOW_TO_CONFIRM = "to confirm this plan, type the cluster's name when asked, or give `--confirm CLUSTER`"
+HOW_TO_CONFIRM = "before it runs this plan, the task asks for the cluster's name"
 
 _STYLES = {"+": "green", "-": "red", "@": "cyan"}
 

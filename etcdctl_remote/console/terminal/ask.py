@@ -1,4 +1,4 @@
-"""Ask the person at the terminal. Where there is none, say which flag answers instead."""
+"""Ask the person at the terminal. Where there is none, a question raises NoTerminal."""
 
 from __future__ import annotations
 
@@ -42,8 +42,7 @@ class TerminalAsker:
         if not self.present:
             raise NoTerminal(
                 "this plan needs your confirmation, and there is no terminal; nothing was changed. "
-                f"The risk: {one_line(cost)}",
-                f"to confirm, give --confirm {cluster} (--yes is not enough)",
+                f"The risk: {one_line(cost)}"
             )
         self._leave()
         answer = self._answer(f"Type the name of the cluster ({cluster}) to continue: ")

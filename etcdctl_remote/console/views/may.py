@@ -41,7 +41,7 @@ def _answer(gate: GateAnswer) -> list[Cell]:
         return [Cell(f"no: {action}", "red"), *(Cell(f"→ {line}", "red") for line in gate.verdict.refusals)]
     risks = [Cell(f"→ {risk.value}", "yellow") for risk in gate.verdict.risks]
     if gate.verdict.severe:
-        return [Cell(f"only with --confirm {gate.cluster}: {action}", "yellow"), *risks]
+        return [Cell(f"only if you accept the risk: {action}", "yellow"), *risks]
     return [Cell(f"yes: {action}", "green"), *risks]
 
 

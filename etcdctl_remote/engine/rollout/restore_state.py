@@ -234,33 +234,33 @@ def refuse_unfinished(cluster: ClusterSpec, note: RestoreNote | None) -> None:
         return
     message = f"{note} has not finished; nothing was changed"
     if not allows(cluster, "deploy"):  # for attached clusters, scripts already rely on this code
-        raise Refused(Coded("restore-unfinished", message), advice(cluster, note))
+        raise Refused(Coded("restore-unfinished", message), advice(note))
     path = cluster.paths.restore_note
     raise Refused(
         message,
-        f"{advice(cluster, note)}. If `start` refuses and asks for `deploy`, first run `sudo mv {path} {path}.aside` "
+        f"{advice(note)}. If `start` refuses and asks for `deploy`, first run `sudo mv {path} {path}.aside` "
         "on every host. That keeps the current data, but `restore --undo` is then no longer possible",
     )
 
 
-def advice(cluster: ClusterSpec, note: RestoreNote) -> str:
+def advice(note: RestoreNote) -> str:
     """Name the commands that end an unfinished run; the first one loses no write."""
     if note.task != "restore" and not note.is_undo:
-        return f"{advise_rerun(cluster, note)}. If the cluster is working, `start` also finishes it"
+        return f"{advise_rerun(note)}. If the cluster is working, `start` also finishes it"
     return (
         "run `start` to end it and keep the current data (`start -n` shows which data that is). "
-        f"Or {advise_rerun(cluster, note)}"
+        f"Or {advise_rerun(note)}"
     )
 
 
-def advise_rerun(cluster: ClusterSpec, note: RestoreNote) -> str:
-    undo = f"`restore --undo --confirm {cluster.name}`"
+def advise_rerun(note: RestoreNote) -> str:
+    undo = "`restore --undo`"
     if note.is_undo:
         return f"run {undo} to finish it"
     if note.task == "restore":
         return f"run the same restore command again to finish it, or {undo} to put the old data back"
     node = f" --node {note.source}" if note.source not in ("", SALVAGED) else ""
-    return f"run `{note.task}{node} --confirm {cluster.name}` to finish it"
+    return f"run `{note.task}{node}` to finish it"
 
 
 def mixed(cluster: ClusterSpec, state: ClusterState) -> dict[str, int]:

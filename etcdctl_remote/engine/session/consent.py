@@ -1,12 +1,17 @@
-"""How an operator agrees to a plan."""
+"""How an operator agrees to a plan.
+
+Only this module names `--confirm` in a message, and only below a plan that nobody could be asked about. Advice with
+that flag would be typed as printed, and answer the question before anyone has read the plan.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import dataclass
+from pathlib import Path
 from typing import Protocol
 
-from ...errors import Refused, UsageError
+from ...errors import NoTerminal, Refused, UsageError
 from ...observed.state import clock
 from ...plan.permit import dangers
 from ...plan.step import Plan, as_shown
@@ -16,8 +21,10 @@ STALE = 300.0
 
 
 class Asker(Protocol):
-    """Asks the user at a terminal. Raises UsageError if there is no terminal."""
+    """Asks the user at a terminal. A question raises NoTerminal unless someone is `present`."""
 
+    @property
+    def present(self) -> bool: ...
     def confirm(self, question: str) -> bool: ...
     def typed(self, cluster: str, cost: str) -> bool: ...
 
@@ -35,6 +42,8 @@ class Consent:
     yes: bool = False
     dry_run: bool = False
     cluster: str = ""
+    inventory: Path = Path()
+    """The file that holds the cluster."""
     confirm: str = ""
     """What was given as --confirm."""
     unedited: Callable[[], None] = lambda: None
@@ -55,13 +64,42 @@ class Consent:
         plan = self.extend(plan)
         self.show(plan)
         if self.confirm:
-            _refuse_other_name(self.confirm, self.cluster)
-        elif plan_dangers := dangers(plan):
-            self._ask(lambda: self.asker.typed(self.cluster, "; ".join(map(as_shown, plan_dangers))))
+            self._refuse_other_name()
+        elif dangers(plan):
+            self._ask(lambda: self._has_typed_name(plan))
         elif not self.yes:
             question = "Run this plan?" if plan else "Continue as the notes describe?"
             self._ask(lambda: self.asker.confirm(question))
         return True
+
+    def uphold_objection(self, plan: Plan) -> None:
+        """Show the plan and raise its objection, if it has one that nobody can overrule."""
+        objection = plan.objection
+        if objection is None or self.confirm or self.asker.present:
+            return
+        self.show(self.extend(plan))
+        objection.hint += f". Otherwise, {self._how_to_confirm(plan)}"
+        raise objection
+
+    def _has_typed_name(self, plan: Plan) -> bool:
+        try:
+            return self.asker.typed(self.cluster, "; ".join(map(as_shown, dangers(plan))))
+        except NoTerminal as problem:
+            problem.hint = self._how_to_confirm(plan)
+            raise
+
+    def _how_to_confirm(self, plan: Plan) -> str:
+        flags = " ".join((f"--confirm {self.cluster}", *plan.limiting_flags))
+        return f"to confirm, give {flags} (--yes is not enough)"
+
+    def _refuse_other_name(self) -> None:
+        """Refuse a --confirm that names another cluster: most likely, this is the wrong inventory."""
+        if self.confirm != self.cluster:
+            raise UsageError(
+                f"--confirm {self.confirm} is not the cluster's name: the task has read {self.inventory}, "
+                f"which holds the cluster {self.cluster}",
+                f"if you meant the cluster {self.confirm}, give its inventory with -i",
+            )
 
     def _ask(self, answer: Callable[[], bool]) -> None:
         """Ask. Refuse a yes if the inventory was edited meanwhile, or if the plan has gone stale."""
@@ -74,11 +112,3 @@ class Consent:
                 f"the plan was not run: it is more than {STALE / 60:g} minutes old, and the hosts may have changed",
                 "run the task again to get a new plan; `--dry-run` shows the plan without a time limit",
             )
-
-
-def _refuse_other_name(confirmed_name: str, cluster: str) -> None:
-    """Refuse a --confirm that names another cluster: most likely, this is the wrong inventory."""
-    if confirmed_name != cluster:
-        raise UsageError(
-            f"--confirm {confirmed_name} is not the cluster's name", f"to confirm, give --confirm {cluster}"
-        )

@@ -30,7 +30,7 @@ def certificate_causes(survey: Survey) -> dict[str, Coded]:
         end = min(ca.not_after for ca in survey.generation.authorities.by_port.values())
         text = (
             f"the CA has expired ({end:%Y-%m-%d %H:%M} UTC), {_EFFECT}: run "
-            f"`rotate-certs --confirm {survey.cluster.name}`, which creates a new CA and restarts all members together"
+            f"`rotate-certs`, which creates a new CA and restarts all members together"
         )
         trusting = [name for name, on_node in nodes.items() if _ca_expired(survey, on_node)]
         return dict.fromkeys(trusting, Coded("certificate-expired", text))

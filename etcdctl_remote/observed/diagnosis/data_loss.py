@@ -84,7 +84,7 @@ def runs_without_data_advice(cluster: ClusterSpec, state: ClusterState, host: Ho
 def rescue_commands(cluster: ClusterSpec, state: ClusterState, name: str) -> str:
     """Name the tasks that save the keys of a member that runs without its data, and give it new data."""
     if not (state.has_quorum or state.denied) and needs_salvage(state):
-        return f"`recover --confirm {cluster.name}`, which salvages what is sound. Delete no file"
+        return "`recover`, which salvages what is sound. Delete no file"
     if state.size(len(cluster.nodes)) == 1:
         return (
             f"`backup`, then {RESTORE}. If the backup fails, first read out the keys that older backups lack"
@@ -273,13 +273,12 @@ def advise_start(cluster: ClusterSpec, state: ClusterState, node: str = "") -> s
 
 def _advise_readdress(cluster: ClusterSpec, state: ClusterState) -> str:
     """Advise how to move the members if too few of them are at their addresses in the inventory."""
-    readdress = f"`readdress --confirm {cluster.name}`"
     if all(state.hosts[name].unit.active == "inactive" for name in readdressed_nodes(cluster, state)):
         return (
             "run `start`, then `readdress` to move the stopped members one by one. If their old addresses no "
-            f"longer exist, run {readdress} instead"
+            "longer exist, run `readdress` without `start`"
         )
-    return f"run {readdress} to move the members to their addresses in the inventory"
+    return "run `readdress` to move the members to their addresses in the inventory"
 
 
 def _advise_without_quorum(cluster: ClusterSpec, state: ClusterState, node: str) -> str:
@@ -303,9 +302,9 @@ def _advise_without_quorum(cluster: ClusterSpec, state: ClusterState, node: str)
         return task
     if state.unreachable:
         if able + len(state.unreachable) < needed:
-            task = f"run `recover --confirm {cluster.name}`"
+            task = "run `recover`"
         return f"make {' '.join(sorted(state.unreachable))} reachable, then {task}"
-    return advise_recovery(cluster, state)
+    return advise_recovery(state)
 
 
 def _advise_missing_files(cluster: ClusterSpec, state: ClusterState, missing_paths: list[str]) -> str:
@@ -330,13 +329,13 @@ def advise_start_or_replace(cluster: ClusterSpec, state: ClusterState) -> str:
     if quorum_has_data(cluster, state) or not state.unreachable:
         return fix
     instead = wording_of(cluster).say(Remedy.GIVE_UP_HOST)
-    return f"{fix}. If a host is permanently lost, {instead}, then {advise_recovery(cluster, state)}"
+    return f"{fix}. If a host is permanently lost, {instead}, then {advise_recovery(state)}"
 
 
-def advise_recovery(cluster: ClusterSpec, state: ClusterState) -> str:
+def advise_recovery(state: ClusterState) -> str:
     """Advise which task brings back a cluster that has permanently lost its quorum."""
     if with_data(state):
-        return f"run `recover --confirm {cluster.name}` to rebuild the cluster from the data that is left"
+        return "run `recover` to rebuild the cluster from the data that is left"
     if needs_salvage(state):
-        return f"run `recover --confirm {cluster.name}`, which salvages what is sound. Delete no file"
+        return "run `recover`, which salvages what is sound. Delete no file"
     return f"run {RESTORE}"

@@ -74,14 +74,14 @@ def waits_for_own_write(host: HostState) -> bool:
     return host.unit.active == "active"
 
 
-def silent_fault(cluster: ClusterSpec, node: str, cut_log: str) -> WriteFault:
+def silent_fault(node: str, cut_log: str) -> WriteFault:
     """Describe an only member that cannot be asked. A login by password is a write, and so is the start of etcd 3.6."""
     return WriteFault(
         node,
         f"it runs, but does not answer us. {_CUT} {cut_log}. If the trouble began at that file's date, etcd skips new log "
         "entries, so that logins or its own start cannot finish",
         "run `backup`, which saves the database file and calls it unconfirmed. If its test restore passes, run "
-        f"`restore --from NAME --confirm {cluster.name}` with that backup's name. {_SALVAGE}",
+        f"`restore --from NAME` with that backup's name. {_SALVAGE}",
     )
 
 
@@ -121,7 +121,7 @@ def _describe_skipping(cut_log: str) -> str:
 def _advise_repair(cluster: ClusterSpec, state: ClusterState, node: str, skipping: Collection[str]) -> str:
     """Replace a member if a majority is sound. Rebuild the cluster only if every voter skips entries."""
     if len(skipping) >= len(state.voters):
-        return f"run `backup`. If that succeeds, run `restore --from latest --confirm {cluster.name}`. {_SALVAGE}"
+        return f"run `backup`. If that succeeds, run `restore --from latest`. {_SALVAGE}"
     if len(state.serving.keys() - set(skipping)) < quorum(len(state.voters)):
         return "start any stopped member, then run `compare`: the others may have writes that it lacks"
     return f"run {wording_of(cluster, state).say(Remedy.REPLACE, node)}"

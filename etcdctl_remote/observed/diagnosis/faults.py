@@ -276,7 +276,7 @@ def _copies(cluster: ClusterSpec, state: ClusterState, all_rows: Sequence[Status
 
 
 def _advise_rejoin(cluster: ClusterSpec, state: ClusterState, name: str) -> Coded:
-    rejoin = wording_of(cluster, state).say(Remedy.REPLACE, name, confirm=cluster.name)
+    rejoin = wording_of(cluster, state).say(Remedy.REPLACE, name)
     return Coded(
         "serves-alone",
         f"{name} runs as a cluster of its own, so its clients see other data than the majority has. Its settings list "

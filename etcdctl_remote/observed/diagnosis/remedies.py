@@ -23,14 +23,14 @@ class Remedy(Enum):
     START = "run `start`", "{start}"
     REPAIR_OR_START = "run `deploy` or `start`", "{start}"
     RESTART = "run `sudo systemctl restart --no-block etcd` on {node}", "{restart}"
-    STOP_ALL = "run `stop{confirm}`", "{stop}"
+    STOP_ALL = "run `stop`", "{stop}"
     CONTINUE = "run `sudo systemctl kill -s CONT etcd`", "run `sudo kill -CONT {pid}`"
     ENABLE = "run `deploy`", "run `sudo systemctl enable {runner}` on {node}"
     LOAD_UNIT = "`deploy`", "{start}"
     FIX_LOGGED = "{fix}", "see `logs --node {node}` and {runner}. If etcd is down once that is fixed, {start}"
     FIX_SETTING = "{fix}, if it is wrong there. Then run `deploy`, which rewrites the unit", "{fix}"
     CHECK = "`check`", "`diagnose`"
-    REPLACE = "`replace-node --name {node}{confirm}`", "{replace}"
+    REPLACE = "`replace-node --name {node}`", "{replace}"
     JOIN = (
         "run `{task} --name {node}` to add it",
         "if it was removed on purpose, run `remove-node --name {node}`; otherwise run {replace}",
@@ -79,9 +79,9 @@ class Remedy(Enum):
 class Wording:
     """Puts remedies into words for a cluster that we have installed."""
 
-    def say(self, remedy: Remedy, node: str = "", confirm: str = "", **values: object) -> str:
-        """Word a remedy for a `node`, or else for all members. `confirm` is the cluster's name for `--confirm`."""
-        return remedy.ours.format(node=node, confirm=confirm and f" --confirm {confirm}", **values)
+    def say(self, remedy: Remedy, node: str = "", **values: object) -> str:
+        """Word a remedy for a `node`, or else for all members."""
+        return remedy.ours.format(node=node, **values)
 
 
 @dataclass(frozen=True)
@@ -90,10 +90,10 @@ class AttachedWording(Wording):
 
     hosts: tuple[HostState, ...] = ()
 
-    def say(self, remedy: Remedy, node: str = "", confirm: str = "", **values: object) -> str:
+    def say(self, remedy: Remedy, node: str = "", **values: object) -> str:
         hosts = [host for host in self.hosts if node in ("", host.node)]
         down = [host for host in hosts if not host.unit.running and host.data in (Data.MEMBER, Data.UNKNOWN)]
-        tasks = {"start": "run `start`", "replace": OURS.say(Remedy.REPLACE, node, confirm)}
+        tasks = {"start": "run `start`", "replace": OURS.say(Remedy.REPLACE, node)}
         tasks["restart"] = f"run `restart --node {node}`" if node else "run `restart`"
         if any(map(by_hand, self.hosts)):
             tasks["start"] = f"start etcd with {OWNER}"

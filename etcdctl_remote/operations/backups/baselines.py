@@ -53,7 +53,7 @@ class Fall:
         repair = "No backup from before is known here, so keep any old data directory"
         if self.backup:
             repair = (
-                f"To get the data back, run `restore --from {self.backup} --confirm {cluster}`, unless `backup.list` "
+                f"To get the data back, run `restore --from {self.backup}`, unless `backup.list` "
                 "shows a newer backup that counts"
             )
         return Coded(

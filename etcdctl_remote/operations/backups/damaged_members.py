@@ -162,7 +162,7 @@ def _choose_node(
     if not (has_true_state or (findings_by_node and request.partial)):
         advice = f"`{request.command} --partial` saves what can be read, but {PARTIAL}"
         if backup:
-            advice = f"run `restore --from latest --confirm {backup.cluster}`. Or {advice}"
+            advice = f"run `restore --from latest`. Or {advice}"
         raise nothing_true(f"keep the members' files. {advice}")
     return max(
         findings_by_node, key=lambda node: (findings_by_node[node].rank, findings_by_node[node].files.size)

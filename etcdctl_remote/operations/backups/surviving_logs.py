@@ -169,12 +169,12 @@ def refuse_mixed(cluster: ClusterSpec, logs: Mapping[str, Survivor]) -> None:
         return
     largest_first = sorted(clusters.values(), key=len, reverse=True)
     best = [furthest(cluster_logs).node for cluster_logs in largest_first]
-    fixes = [f"`recover --node {node} --confirm {cluster.name}` uses the data of {node}" for node in best]
+    fixes = [f"`recover --node {node}` uses the data of {node}" for node in best]
     raise Refused(
         f"the hosts have data of {len(clusters)} different clusters named {cluster.name}, and it is not clear which was "
         "in use last; nothing was changed",
         f"choose a node of the cluster that was in use last: {', '.join(fixes)}. The data of the other nodes is moved "
-        f"aside, and `restore --undo --confirm {cluster.name}` brings it back",
+        f"aside, and `restore --undo` brings it back",
         {name: f"has a member of cluster {log.tail.cluster:x}: {log}" for name, log in logs.items()},
     )
 

@@ -1,16 +1,18 @@
 """Keep applications connected while a CA is replaced: no state is entered that would cut one off.
 
 Members switch to certificates of the new CA once every application has a CA file with it. They drop the old CA once
-every application has a certificate of the new one. The store's register says who has what; `--confirm CLUSTER`
-overrules it. After `certs.restore --from-hosts` the register is lost, so the operator has to confirm both steps.
+every application has a certificate of the new one. The store's register says who has what. A run stops before
+such a state. The next run has the lockout as a danger of its plan, and `--confirm CLUSTER` accepts all lockouts in
+advance. After `certs.restore --from-hosts` the register is lost, so the operator has to confirm both steps.
 """
 
 from __future__ import annotations
 
 import shlex
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import datetime
+from itertools import pairwise
 from pathlib import Path
 
 from ...errors import Refused
@@ -36,7 +38,20 @@ class Lockout:
     """The applications that the next state would cut off, each with the reason, and what to do first."""
 
     applications: tuple[str, ...]
-    hint: str
+    advice: str
+
+    @property
+    def hint(self) -> str:
+        """What to do after a run that has stopped here."""
+        return (
+            f"{self.advice}. Then continue with `rotate-certs --ca`. "
+            "If that may still lock out an application, it asks for the cluster's name"
+        )
+
+    @property
+    def dangers(self) -> tuple[Coded, ...]:
+        """A danger for each application."""
+        return tuple(Coded("locks-out", f"will be locked out: {name}") for name in self.applications)
 
     def message(self, current: Generation) -> str:
         """Say that the replacement stays in the state `current` because of these applications."""
@@ -56,42 +71,45 @@ class Transition:
     left_behind: tuple[Coded, ...]
     """A danger for each application that the run cuts off. The operator must confirm with the cluster's name."""
     notes: tuple[str, ...]
-    """All notes for the plan."""
+    """The other notes for the plan."""
 
 
 @dataclass(frozen=True)
 class Applications:
     """The applications of a cluster, as its store knows them."""
 
-    cluster: str
     store: Path
     now: datetime
     overruled: bool
     """Whether `--confirm` was given: then no application is waited for."""
+    accepted: tuple[str, ...] = ()
+    """The applications of a `Lockout` that the plan shows. They are not waited for either."""
+
+    def accepting(self, lockout: Lockout) -> Applications:
+        """Return these applications for a plan that goes through this lockout, but through no other."""
+        return replace(self, accepted=lockout.applications)
 
     def route(self, requested: tuple[Generation, ...]) -> Transition:
         """Decide which of the `requested` states this run goes through.
 
-        The run stops before the first state that would cut off an application, unless `--confirm` overrules that.
+        The run stops before the first state that would cut off an application, unless that is accepted.
         """
-        cutoffs = {}
-        for number, current in enumerate(requested[:-1], 1):
+        states = [requested[0]]
+        left_behind: list[Coded] = []
+        for current, following in pairwise(requested):
+            if self.obstacle(current):
+                break
             if lockout := self.cutoff(current):
-                cutoffs[number] = lockout
-        if cutoffs and not self.overruled:
-            states = requested[: min(cutoffs)]
-            stop_note = (
+                left_behind += lockout.dangers
+            states.append(following)
+        waits = len(states) < len(requested)
+        notes = list(self._notes(requested[0]))
+        if waits:
+            notes.append(
                 f"to protect your applications, this run stops with exit code 4 after "
                 f"{rotation.ca_state_title(states[-1])}. It then shows how to update them"
             )
-            return Transition(
-                states, waits=True, left_behind=(), notes=(*self._notes(requested[0]), stop_note)
-            )
-        names = dict.fromkeys(name for lockout in cutoffs.values() for name in lockout.applications)
-        left_behind = tuple(Coded("locks-out", f"will be locked out: {name}") for name in names)
-        return Transition(
-            requested, waits=False, left_behind=left_behind, notes=(*self._notes(requested[0]), *left_behind)
-        )
+        return Transition(tuple(states), waits, tuple(dict.fromkeys(left_behind)), tuple(notes))
 
     def cutoff(self, current: Generation) -> Lockout | None:
         """Say what the state after `current` would cut off; None if nothing. A peer CA concerns no application."""
@@ -116,13 +134,17 @@ class Applications:
             ]
         if not affected:
             return None
-        then = f"Then continue with `rotate-certs --ca`. To continue now and lock them out, add --confirm {self.cluster}"
-        return Lockout(tuple(lines), f"{_advice(affected, state)}. {then}")
+        return Lockout(tuple(lines), _advice(affected, state))
 
     def refuse_lockout(self, current: Generation) -> None:
-        """Refuse to leave the state `current` while that would cut off an application, unless that is overruled."""
-        if not self.overruled and (lockout := self.cutoff(current)):
+        """Refuse to leave the state `current` while that would cut off an application, unless that is accepted."""
+        if lockout := self.obstacle(current):
             raise Refused(lockout.message(current), lockout.hint)
+
+    def obstacle(self, current: Generation) -> Lockout | None:
+        """Return the lockout that keeps the replacement in the state `current`; None if it may go on."""
+        lockout = None if self.overruled else self.cutoff(current)
+        return lockout if lockout and not set(lockout.applications) <= set(self.accepted) else None
 
     def _notes(self, first: Generation) -> Iterator[str]:
         """Say what clients need, and by when: the register may not know all of them."""
@@ -152,21 +174,18 @@ class Applications:
             yield f"after state 2 and before the last state, issue new certificates for: {', '.join(concerned)}"
 
     def _unregistered(self, current: Generation) -> Lockout:
-        """Describe the lockout when the register is lost: what every application needs, and how to confirm that."""
+        """Describe the lockout when the register is lost: what every application needs."""
         old, new = (ca.common_name for ca in _old_and_new_client_ca(current))
         lost = "the certificate store does not know who uses the old CA, so you must"
         if rotation.require_rotation(current).state is State.TRUST_BOTH:
             return Lockout(
                 (f"every application that does not trust the CA {new!r}",),
                 f"{lost} replace the CA file of every application outside `clients` with {self.store / 'current' / CA} "
-                f"({'; '.join(READS.values())}). When all have it, "
-                f"run `rotate-certs --ca --pause-before-drop --confirm {self.cluster}`",
+                f"({'; '.join(READS.values())})",
             )
         return Lockout(
             (f"every application with a certificate from {old!r}",),
-            f"{lost} give every application outside `clients` a new certificate (`certs.issue --name NAME --out FOLDER`). "
-            "When all have "
-            f"one, run `rotate-certs --ca --confirm {self.cluster}`",
+            f"{lost} give every application outside `clients` a new certificate (`certs.issue --name NAME --out FOLDER`)",
         )
 
 

@@ -7,7 +7,7 @@ by deploy's plan. Dangers, and what is done about them:
   and the next one begins only when this one is verified. A killed run continues from the record.
 - An application without the new CA, or with a certificate of the old one, is cut off. The inventory's clients get their
   files after each state. For others the run stops, and names the commands that help (see
-  `application_lockouts`); only `--confirm CLUSTER` overrules that.
+  `application_lockouts`); only the cluster's name overrules that.
 - A compromised host also had the secrets for etcd's auth. The first state replaces them.
 - The key of a new CA is lost if this folder is lost: with `pki.shared`, the key is shared before a host trusts the CA.
 - A restart breaks a link that only an old connection kept alive: new connections are tried first.
@@ -28,7 +28,7 @@ from ...engine.rollout.desired_state import DesiredState, as_deployed
 from ...engine.rollout.lost_certificates import refuse_lacking, require_certificates
 from ...engine.rollout.plan_notes import with_unsigned
 from ...engine.rollout.stability import look_again
-from ...engine.session.consent import Asker, Consent
+from ...engine.session.consent import Consent
 from ...engine.session.laptop_clock import refuse_wrong_clock
 from ...engine.session.session import Session, require_addresses
 from ...errors import Failed, Refused, UsageError
@@ -84,22 +84,28 @@ def replace_ca(session: Session, consent: Consent, task: CaRequest) -> Plan:
         return expired_ca.replace_expired_ca(session, consent, stored)
     _refuse_unready(desired, state)
 
-    applications = Applications(
-        cluster.name, session.certs.store().root, now, overruled=bool(consent.confirm)
-    )
-    route = applications.route(_cut_at_pause(task.pause, _remaining_states(desired, task.which, now)))
-    first = route.states[0]
+    applications = Applications(session.certs.store().root, now, overruled=bool(consent.confirm))
+    requested = _cut_at_pause(task.pause, _remaining_states(desired, task.which, now))
+    first = requested[0]
     new_login = first.login != stored.login
     user_plan = node_users.plan_missing(session, state, first, ()) if new_login else Plan("")
+    route = applications.route(requested)
     plan = _plan_all_states(cluster, route, state)
+    if route.waits and not (plan or user_plan) and (lockout := applications.obstacle(route.states[-1])):
+        # All that is safe has been done, so the only thing left to offer is the lockout.
+        objection = Refused(
+            lockout.message(route.states[-1]), f"{lockout.advice}. Then continue with `rotate-certs --ca`"
+        )
+        applications = applications.accepting(lockout)
+        route = applications.route(requested)
+        plan = _plan_all_states(cluster, route, state).with_objection(objection)
     plan = replace(plan, stages=(*user_plan.stages, *plan.stages))
     if first.shared != stored.shared:
         plan = plan.with_notes(
             [LossNote("the members' secrets for etcd's auth are replaced too, and `--back` cannot undo that")]
         )
-    if route.waits and not plan:
-        applications.refuse_lockout(route.states[-1])
     if consent.dry_run:
+        consent.uphold_objection(plan)
         return plan
     reached = stored
 
@@ -114,8 +120,7 @@ def replace_ca(session: Session, consent: Consent, task: CaRequest) -> Plan:
             applications.refuse_lockout(reached)  # the register may have changed since the plan was made
             reached = _enter_state(session, renew_leaves(rotation.next_ca_state(reached), cluster, now))
 
-    asker = _PauseAdvisingAsker(consent.asker) if route.waits else consent.asker
-    carry_out(session, replace(consent, asker=asker), plan, state, run)
+    carry_out(session, consent, plan, state, run)
     if route.waits:
         applications.refuse_lockout(reached)
     _conclude(session, applications, reached)
@@ -230,28 +235,11 @@ def _plan_all_states(cluster: ClusterSpec, route: Transition, state: ClusterStat
         title += f", up to {rotation.ca_state_title(last)}"
     plan = Plan(title, tuple(stages), tuple(notes))
     plan = with_unsigned(plan, DesiredState(cluster, route.states[0]), *route.states[1:])
-    for_applications = Plan("", notes=route.notes, dangers=route.left_behind)
+    pause = (f"--pause-{PAUSES[rotation.require_rotation(last).state]}",) if route.waits else ()
+    for_applications = Plan("", notes=route.notes, limiting_flags=pause).with_dangers(route.left_behind)
     if not plan:
         return plan
     return plan.then(for_applications).then(ca_replacement.notes(cluster, route.states[0]))
-
-
-@dataclass(frozen=True)
-class _PauseAdvisingAsker:
-    """Asks as usual. Without a terminal it advises a pause, because --confirm alone would cut applications off."""
-
-    asker: Asker
-
-    def confirm(self, question: str) -> bool:
-        return self.asker.confirm(question)
-
-    def typed(self, cluster: str, cost: str) -> bool:
-        try:
-            return self.asker.typed(cluster, cost)
-        except UsageError as error:
-            line = f"`rotate-certs --ca --pause-before-leaves --confirm {cluster}`"
-            error.hint = f"to confirm and then pause so that you can update the applications, run {line}"
-            raise
 
 
 def _verify(session: Session, desired: DesiredState) -> None:

@@ -91,18 +91,18 @@ def advise(comparison: Comparison) -> str:
         source = serving_majority[0] if serving_majority else comparison.majority[0]
         is_tie = len(serving_majority) == 1 and len(comparison.serving) == 2
         tie = "the running members are one against one. " if is_tie else ""
-        stop_all = comparison.wording.say(Remedy.STOP_ALL, confirm=comparison.cluster)
+        stop_all = comparison.wording.say(Remedy.STOP_ALL)
         return (
             f"{tie}{', '.join(comparison.differing)} cannot be replaced, because the others have no quorum, and etcd may "
             "not start beside a member that differs. To give every member "
-            f"the data of {source}, with an outage, {stop_all}, then {_recover_command(comparison, source)}"
+            f"the data of {source}, with an outage, {stop_all}, then {_recover_command(source)}"
         )
     return advise_replacement(comparison, comparison.differing)
 
 
 def advise_replacement(comparison: Comparison, names: Group) -> str:
     """Advise replacing these differing members, so that they get the data of the serving majority."""
-    commands = [comparison.wording.say(Remedy.REPLACE, name, comparison.cluster) for name in names]
+    commands = [comparison.wording.say(Remedy.REPLACE, name) for name in names]
     if len(comparison.differing) > 1 and comparison.leader in comparison.differing:
         # A new member copies the leader's data.
         commands.insert(0, f"`move-leader --to {min(comparison.serving.intersection(comparison.majority))}`")
@@ -123,10 +123,10 @@ def _advise_decision(comparison: Comparison) -> str:
         checks.insert(0, f"check {' and '.join(reads)} against what your application expects")
     return (
         f"decide which data is right: {', and '.join(checks)}. Then give that data to every member, with an outage: "
-        f"{comparison.wording.say(Remedy.STOP_ALL, confirm=comparison.cluster)}, "
-        f"then either {' or '.join(_recover_command(comparison, name) for name in sides)}"
+        f"{comparison.wording.say(Remedy.STOP_ALL)}, "
+        f"then either {' or '.join(_recover_command(name) for name in sides)}"
     )
 
 
-def _recover_command(comparison: Comparison, node: str) -> str:
-    return f"`recover --node {node} --confirm {comparison.cluster}`"
+def _recover_command(node: str) -> str:
+    return f"`recover --node {node}`"

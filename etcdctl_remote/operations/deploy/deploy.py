@@ -62,8 +62,8 @@ def deploy(session: Session, consent: Consent) -> Plan:
             enable_tls.run_second_restart(session, replace(signed, generation=session.certs.prepare()))
 
     apply.check(session, enable_tls.first_state(desired, state), state, plan)
-    if not consent.confirm:
-        enable_tls.refuse_plain_clients(session, desired, state)
+    if not consent.confirm:  # the watch takes seconds, and only serves the question
+        plan = enable_tls.with_plain_clients(plan, session, desired, state)
     carry_out(session, consent, plan, state, run)
     return plan
 

@@ -4,7 +4,7 @@ Dangers, and what is done about them:
 
 - A member that listens on https is cut off from members that have no peer certificate. So a first rolling restart gives
   all members their files. Only the second changes each peer URL, one member at a time.
-- Ending http locks out the clients that still use it. They are looked for first, and only `--confirm` locks them out.
+- Ending http locks out the clients that still use it. They are looked for first, and each is a danger of the plan.
 """
 
 from __future__ import annotations
@@ -83,12 +83,12 @@ def with_notes(plan: Plan, desired: DesiredState, state: ClusterState) -> Plan:
     return plan
 
 
-def refuse_plain_clients(session: Session, desired: DesiredState, state: ClusterState) -> None:
-    """Refuse to end http while clients are seen to use it."""
+def with_plain_clients(plan: Plan, session: Session, desired: DesiredState, state: ClusterState) -> Plan:
+    """Object to ending http while clients are seen to use it."""
     cluster = desired.cluster
     names = ending_http(desired, state)
     if not names:
-        return
+        return plan
 
     def watch_host(host: Host) -> ObservedClients:
         observed = state.hosts[host.name]
@@ -103,11 +103,18 @@ def refuse_plain_clients(session: Session, desired: DesiredState, state: Cluster
 
     session.ui.tell(f"watching for clients without TLS, for {SECONDS} s")
     by_node = plain_clients(session.fleet.each(watch_host, names, doing="watch for clients without TLS"))
-    if clients_by_member := {name: f"http from {', '.join(clients)}" for name, clients in by_node.items()}:
-        raise Refused(
-            Coded("plain-clients", f"clients still use {cluster.name} without TLS; nothing was changed"),
-            "while the cluster runs with `tls.clients: both`, give each client a certificate and https. Patroni follows "
-            "the advertised URLs, so it leaves http only after a deploy with `tls.clients: preferred`, within ten times its "
-            f"ttl. To lock these clients out, run `deploy --confirm {cluster.name}`",
-            clients_by_member,
-        )
+    clients_by_member = {name: f"http from {', '.join(clients)}" for name, clients in by_node.items()}
+    if not clients_by_member:
+        return plan
+    objection = Refused(
+        Coded("plain-clients", f"clients still use {cluster.name} without TLS; nothing was changed"),
+        "while the cluster runs with `tls.clients: both`, give each client a certificate and https. Patroni follows "
+        "the advertised URLs, so it leaves http only after a deploy with `tls.clients: preferred`, within ten times its "
+        "ttl",
+        clients_by_member,
+    )
+    dangers = (
+        Coded("plain-clients", f"will be locked out of {name}: {clients}")
+        for name, clients in clients_by_member.items()
+    )
+    return plan.with_dangers(dangers).with_objection(objection)

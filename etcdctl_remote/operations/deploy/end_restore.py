@@ -22,7 +22,7 @@ def refuse_half_swapped(installation: Installation, state: ClusterState) -> None
     if note is None:
         return
     message = f"{note} has not reached every host"
-    rerun = advise_rerun(installation.cluster, note)
+    rerun = advise_rerun(note)
     cluster_ids = mixed(installation.cluster, state)
     if cluster_ids and not state.has_quorum:
         hint = (
@@ -33,7 +33,7 @@ def refuse_half_swapped(installation: Installation, state: ClusterState) -> None
         raise unchanged(Refused(message, hint, by_host))
     empty = {name for name, old in installation.moved_aside(note, state).items() if old.started_empty}
     if empty and state.serving.keys() <= empty:
-        hint = f"run `restore --undo --confirm {installation.cluster.name}` to put the old data back"
+        hint = "run `restore --undo` to put the old data back"
         raise unchanged(
             Refused(message, hint, dict.fromkeys(sorted(empty), "etcd has started there without data"))
         )

@@ -148,7 +148,7 @@ def _refuse_too_few(cluster: ClusterSpec, state: ClusterState, count: int, left_
         hint = f"make {unseen} reachable. If a host is lost permanently, {instead}, then run `recover`"
     elif not data_loss.quorum_has_data(cluster, state):
         hint = (
-            f"if the missing data is not on a disk that you can mount, {data_loss.advise_recovery(cluster, state)}. See "
+            f"if the missing data is not on a disk that you can mount, {data_loss.advise_recovery(state)}. See "
             f'{page("docs/troubleshooting.md")}, "Most members lost their data"'
         )
     message = f"only {count} of {size} members of {cluster.name} could run, which is not a quorum"
@@ -221,7 +221,7 @@ def _advise_without_data(cluster: ClusterSpec, state: ClusterState, host: HostSt
     if host.marker is None and allows(cluster, "deploy"):
         return f"etcd {'was never ready' if host.installed else 'is not installed'} there, and {missing}: run `deploy`"
     if state.size(len(cluster.nodes)) == 1:
-        return f"{missing}. {data_loss.NEVER_START} {data_loss.advise_recovery(cluster, state)}"
+        return f"{missing}. {data_loss.NEVER_START} {data_loss.advise_recovery(state)}"
     return f"{missing}: a member without its data must be replaced, never started ({data_loss.GUIDE})"
 
 

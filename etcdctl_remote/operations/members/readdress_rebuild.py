@@ -90,6 +90,6 @@ def _refuse_minority(cluster: ClusterSpec, state: ClusterState, best: Survivor) 
     if len(with_data) < quorum(size):
         raise Refused(
             f"only {len(with_data)} of {size} members of {cluster.name} have their data; nothing was changed",
-            f"run `recover --node {best.node} --confirm {cluster.name}`: {best.node} has the newest data that is left, "
+            f"run `recover --node {best.node}`: {best.node} has the newest data that is left, "
             "and later writes may be lost",
         )

@@ -6,15 +6,12 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from ...desired.inventory.model import ClusterSpec
 from ...desired.inventory.reader import load
 from ...errors import Problem, Unreachable
 from ...observed.diagnosis.remedies import Remedy, wording_of
 
-
-def undo_hint(cluster: ClusterSpec) -> str:
-    """Name the undo command. Until the hosts have this run's note, that command would undo an older restore."""
-    return f"run `restore --undo --confirm {cluster.name}` to get the previous data back"
+UNDO_HINT = "run `restore --undo` to get the previous data back"
+"""Until the hosts have this run's note, that command would undo an older restore."""
 
 
 @contextmanager

@@ -56,7 +56,7 @@ from ..patroni import old_keys
 from ..patroni.rebuild_pause import Pause
 from . import other_members, rebuild, resume, revisions
 from .from_damaged import recover_salvaged, salvage_for_rebuild
-from .hints import hint_on_failure, undo_hint
+from .hints import UNDO_HINT, hint_on_failure
 from .other_sides import Side, find_sides, save_sides
 from .rebuild import Rebuild
 from .release import refuse_newer_data
@@ -106,9 +106,7 @@ def recover(
     installation.refuse_unrestorable(in_place)
     other_members.refuse_running(installation, state)
     if salvage:
-        request = SalvageRequest(
-            f"recover --salvage --confirm {cluster.name}", node, partial, consent.dry_run
-        )
+        request = SalvageRequest("recover --salvage", node, partial, consent.dry_run)
         job, member = salvage_for_rebuild(installation, state, folder, request)
         return recover_salvaged(session, consent, replace(job, earlier=earlier), member)
 
@@ -220,7 +218,7 @@ def execute(session: Session, recovery: Plan, job: Rebuild, choice: Choice) -> N
     sound_logs = {name: choice.logs[name] for name in data_loss.with_data(job.state) if name in choice.logs}
     with rebuild.cleanup_on_failure(session, job):
         session.execute(replace(recovery, stages=_before_stop(job, choice)))
-        with hint_next_best(job.cluster, sound_logs, choice.best), hint_on_failure(undo_hint(job.cluster)):
+        with hint_next_best(sound_logs, choice.best), hint_on_failure(UNDO_HINT):
             session.execute(replace(recovery, stages=tuple(rebuild.stop(job.installation, job.state))))
             best = _recheck_choice(session, job.state, choice)
             saved_sides = save_sides(job.installation.session, job.state, choice.sides)
@@ -244,27 +242,27 @@ def _recheck_choice(session: Session, state: ClusterState, choice: Choice) -> Su
             raise Failed(
                 f"the log of {name} has grown since the plan was made, and is newer than that of {best.node}. All "
                 "members are stopped, with their data",
-                f"run `recover --node {name} --confirm {session.cluster.name}`",
+                f"run `recover --node {name}`",
                 rerun=True,
             )
     return best
 
 
 @contextmanager
-def hint_next_best(cluster: ClusterSpec, logs: Mapping[str, Survivor], best: Survivor) -> Iterator[None]:
+def hint_next_best(logs: Mapping[str, Survivor], best: Survivor) -> Iterator[None]:
     """If the chosen data is damaged, name the next best: the same command again would fail the same way."""
     try:
         yield
     except Unreadable as problem:
         other_logs = {name: log for name, log in same_cluster(logs, best).items() if name != best.node}
         problem.hint = (
-            f"run `recover --salvage --confirm {cluster.name}` to get back what is sound; or restore a backup with "
-            f"`restore --from latest --confirm {cluster.name}`"
+            "run `recover --salvage` to get back what is sound; or restore a backup with "
+            "`restore --from latest`"
         )
         if other_logs:
             next_best = furthest(other_logs)
             problem.hint = (
-                f"run `recover --node {next_best.node} --confirm {cluster.name}` to use the data of {next_best.node}, up to "
+                f"run `recover --node {next_best.node}` to use the data of {next_best.node}, up to "
                 f"entry {next_best.tail.index}; or {problem.hint}"
             )
         raise

@@ -43,7 +43,7 @@ from ..backups.fetch import FetchedBackup
 from ..patroni import old_keys
 from ..patroni.rebuild_pause import Pause
 from . import backup_checks, other_members, rebuild, resume, revisions
-from .hints import hint_on_failure, undo_hint
+from .hints import UNDO_HINT, hint_on_failure
 from .rebuild import Rebuild
 from .restore_certificates import restore_certificates
 from .trial_restore import trial_notes, trial_restore
@@ -147,5 +147,5 @@ def _execute(session: Session, restore_plan: Plan, job: Rebuild, content: Conten
     with rebuild.cleanup_on_failure(session, job):
         session.execute(replace(restore_plan, stages=_before_stop(job)))
     expected = edited_content(content, job.snapshot, job.source)
-    with hint_on_failure(undo_hint(job.cluster)):
+    with hint_on_failure(UNDO_HINT):
         rebuild.switch_and_verify(session, job, replace(restore_plan, stages=_switch(job)), expected)

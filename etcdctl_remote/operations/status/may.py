@@ -22,7 +22,6 @@ from ...values.codes import coded
 class GateAnswer:
     """What was asked of the gate, what it saw, and what it said."""
 
-    cluster: str
     act: Act
     nodes: tuple[str, ...]
     members: tuple[MemberView, ...]
@@ -66,7 +65,7 @@ def may(session: Session, act: str, nodes: Sequence[str]) -> GateAnswer:
     verdict = replace(
         verdict, refusals=(*verdict.refusals, *coded("needs-repair", filter(None, start_obstacles)))
     )
-    return GateAnswer(session.cluster.name, action, tuple(nodes), view.members, verdict)
+    return GateAnswer(action, tuple(nodes), view.members, verdict)
 
 
 def _refuse_unknown(session: Session, view: QuorumView, nodes: Sequence[str]) -> None:

@@ -50,7 +50,7 @@ def _faults_of_only_member(session: Session, state: ClusterState) -> list[WriteF
     (name,) = state.stalled
     cut_log = _cut_log_of(session, name)
     if cut_log and failed_writes.waits_for_own_write(session.observer.examine(state).hosts[name]):
-        return [failed_writes.silent_fault(session.cluster, name, cut_log)]
+        return [failed_writes.silent_fault(name, cut_log)]
     return []
 
 

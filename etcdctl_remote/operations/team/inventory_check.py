@@ -116,7 +116,7 @@ def warn_or_refuse(session: Session, duties: Duties, reverts: Sequence[Revert]) 
     severe = [revert for revert in reverts if revert.changes_access]
     if severe and duties.outdated is False:
         message = f"{session.cluster.source.name} is an old copy: {'; '.join(map(str, severe))}"
-        fix = f"{FETCH}. To go on with this one, add `--outdated --confirm {session.cluster.name}`"
+        fix = f"{FETCH}. To go on with this one, add `--outdated`"
         raise unchanged(Refused(Coded("inventory-outdated", message), fix))
     texts = {revert: f"this plan REVERTS another folder's change: {revert}" for revert in reverts}
     plan = Plan("").with_notes(text for revert, text in texts.items() if revert not in severe)

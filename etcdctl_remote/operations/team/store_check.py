@@ -191,7 +191,6 @@ def advise(session: Session, duties: Duties | None = None) -> str:
 
     Commands for the other folder have no backticks, because the output adds this folder's `-i` to commands in backticks.
     """
-    name = session.cluster.name
     last = session.records.last
     ways = [
         "replace it with the newer one: run the task certs.backup in the folder that made that change, then "
@@ -204,7 +203,5 @@ def advise(session: Session, duties: Duties | None = None) -> str:
     if any(host.directory for host in session.records.hosts.values()):
         ways.append("Only if the newer store is lost for good, run `certs.restore --from-hosts`")
     if duties and duties.outdated is not None:
-        ways.append(
-            f"To go on with this copy, add `--outdated --confirm {name}`; the plan lists what comes back"
-        )
+        ways.append("To go on with this copy, add `--outdated`; the plan lists what comes back")
     return ". ".join(ways)

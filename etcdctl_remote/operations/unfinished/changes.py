@@ -42,7 +42,7 @@ def _restore(session: Session, state: ClusterState) -> Iterator[Coded]:
     else:
         note = read_restores(session).note(state.hosts)
     if note and not note.done:
-        advice = restore_state.advice(session.cluster, note)
+        advice = restore_state.advice(note)
         yield Coded("restore-unfinished", f"{note} has not finished: {advice}")
 
 

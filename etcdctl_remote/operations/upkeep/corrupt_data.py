@@ -28,9 +28,7 @@ from ..compare.refusals import refusal
 
 def refuse_different(session: Session, consent: Consent, state: ClusterState) -> str:
     """Compare the members' data; raises Refused if it differs. Return a warning about members not compared."""
-    replace_command = partial(
-        wording_of(session.cluster, state).say, Remedy.REPLACE, confirm=session.cluster.name
-    )
+    replace_command = partial(wording_of(session.cluster, state).say, Remedy.REPLACE)
     silent = {
         membership.gate_name(state, member): member.id
         for member in state.members

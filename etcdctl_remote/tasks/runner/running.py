@@ -165,6 +165,7 @@ def change(
             consent = replace(
                 consent_on(out, yes=flags.yes, dry_run=flags.dry_run, followers=followers, diffs=flags.diff),
                 cluster=session.cluster.name,
+                inventory=session.cluster.source,
                 confirm=flags.confirm,
                 unedited=session.guards.unedited,
             )

@@ -9,7 +9,7 @@ from dataclasses import replace
 import pytest
 import yaml
 
-from tests.cluster import adopting, clients, drive, invariants, postgres
+from tests.cluster import adopting, clients, drive, invariants, postgres, terminal
 from tests.cluster.installers import INSTALLERS, installed
 from tests.cluster.killing import CUT, KILLED
 from tests.reporting import SUMMARY_LINE
@@ -88,6 +88,20 @@ def test_a_silent_connection_counts_as_plain_and_confirm_overrules(lab3, tmp_pat
                 )
             assert deploy(lab3, "on", "on", "--confirm", lab3.name).code == 0
         assert schemes(lab3, "clientURLs") == schemes(lab3, "peerURLs") == {"https"}
+
+
+def test_a_person_sees_the_plain_clients_and_can_lock_them_out(lab3, tmp_path):
+    with installed(lab3, INSTALLER, tmp_path):
+        adopted(lab3)
+        adopting.edit(lab3, tls={"clients": "on", "peers": "off"})
+        with socket.create_connection((lab3.nodes[1].address, 2379)) as idle:
+            declined = terminal.run(lab3, "deploy", "-y", answers=[("Type the name", "y")])
+            assert (declined.code, schemes(lab3, "clientURLs")) == (4, {"http"}), declined
+            assert f"will be locked out of n2: http from {idle.getsockname()[0]}" in declined.out
+            assert "--confirm" not in declined.out
+        with socket.create_connection((lab3.nodes[1].address, 2379)):
+            done = terminal.run(lab3, "deploy", answers=[("Type the name", lab3.name)])
+        assert (done.code, schemes(lab3, "clientURLs")) == (0, {"https"}), done
 
 
 def test_a_deploy_killed_between_member_update_and_restart_is_finished(lab3, tmp_path):

@@ -55,7 +55,7 @@ def test_two_overwritten_databases_lead_to_recover(lab):
     each(lab.nodes[1:], crashes)
     assert "replace-node" not in says(lab, "down", "n2", "damaged")
     says(lab, "", "`recover", task="start")
-    assert ends_well(lab) == [f"recover --confirm {lab.name}"]
+    assert ends_well(lab) == ["recover"]
 
 
 def test_damage_behind_a_valid_header_is_read_from_the_log(lab):
@@ -64,7 +64,7 @@ def test_damage_behind_a_valid_header_is_read_from_the_log(lab):
         execute(node, f"systemctl stop etcd; {damage}; {RESTART}")
     each(lab.nodes[1:], crashes)
     says(lab, "down", "n3", "damaged")
-    assert ends_well(lab) == [f"recover --confirm {lab.name}"]
+    assert ends_well(lab) == ["recover"]
 
 
 def test_one_overwritten_database_leads_to_replace_node(lab):
@@ -85,7 +85,7 @@ def test_a_voter_without_a_host_is_seen_without_a_quorum(lab):
     says(lab, "", nowhere, task="members")
     for task in ("start", "plan"):
         says(lab, "", "`recover", task=task)
-    assert ends_well(lab) == [f"recover --confirm {lab.name}"]
+    assert ends_well(lab) == ["recover"]
 
 
 def test_a_read_only_data_disk_is_named_with_its_remount(lab):

@@ -5,7 +5,7 @@ import re
 import pytest
 
 from etcdctl_remote.lab.hosts import execute
-from tests.cluster import adopting, drive, installers
+from tests.cluster import adopting, drive, follow_advice, installers
 from tests.waiting import until
 
 pytestmark = pytest.mark.cluster
@@ -26,12 +26,18 @@ for at in $(grep -abo consistent_index $db | cut -d: -f1); do
 done
 systemctl start etcd"""
 BROKEN = "/var/lib/etcd/member/wal/0000000000000000-0000000000000000.wal.broken"
+ENV = {"ROOT": "secret"}
 
 
 def run(lab, command, code=0):
-    done = drive.run(lab, *command.split(), env={"ROOT": "secret"})
+    done = drive.run(lab, *command.split(), env=ENV)
     assert done.code == code, done
     return done
+
+
+def obey(lab, command):
+    done = follow_advice.answered(lab, *command.split(), env=ENV)
+    assert done.code == 0, done
 
 
 def advised_commands(lab, state, cause, node="n1"):
@@ -49,7 +55,7 @@ def advised_commands(lab, state, cause, node="n1"):
 
 def restore_by_name(lab, backup, restore):
     name = run(lab, backup, 1).out.partition(":")[0]
-    run(lab, restore.replace("NAME", name))
+    obey(lab, restore.replace("NAME", name))
 
 
 def assert_repaired(lab, node, etcdctl):
@@ -70,7 +76,7 @@ def test_the_only_member_with_a_cut_log_is_restored_from_its_own_backup(lab_fact
     execute(node, sshd)
     execute(node, CUT_LOG)
     for command in advised_commands(lab, "down", BROKEN):
-        run(lab, command)
+        obey(lab, command)
     assert_repaired(lab, node, "etcdctl.sh")
 
 
@@ -91,7 +97,7 @@ def test_one_of_three_that_skips_writes_is_replaced(lab_factory):
     execute(lab.node("n2"), RAISE_INDEX)
     execute(lab.node("n1"), FILL, "etcdctl.sh")
     (replace,) = advised_commands(lab, "degraded", "its database is ahead of its log", "n2")
-    run(lab, f"{replace} --confirm {lab.name}")
+    obey(lab, replace)
     assert_repaired(lab, lab.node("n2"), "etcdctl.sh")
 
 
@@ -104,7 +110,7 @@ def test_an_attached_member_with_a_cut_log_is_restored_without_forwarding(lab_fa
         adopting.attach(lab)
         execute(node, CUT_LOG)
         for command in advised_commands(lab, "down", BROKEN):
-            run(lab, command)
+            obey(lab, command)
         assert_repaired(lab, node, "etcdctl")
 
 

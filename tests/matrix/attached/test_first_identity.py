@@ -45,7 +45,7 @@ def test_one_host_joins_by_the_advice_and_its_keys_come_along(lab_factory, tmp_p
         attached.await_healthy(lab)
         (database,) = re.findall(r"copy (\S+)", status["advice"][0])
         (tmp_path / "db").write_bytes(base64.b64decode(execute(first, 'base64 "$1"', database)))
-        attached.run(lab, f"{restore.replace('./db', str(tmp_path / 'db'))} --confirm {lab.name}")
+        attached.obey(lab, restore.replace("./db", str(tmp_path / "db")))
         assert execute(third, "etcdctl get /n1").split() == ["/n1", "own"]
 
 
@@ -69,6 +69,6 @@ def test_three_such_hosts_become_one_cluster(lab_factory, tmp_path):
         (advice,) = attached.status(lab)["advice"]
         assert "identity of a first start" in advice
         recover = re.findall("`(.+?)`", advice)[0].replace("NODE", "n1")
-        attached.run(lab, f"{recover} --confirm {lab.name}")
+        attached.obey(lab, recover)
         attached.await_healthy(lab)
         assert execute(lab.nodes[2], "etcdctl get /n1").split() == ["/n1", "own"]

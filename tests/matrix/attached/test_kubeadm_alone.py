@@ -60,7 +60,7 @@ def test_the_last_good_backup_outlives_an_empty_start_and_brings_the_data_back(a
     assert run(alone, "backup -o json", 1).json()["problem_codes"] == ["revision-fell"]
     run(alone, "backup.prune --yes")
     assert f"from {good}" in run(alone, "restore --from latest -n").out
-    run(alone, re.findall("`(.+?)`", status["advice"][0])[0])
+    attached.obey(alone, re.findall("`(.+?)`", status["advice"][0])[0])
     assert attached.status(alone)["advice"] == []
     kubelet.await_write(node)
     assert json.loads(execute(node, f"{MAPS}/precious"))["data"] == {"a": "kept"}

@@ -25,7 +25,7 @@ def follow_advice(lab):
         if command.words[0] == "sudo":
             execute(lab.node(command.host), command.text)
         elif not command.looks:
-            run(lab, f"{command.text} --confirm {lab.name}")
+            attached.obey(lab, command.text)
     attached.await_healthy(lab)
     return [command.text for command in commands]
 

@@ -444,7 +444,7 @@ def test_restore_is_finished_by_a_rerun_after_a_node_lost_power(lab3: Lab) -> No
     faults.power_off(third)
     done = drive.finish(process)
     assert done.code in STOPPED, done
-    drive.assert_line(done, "it continues from here", f"`restore --undo --confirm {lab3.name}`")
+    drive.assert_line(done, "it continues from here", "`restore --undo`")
     third.handle().start()
     execute_once_up(third, "systemctl is-active ssh")  # it is not up as a whole before there is a quorum
     drive.must(lab3, *words)

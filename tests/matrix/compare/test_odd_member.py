@@ -9,7 +9,7 @@ import pytest
 
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.releases import FOR_TESTS
-from tests.cluster import damaged_value, drive, invariants, saved_cluster
+from tests.cluster import damaged_value, drive, follow_advice, invariants, saved_cluster
 from tests.cluster.damaged_value import EVIL, GOOD, KEY, damage, values
 from tests.waiting import until
 
@@ -36,9 +36,10 @@ def commands(hint):
     return [shlex.split(each) for each in re.findall(r"`([^`]+)`", hint)]
 
 
-def follow(lab, hint):
-    for words in commands(hint):
-        drive.must(lab, *words)
+def obey(lab, *advised):
+    for words in advised:
+        done = follow_advice.answered(lab, *words)
+        assert done.code == 0, done
 
 
 def assert_repaired(lab):
@@ -78,7 +79,7 @@ def test_compare_finds_damage_after_a_compaction_and_its_advice_repairs_it(lab_f
     with drive.untouched(lab, but="/var/lib/etcd/member/"):
         found = failing(lab, 1, "compare")
     assert (found["odd"], [each["key"] for each in found["differences"]]) == ([leader], [KEY])
-    follow(lab, found["hint"])
+    obey(lab, *commands(found["hint"]))
     assert_repaired(lab)
 
 
@@ -94,7 +95,7 @@ def test_sound_follower_that_cannot_start_is_not_replaced_from_the_odd_leader(la
     assert drive.run(lab, "backup.list", "--check").code == 1
     found = failing(lab, 1, "compare")
     assert (found["majority"], found["odd"]) == (["n2", "n3"], ["n1"])
-    follow(lab, found["hint"])
+    obey(lab, *commands(found["hint"]))
     assert_repaired(lab)
 
 
@@ -105,8 +106,7 @@ def test_one_against_one_shows_how_to_decide(lab):
     assert (found["groups"], found["odd"]) == ([["n1"], ["n3"]], [])
     read_n1, read_n3, _, stop, _, from_n3 = commands(found["hint"])
     assert [drive.must(lab, *read).out.split()[-1] for read in (read_n1, read_n3)] == [EVIL, GOOD]
-    drive.must(lab, *stop)
-    drive.must(lab, *from_n3)
+    obey(lab, stop, from_n3)
     assert_repaired(lab)
 
 
@@ -115,7 +115,7 @@ def test_odd_member_that_cannot_start_is_named_by_its_database_file(lab):
     execute(lab.node("n3"), "systemctl restart etcd || true")
     found = failing(lab, 1, "compare")
     assert found["odd"] == ["n3"]
-    follow(lab, found["hint"])
+    obey(lab, *commands(found["hint"]))
     assert_repaired(lab)
 
 

@@ -65,7 +65,7 @@ def test_members_that_lost_their_data_are_never_started(lab3: Lab) -> None:
     _wipe(third)
     with drive.untouched(lab3, f"n1:{DATA}/"):
         done = drive.fails(lab3, 4, "nothing was changed")
-        drive.assert_line(done, "n3:", "was member", DATA, "`recover --confirm")
+        drive.assert_line(done, "n3:", "was member", DATA, "`recover`")
         done = drive.fails(lab3, 4, "only 1 of 3 members", "which is not a quorum", task="start")
         for name in ("n2", "n3"):
             drive.assert_line(done, f"{name}:", f"{DATA} is empty", "replaced, never started")
@@ -132,7 +132,7 @@ def test_cluster_that_once_ran_is_not_bootstrapped_again_until_destroyed(lab3: L
             done = drive.fails(lab3, 4, f"cluster {first}, seen running on", "nothing was changed", task=task)
         for word in ("n1:", "n2:", "n3:"):
             drive.assert_line(done, word, f"{DATA} does not exist")
-        drive.assert_line(done, "mount", "restore", f"destroy --confirm {lab3.name}")
+        drive.assert_line(done, "mount", "restore", "`destroy`")
         assert drive.folder(lab3.state / "certs") == laptop
     assert f"its record (cluster {first}" in drive.must(lab3, "destroy", "--confirm", lab3.name).err
     drive.deploy(lab3)

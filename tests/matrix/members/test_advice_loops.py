@@ -65,7 +65,7 @@ def test_advice_recovers_from_a_lost_certificate_store(lab: Lab, release: Releas
     assert follow_advice.follow(lab) == [
         "certs.restore --from-hosts",
         "rotate-certs --ca",
-        f"rotate-certs --ca --pause-before-drop --confirm {lab.name}",
+        "rotate-certs --ca",
     ]
     drive.must(lab, "rotate-certs", "--ca", "-y", "--confirm", lab.name)
     drive.assert_converged(lab)

@@ -90,9 +90,9 @@ def test_all_members_go_to_the_addresses_of_the_inventory(moving: Lab) -> None:
         execute(node, INSTEAD, instead[node.name])
     inventory(moving, instead)
     way = advised(moving, "deploy")
-    assert way == ("readdress", "--confirm", moving.name, "-y")
+    assert way == ("readdress", "-y")
     assert advised(moving, "start") == way
-    obey(moving, *way)
+    obey(moving, *way, "--confirm", moving.name)
     assert are(moving, instead) == revision
 
 

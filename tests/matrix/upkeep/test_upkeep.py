@@ -139,7 +139,7 @@ def test_member_with_corrupt_data_is_found_and_replaced(upkeep: UpkeepCluster) -
         _nobodys(upkeep.ask(), str(int(found[0]["id"], 16)))
     done = drive.run(lab, "alarms.resolve", "-y")
     assert done.code == 4, done
-    drive.assert_line(done, "`replace-node --name n3 --confirm")
+    drive.assert_line(done, "`replace-node --name n3`")
     assert found[0] in drive.document(lab, "alarms")["alarms"]
     drive.must(lab, "replace-node", "-y", "--name", "n3", "--confirm", lab.name)
     drive.must(lab, "alarms.resolve", "-y")

@@ -168,7 +168,7 @@ def _members(sample):
     alarm = Alarm("CORRUPT", ID, sample.bad, sample.bad, fix)
     yield "alarms", alarms.alarms_table(Alarms(sample.cluster, (alarm,), True)), [sample.bad]
     views = (MemberView(sample.bad, live=False, cut=frozenset(sample.good)), *map(MemberView, sample.good))
-    answer = GateAnswer(sample.cluster, Act.STOP, (sample.bad,), views, Verdict())
+    answer = GateAnswer(Act.STOP, (sample.bad,), views, Verdict())
     yield "safety check", verdicts.verdict_table(answer), sample.nodes
 
 

@@ -183,7 +183,7 @@ def test_lost_data_without_a_quorum_gets_advice_to_recover_or_restore() -> None:
         {"n1": stopped_host("n1"), **{n: stopped_host(n, data=Data.EMPTY) for n in ("n2", "n3")}}
     )
     assert [line.split()[0] for line in report.advice] == ["n2", "n3", "no", "n1"]
-    assert all("`recover --confirm demo`" in line and "replace-node" not in line for line in report.advice)
+    assert all("`recover`" in line and "replace-node" not in line for line in report.advice)
     none = status_of({name: stopped_host(name, data=Data.EMPTY) for name in NAMES})
     assert all("`restore --from latest`" in line for line in none.advice)
 
@@ -196,16 +196,16 @@ def test_unreachable_majority_gets_advice_to_start_or_recover() -> None:
     first, *others = status_of({"n1": full}, n2="timed out", n3="timed out").advice
     assert first == (
         "there is no leader: make n2 n3 reachable, then run `start`. If a host is permanently lost, put a blank host at "
-        "its address or remove it from the inventory, then run `recover --confirm demo` to rebuild the cluster from "
+        "its address or remove it from the inventory, then run `recover` to rebuild the cluster from "
         "the data that is left"
     )
     assert others == ["the state of n2 is unknown: timed out", "the state of n3 is unknown: timed out"]
     blank = status_of({"n1": full, "n2": HostState("n2"), "n3": HostState("n3")}).advice
-    assert blank[0].startswith("there is no leader: run `recover --confirm demo` to rebuild")
+    assert blank[0].startswith("there is no leader: run `recover` to rebuild")
     only = status_of(
         {"n2": HostState("n2"), "n3": stopped_host("n3", data=Data.EMPTY)}, n1="timed out"
     ).advice
-    assert "no member responds: make n1 reachable, then run `recover --confirm demo`. If a host is" in only[1]
+    assert "no member responds: make n1 reachable, then run `recover`. If a host is" in only[1]
     assert "then run `restore --from latest`" in only[1]
 
 

@@ -86,7 +86,7 @@ def test_unverified_certificate_backup_needs_the_cluster_name(tmp_path: Path) ->
     )
     for words, code, said in (
         (("-y",), 2, "to confirm, give --confirm demo"),
-        (("-y", "--confirm", "other"), 2, "--confirm other is not the cluster's name"),
+        (("-y", "--confirm", "other"), 2, "inventory.yaml, which holds the cluster demo"),
         (("--dry-run",), 4, "a dry run writes nothing"),
     ):
         done = run("restore", "--from", "latest", *words, folder=tmp_path)

@@ -60,7 +60,7 @@ def lost_quorum(desired: DesiredState, state: ClusterState) -> Refused:
     if majority_readdressed(desired.cluster, state):
         return Refused(message, advise_start(desired.cluster, state), reasons)
     majority_has_data = len(with_data(state)) >= quorum(state.size(len(desired.cluster.nodes)))
-    hint = "run `start`" if majority_has_data else advise_recovery(desired.cluster, state)
+    hint = "run `start`" if majority_has_data else advise_recovery(state)
     needs_install = any(host.data is Data.MEMBER and host.installed is None for host in state.hosts.values())
     if majority_has_data and needs_install:
         without_data = " ".join(

@@ -150,7 +150,7 @@ def refuse_vanished(desired: DesiredState, state: ClusterState) -> None:
         f"no host shows that it was ever a member ({marker}), but certs/{desired.cluster.name} records "
         f"{desired.cluster.name} as {formed}. A deploy would start an empty cluster; nothing was changed",
         "if the disks are not mounted, mount them. If the data is lost, run `restore --from latest`. For a new, empty "
-        f"cluster, first run `destroy --confirm {desired.cluster.name}` or move certs/{desired.cluster.name} aside",
+        f"cluster, first run `destroy` or move certs/{desired.cluster.name} aside",
         {
             name: "; ".join(
                 f"{path} {HOLDS.get(data, 'holds the data of an unknown cluster')}"

@@ -108,7 +108,7 @@ def test_other_tasks_are_refused_during_an_unfinished_restore(task: str) -> None
     ) as caught:
         refuse_task(cluster_spec(), note, Duties(task))
     assert caught.value.hint.startswith("run `start` to end it and keep the current data")
-    assert "`restore --undo --confirm demo`" in caught.value.hint
+    assert "`restore --undo`" in caught.value.hint
 
 
 def test_tasks_that_can_end_an_unfinished_restore_are_allowed() -> None:
@@ -117,7 +117,7 @@ def test_tasks_that_can_end_an_unfinished_restore_are_allowed() -> None:
         refuse_task(cluster_spec(), noting(note, note, note), task)
     with pytest.raises(Refused) as caught:
         refuse_task(cluster_spec(), noting(note, note, note), Duties("deploy"))
-    assert caught.value.hint.startswith("run `readdress --confirm demo` to finish it")
+    assert caught.value.hint.startswith("run `readdress` to finish it")
     refuse_task(cluster_spec(), noting(note, f"{PAST.stamp} readdress done\n", ""), Duties("deploy"))
     refuse_task(cluster_spec(), noting("", "", ""), Duties("deploy"))
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, field, replace
+from pathlib import Path
 
 import pytest
 
@@ -10,6 +11,8 @@ from etcdctl_remote.engine.session.consent import STALE, Consent, Declined
 from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.plan.step import Plan, Stage
 from etcdctl_remote.plan.steps.node import StopEtcd
+from etcdctl_remote.values.codes import Coded
+from tests.simulation.consent import Person, unattended_consent
 
 PLAN = Plan("stop demo", (Stage("stop", (StopEtcd("n1"), StopEtcd("n2"))),))
 DANGEROUS = replace(PLAN, dangers=("all is lost",))
@@ -101,6 +104,35 @@ def test_another_name_is_refused_for_a_plan_without_risk(yes: bool) -> None:
     """The operator meant another cluster, so --yes does not help."""
     with pytest.raises(UsageError, match="--confirm staging is not the cluster's name"):
         replace(consent(Somebody(), [], yes=yes), cluster="prod", confirm="staging").obtain(PLAN)
+
+
+def test_another_name_points_to_the_inventory_and_not_to_the_right_name() -> None:
+    wrong = Consent(print, Somebody(), cluster="prod", inventory=Path("eu/inventory.yaml"), confirm="staging")
+    with pytest.raises(UsageError) as caught:
+        wrong.obtain(DANGEROUS)
+    assert "eu/inventory.yaml, which holds the cluster prod" in caught.value.message
+    assert caught.value.hint == "if you meant the cluster staging, give its inventory with -i"
+    assert (caught.value.exit_code, caught.value.code) == (2, "usage")
+
+
+def test_without_a_terminal_the_flag_is_named_below_the_plan() -> None:
+    shown = list[Plan]()
+    with pytest.raises(UsageError) as caught:
+        unattended_consent(shown).obtain(DANGEROUS)
+    assert (shown, caught.value.exit_code, caught.value.code) == ([DANGEROUS], 2, "no-terminal")
+    assert caught.value.hint == "to confirm, give --confirm demo (--yes is not enough)"
+
+
+def test_an_objection_ends_the_task_only_if_nobody_can_overrule_it() -> None:
+    plan = DANGEROUS.with_objection(Refused(Coded("plain-clients", "clients use http"), "give them https"))
+    shown = list[Plan]()
+    unattended_consent(shown, confirm="demo").uphold_objection(plan)
+    replace(unattended_consent(shown), asker=Person()).uphold_objection(plan)
+    assert not shown
+    with pytest.raises(Refused) as caught:
+        unattended_consent(shown).uphold_objection(plan)
+    assert (shown, caught.value.exit_code, caught.value.code) == ([plan], 4, "plain-clients")
+    assert caught.value.hint.startswith("give them https. Otherwise, to confirm, give --confirm demo ")
 
 
 @dataclass

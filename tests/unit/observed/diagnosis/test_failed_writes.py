@@ -22,7 +22,7 @@ def timeouts_of(*names, **changes):
     [
         (["n2"], "`replace-node --name n2`"),
         (["n1", "n2"], "`compare`"),
-        (NAMES, "`restore --from latest --confirm demo`"),
+        (NAMES, "`restore --from latest`"),
     ],
 )
 def test_the_remedy_depends_on_how_many_members_are_sound(names, command):

@@ -199,4 +199,4 @@ def test_the_data_of_a_removed_member_does_not_count_towards_a_quorum(healthy):
     assert "`start`" in status(cluster, state, {}).advice[0]
     survivor = replace(state.hosts["n3"], own_members=tuple(m for m in before.members if m.name != "n1"))
     state = replace(state, hosts={**state.hosts, "n3": survivor})
-    assert "`recover --confirm" in status(cluster, state, {}).advice[0]
+    assert "`recover`" in status(cluster, state, {}).advice[0]

@@ -139,7 +139,7 @@ def test_two_damaged_members_of_three_need_recover():
     now = seen(leaderless(1), down(2, "database=damaged"), down(3, "database=damaged"))
     said = printed(now)
     assert said.startswith("demo is down\n")
-    assert "`recover --confirm demo`" in said
+    assert "`recover`" in said
     assert "`start`" not in said
     assert "replace-node" not in said
     refuse_startable(cluster_spec(), now, "")
@@ -147,7 +147,7 @@ def test_two_damaged_members_of_three_need_recover():
 
 def test_three_damaged_members_are_salvaged():
     state = seen(*(down(number, "database=damaged") for number in (1, 2, 3)))
-    assert "`recover --confirm demo`, which salvages" in printed(state)
+    assert "`recover`, which salvages" in printed(state)
     assert "`restore" not in printed(state)
 
 
@@ -156,7 +156,7 @@ def test_a_voter_outside_the_inventory_counts_without_a_quorum():
     lost = down(3, data=Data.EMPTY, unit=UnitState())
     said = printed(seen(leaderless(1, own_members=listed), leaderless(2), lost))
     assert "https://10.0.0.4:2380 is not in the inventory, but it is one of 4 voters" in said
-    assert "`recover --confirm demo`" in said
+    assert "`recover`" in said
 
 
 def test_running_members_that_cannot_be_asked_are_not_called_down():
@@ -185,7 +185,7 @@ def test_damage_in_an_old_log_leads_to_start_and_not_to_recover():
         printed(seen(leaderless(1), *(down(n, failure=logged, clock=clock) for n in (2, 3))))
         for clock in (1004.0, 5000.0)
     )
-    assert "`recover --confirm demo`" in fresh
+    assert "`recover`" in fresh
     assert "`start`" in old
     assert "recover" not in old
 

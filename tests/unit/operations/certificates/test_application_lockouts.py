@@ -12,6 +12,7 @@ from typing import Any
 
 import pytest
 
+from etcdctl_remote.engine.session.consent import Declined
 from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.local.shared_files import ExistingFile
 from etcdctl_remote.operations.certificates.export import export
@@ -20,6 +21,7 @@ from etcdctl_remote.pki.clients.applications import IssueOptions
 from etcdctl_remote.pki.clients.delivery import deliveries, holders
 from etcdctl_remote.pki.crl import Revoked, revoke
 from etcdctl_remote.pki.generation import State
+from tests.simulation.consent import Person
 from tests.simulation.deployment import Deployment, DeploymentFactory, ca_state
 from tests.unit.operations.certificates.application_trust import mutual_trust
 from tests.unit.pki import openssl
@@ -113,6 +115,47 @@ def test_without_a_terminal_a_lockout_keeps_its_exit_code_and_json_code(
             deployment.replace_ca(dry_run=dry_run)
         assert (caught.value.exit_code, caught.value.code) == (4, "refused")
         assert ca_state(deployment) is State.TRUST_BOTH
+
+
+def test_a_person_confirms_each_lockout_after_a_run_has_stopped_before_it(
+    make_deployment: DeploymentFactory, tmp_path: Path
+) -> None:
+    deployment = make_deployment()
+    issuing(deployment, tmp_path / "sql", kind="patroni")
+    for reached, why in ((State.TRUST_BOTH, "does not trust"), (State.NEW_LEAVES, "has a certificate from")):
+        with pytest.raises(Refused, match="The next state would lock out") as stopped:
+            deployment.replace_ca(asker=Person())
+        assert "--confirm" not in stopped.value.hint
+        with pytest.raises(Declined):
+            deployment.replace_ca(asker=Person(agrees=False))
+        assert ca_state(deployment) is reached
+        offered = deployment.shown[-1]
+        (danger,) = offered.dangers
+        assert danger.startswith(f"will be locked out: patroni ({why}")
+        assert any(note.startswith("the safe way: run `certs.") for note in offered.notes)
+        assert deployment.replace_ca(asker=Person(), dry_run=True).dangers == (danger,)
+    deployment.replace_ca(asker=Person())
+    assert ca_state(deployment) is None
+
+
+def test_the_name_at_the_question_accepts_no_application_that_came_later(
+    make_deployment: DeploymentFactory, tmp_path: Path
+) -> None:
+    class Overtaken(Person):
+        def typed(self, cluster: str, cost: str) -> bool:
+            late.rename(tmp_path / "billing")
+            return True
+
+    deployment = make_deployment()
+    issuing(deployment, tmp_path / "sql", kind="patroni")
+    for folder in ("billing", "updated"):
+        issuing(deployment, tmp_path / folder, name="billing")
+    late = (tmp_path / "billing").rename(tmp_path / "away")
+    waits(deployment)
+    obey(deployment, f"certs.export --name billing --out {tmp_path / 'updated'}")
+    with pytest.raises(Refused, match=r"would lock out .*billing"):
+        deployment.replace_ca(asker=Overtaken())
+    assert ca_state(deployment) is State.TRUST_BOTH
 
 
 @pytest.mark.parametrize("begun", [False, True])
@@ -252,7 +295,7 @@ def test_confirming_a_single_members_restart_does_not_skip_applications(
     issuing(deployment, out, kind="patroni")
     with pytest.raises(UsageError, match="nobody to ask") as caught:
         deployment.replace_ca()
-    assert "`rotate-certs --ca --pause-before-leaves --confirm demo`" in caught.value.hint
+    assert "to confirm, give --confirm demo --pause-before-leaves " in caught.value.hint
     deployment.replace_ca(pause="before-leaves", confirm="demo")
     assert ca_state(deployment) is State.TRUST_BOTH
     obey(deployment, *waits(deployment))

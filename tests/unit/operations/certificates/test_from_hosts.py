@@ -102,17 +102,18 @@ def test_ca_replacement_refuses_to_lock_out_unknown_applications(
     issue(deployment.cluster, IssueOptions(kind="patroni", out=str(out)), now)
     lost(deployment)
     for reached, confirmed in (
-        (State.TRUST_BOTH, "rotate-certs --ca --pause-before-drop --confirm demo"),
-        (State.NEW_LEAVES, "rotate-certs --ca --confirm demo"),
+        (State.TRUST_BOTH, "--confirm demo --pause-before-drop"),
+        (State.NEW_LEAVES, "--confirm demo"),
     ):
         for _ in range(2):
             with pytest.raises(
                 Refused, match=r"would lock out every application (that does not trust|with a certificate)"
             ) as caught:
                 deployment.replace_ca()
-            assert f"`{confirmed}`" in caught.value.hint
+            assert "Then continue with `rotate-certs --ca`" in caught.value.hint
             assert ca_state(deployment) is reached
             assert mutual_trust(deployment, out, "patroni") == (True, True)
+        assert f"to confirm, give {confirmed} (" in caught.value.hint
         if reached is State.TRUST_BOTH:
             bundle = deployment.store.root / "current" / "ca.crt"
             assert str(bundle) in caught.value.hint

@@ -79,7 +79,7 @@ def test_readdress_is_refused_if_a_host_has_data_of_an_older_cluster(
     with pytest.raises(Refused, match="data of 2 different clusters named demo") as caught:
         readdress(found, tmp_path)
     assert caught.value.hint.startswith(
-        "choose a node of the cluster that was in use last: `recover --node n2 --confirm demo` uses the data of n2"
+        "choose a node of the cluster that was in use last: `recover --node n2` uses the data of n2"
     )
     recover.recover(proven_session(found), unattended_consent(found.shown, confirm="demo"), tmp_path, "n2")
     assert world.holds() == [["first", "second"]] * 3
@@ -102,7 +102,7 @@ def test_outdated_unit_does_not_make_a_minority_count_as_a_quorum(
     world.machines["n1"].paths["/etc/systemd/system/etcd.service"] = type(unit)("file", text=short)
     with pytest.raises(Refused, match="only 2 of 5 members of demo have their data") as caught:
         readdress(found, tmp_path)
-    assert "`recover --node n2 --confirm demo`" in caught.value.hint
+    assert "`recover --node n2`" in caught.value.hint
 
 
 @pytest.mark.parametrize("hours", [0, 2])
@@ -128,7 +128,7 @@ def test_stopped_members_are_advised_start_before_readdress(
     found = moved_deployment(tmp_path, monkeypatch)
     found.world.stop_all()
     want = DesiredState(found.cluster, proven_session(found).certs.prepare(), {})
-    for way in ("run `start`, then `readdress` to move", "run `readdress --confirm demo`"):
+    for way in ("run `start`, then `readdress` to move", "run `readdress`"):
         with pytest.raises(Refused) as caught:
             planner.plan(want, found.world.observe())
         assert caught.value.hint.startswith(way)

@@ -160,7 +160,7 @@ def test_without_a_quorum_deploy_start_and_recover_advise_readdress(tmp_path: Pa
     ):
         with pytest.raises(Refused) as caught:
             refusing()
-        assert caught.value.hint.startswith("run `readdress --confirm demo`")
+        assert caught.value.hint.startswith("run `readdress`")
 
 
 def test_address_that_the_hosts_certificate_does_not_name_is_refused(tmp_path: Path) -> None:

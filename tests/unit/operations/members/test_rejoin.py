@@ -132,7 +132,7 @@ def test_another_host_is_refused(desired, world):
 def test_beside_a_majority_a_member_that_serves_alone_is_advised_to_rejoin(desired, world):
     alone(world)
     (found,) = diagnose(replace(desired.cluster, managed=False), world.observe())
-    assert "Run `replace-node --name n1 --confirm demo`" in found.advice
+    assert "Run `replace-node --name n1`" in found.advice
 
 
 def test_no_member_is_removed_whose_settings_have_another_peer_url(desired, world, monkeypatch):

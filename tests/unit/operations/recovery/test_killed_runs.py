@@ -154,7 +154,7 @@ def test_recover_uses_no_other_survivor_than_the_plan_names(operator, monkeypatc
         during_question.setattr(
             Consent, "obtain", lambda *given: operator.world.machines["n1"].log.append("late")
         )
-        with pytest.raises(Failed, match="run `recover --node n1 --confirm demo`"):
+        with pytest.raises(Failed, match="run `recover --node n1`"):
             operator.recover()
     assert operator.recover("n1").title == "recover demo from n1"
     assert operator.note().source == "n1"
@@ -208,7 +208,7 @@ def test_a_killed_undo_by_renames_is_reported_as_an_undo(operator, monkeypatch, 
     operator.kill_before(title, Operator.undo)
     note = operator.note()
     assert str(note).startswith("the undo of the restore")
-    assert "`restore --undo --confirm demo` to finish it" in advice(operator.deployment.cluster, note)
+    assert "`restore --undo` to finish it" in advice(note)
     started = operator.copy()
     started.start()
     assert "undo" not in str(started.note())

@@ -26,7 +26,7 @@ from etcdctl_remote.observed.state import ClusterState, Data, HostState
 from etcdctl_remote.operations.backups.surviving_logs import Survivor, choose, furthest, read_logs
 from etcdctl_remote.operations.recovery import other_members, resume, undo_renames
 from etcdctl_remote.operations.recovery import recover as module
-from etcdctl_remote.operations.recovery.hints import hint_on_failure, undo_hint
+from etcdctl_remote.operations.recovery.hints import UNDO_HINT, hint_on_failure
 from etcdctl_remote.operations.recovery.recover import (
     hint_next_best,
     loss_note,
@@ -235,9 +235,7 @@ def test_undo_hint_is_printed_only_once_an_undo_is_possible(
     monkeypatch.setattr(apply, "acquire_archives", lambda *given: {})
     with pytest.raises(Exit), report_problems("text", changes=True):
         module.recover(cluster.session(), unattended_consent([], confirm="demo"), tmp_path)
-    assert (
-        "`restore --undo --confirm demo` to get the previous data back" in capsys.readouterr().err
-    ) == expected
+    assert ("`restore --undo` to get the previous data back" in capsys.readouterr().err) == expected
 
 
 def test_recover_is_refused_if_the_database_exceeds_the_quota(
@@ -293,21 +291,18 @@ def test_damaged_survivor_data_is_reported_as_damaged(tmp_path: Path, why: str, 
 
 
 def test_hint_after_damaged_data_names_the_next_best_survivor(tmp_path: Path) -> None:
-    cluster = desired_cluster(tmp_path).cluster
     found = {one.node: one for one in (survivor("n1", 9), survivor("n2", 7))}
     with (
         pytest.raises(Unreadable) as caught,
-        hint_next_best(cluster, found, found["n1"]),
-        hint_on_failure(undo_hint(cluster)),
+        hint_next_best(found, found["n1"]),
+        hint_on_failure(UNDO_HINT),
     ):
         raise Unreadable("n1: its data is damaged")
-    assert caught.value.hint.startswith(
-        "run `recover --node n2 --confirm demo` to use the data of n2, up to entry 7;"
-    )
-    assert caught.value.hint.endswith("or restore a backup with `restore --from latest --confirm demo`")
-    with pytest.raises(Unreadable) as caught, hint_next_best(cluster, {"n1": found["n1"]}, found["n1"]):
+    assert caught.value.hint.startswith("run `recover --node n2` to use the data of n2, up to entry 7;")
+    assert caught.value.hint.endswith("or restore a backup with `restore --from latest`")
+    with pytest.raises(Unreadable) as caught, hint_next_best({"n1": found["n1"]}, found["n1"]):
         raise Unreadable("n1: its data is damaged")
-    assert caught.value.hint.startswith("run `recover --salvage --confirm demo`")
+    assert caught.value.hint.startswith("run `recover --salvage`")
 
 
 def test_loss_note_says_which_writes_may_be_lost(tmp_path: Path) -> None:

@@ -203,8 +203,8 @@ def test_interrupted_undo_is_reported_with_advice_to_rerun_undo(tmp_path: Path) 
         past = unfinished(want.cluster, now)
         if past and past.undone and not now.has_quorum:
             assert str(past).startswith("the undo of the restore that started on")
-            assert "run `restore --undo --confirm demo` to finish it" in advice(want.cluster, past)
-            assert "`restore` again" not in advice(want.cluster, past)
+            assert "run `restore --undo` to finish it" in advice(past)
+            assert "`restore` again" not in advice(past)
             count += 1
     assert count
 
@@ -228,7 +228,7 @@ def test_half_finished_restore_is_refused_until_every_host_is_switched(tmp_path:
             continue
         with pytest.raises(Refused, match="has not reached every host") as caught:
             refuse_half_swapped(ours(want, world), now)
-        assert "restore --undo --confirm demo" in caught.value.hint
+        assert "`restore --undo`" in caught.value.hint
         refused += 1
     assert refused
     world = restored(want)

@@ -140,9 +140,7 @@ def test_upgrade_is_refused_if_members_have_different_member_lists(deploy_releas
     refuse_list_mismatch(deployment.cluster, now)
     with pytest.raises(Refused, match="have different member lists") as caught:
         refuse_list_mismatch(deployment.cluster, odd)
-    assert (
-        "`replace-node --name n1 --confirm demo` to copy the data from the other members" in caught.value.hint
-    )
+    assert "`replace-node --name n1` to copy the data from the other members" in caught.value.hint
     assert {name for name, why in caught.value.hosts.items() if "(learner)" in why} == {"n1"}
 
 
@@ -198,9 +196,7 @@ def test_upgrade_is_refused_if_members_hold_different_data(deploy_release: Deplo
     deployment.diverged["n3"] = "a stray key"
     with pytest.raises(Refused, match="the data of n3 differs from that of the majority") as error:
         upgrade(deployment, Version(3, 6, 18))
-    assert (
-        "`replace-node --name n3 --confirm demo` to copy the data from the other members" in error.value.hint
-    )
+    assert "`replace-node --name n3` to copy the data from the other members" in error.value.hint
     assert set(error.value.hosts) == {"n1", "n2", "n3"}
     assert set(release_world(deployment).runs.values()) == {Version(3, 5, 37)}
     deployment.diverged["n2"] = "another"

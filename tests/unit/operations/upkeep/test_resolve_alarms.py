@@ -133,7 +133,7 @@ def test_member_with_different_data_is_named_and_the_alarm_stays(make_deployment
     world.alarms = [(world.id("n3"), "CORRUPT")]
     with pytest.raises(Refused, match="hold different data; no alarm was disarmed") as caught:
         run(deployment)
-    assert caught.value.hint.startswith("run `replace-node --name n3 --confirm demo`")
+    assert caught.value.hint.startswith("run `replace-node --name n3`")
     assert len(caught.value.hosts) == 3
     assert (world.alarms, world.done) == ([(world.id("n3"), "CORRUPT")], [])
 
@@ -155,7 +155,7 @@ def test_cluster_wide_corrupt_alarm_is_assigned_to_the_differing_member(
     with pytest.raises(Refused, match="no alarm was disarmed") as caught:
         run(deployment)
     assert caught.value.hint.startswith(
-        "run `replace-node --name n3 --confirm demo` to copy the data from the other members; then"
+        "run `replace-node --name n3` to copy the data from the other members; then"
     )
     assert world.alarms == [(0, "CORRUPT"), (world.id("n3"), "CORRUPT")]
     assert world.done == [("n1", "raise the alarm CORRUPT for n3, whose data differs")]
@@ -174,9 +174,7 @@ def test_leader_with_different_data_is_advised_for_replacement_first(
     world.alarms = [(0, "CORRUPT")]
     with pytest.raises(Refused) as caught:
         run(deployment)
-    assert caught.value.hint.startswith(
-        "run `move-leader --to n1`, then `replace-node --name n4 --confirm demo`"
-    )
+    assert caught.value.hint.startswith("run `move-leader --to n1`, then `replace-node --name n4`")
 
 
 def test_no_member_is_blamed_if_no_majority_agrees(make_deployment: DeploymentFactory) -> None:
@@ -201,7 +199,7 @@ def test_disarming_with_a_silent_member_requires_the_cluster_name(make_deploymen
         run(deployment)
     assert any("n3 did not respond and could not be compared" in note for note in deployment.shown[-1].notes)
     assert world.alarms
-    assert any("`replace-node --name n3 --confirm demo`" in note for note in run(deployment, "demo").notes)
+    assert any("`replace-node --name n3`" in note for note in run(deployment, "demo").notes)
     assert world.alarms == []
 
 
@@ -212,7 +210,7 @@ def test_corrupt_alarm_of_a_silent_member_is_not_disarmed(make_deployment: Deplo
     world.stop("n3")
     with pytest.raises(Refused, match="n3 raised the alarm CORRUPT and does not respond") as caught:
         run(deployment, "demo")
-    assert "`replace-node --name n3 --confirm demo`" in caught.value.hint
+    assert "`replace-node --name n3`" in caught.value.hint
 
 
 def test_nospace_is_not_resolved_while_a_member_does_not_respond(make_deployment: DeploymentFactory) -> None:

@@ -49,8 +49,8 @@ def test_confirm_is_asked_for_only_if_it_was_not_given():
     consent = replace(consent_on(out, yes=False, dry_run=False), cluster="demo", confirm="demo")
     assert consent.obtain(DANGEROUS)
     assert "--confirm" not in out.stderr.getvalue()
-    assert "--confirm" not in dry_run(DANGEROUS, confirm="demo")
-    assert "--confirm" in dry_run(DANGEROUS)
+    assert "asks for the cluster's name" not in dry_run(DANGEROUS, confirm="demo")
+    assert "asks for the cluster's name" in dry_run(DANGEROUS)
 
 
 @pytest.mark.parametrize("kind", ["ours", "attached"])

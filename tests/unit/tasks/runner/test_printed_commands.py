@@ -30,7 +30,6 @@ VALUE = "…"
 SAMPLES = {
     "--budget": "30",
     "--cluster": "demo",
-    "--confirm": "demo",
     "--crl": "inventory.yaml",
     "--date": "20261121T062927",
     "--free": "25",
@@ -156,6 +155,15 @@ def test_every_printed_command_passes_the_parser_and_its_tasks_checks(capsys):
 @pytest.mark.usefixtures("offline")
 def test_command_without_its_required_flag_exits_2():
     assert (exit_code(["compact"]), exit_code(["compact", "--older-than", "24h"])) == (2, 3)
+
+
+def test_only_the_question_and_the_help_of_flags_name_the_flag_that_answers_it():
+    """Advice is typed as printed. With --confirm, the plan and its warnings would scroll by unread."""
+    naming = {place.partition(":")[0] for place, text in messages() if "--confirm" in text}
+    assert naming == {"etcdctl_remote/engine/session/consent.py", "etcdctl_remote/tasks/runner/flags.py"}
+    answers = {"--confirm", "--yes", "-y"}
+    assert [command for command in printed_commands() if answers & set(command.split())] == []
+    assert [task for task in TASKS if "--confirm" in namespace[task].__doc__] == []
 
 
 def test_no_message_has_a_command_outside_backticks():

@@ -242,7 +242,7 @@ def test_cluster_that_once_ran_is_not_bootstrapped_again_on_blank_hosts(tmp_path
     assert "cluster abc123, seen running on 2026-11-21" in caught.value.message
     assert "nothing was changed" in caught.value.message
     assert caught.value.hosts == dict.fromkeys(("n1", "n2", "n3"), "/var/lib/etcd does not exist")
-    for way in ("mount", "restore", "`destroy --confirm demo`", "move certs/demo aside"):
+    for way in ("mount", "restore", "`destroy`", "move certs/demo aside"):
         assert way in caught.value.hint
 
 
@@ -286,7 +286,7 @@ def test_refuses_a_wiped_member(tmp_path: Path) -> None:
     ("gone", "way"),
     [
         (("n3",), "`start`"),
-        (("n2", "n3"), "`recover --confirm demo`"),
+        (("n2", "n3"), "`recover`"),
         (("n1", "n2", "n3"), "`restore --from"),
     ],
 )
