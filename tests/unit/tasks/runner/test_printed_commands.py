@@ -160,7 +160,11 @@ def test_command_without_its_required_flag_exits_2():
 def test_only_the_question_and_the_help_of_flags_name_the_flag_that_answers_it():
     """Advice is typed as printed. With --confirm, the plan and its warnings would scroll by unread."""
     naming = {place.partition(":")[0] for place, text in messages() if "--confirm" in text}
-    assert naming == {"etcdctl_remote/engine/session/consent.py", "etcdctl_remote/tasks/runner/flags.py"}
+    assert naming == {
+        "etcdctl_remote/engine/session/consent.py",
+        "etcdctl_remote/tasks/runner/flags.py",
+        "etcdctl_remote/command_line/doubts.py",  # takes the flag out of the line that it suggests
+    }
     answers = {"--confirm", "--yes", "-y"}
     assert [command for command in printed_commands() if answers & set(command.split())] == []
     assert [task for task in TASKS if "--confirm" in namespace[task].__doc__] == []
