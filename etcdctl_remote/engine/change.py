@@ -41,6 +41,8 @@ class Change:
     parts: Sequence[Part]
     asked: bool = False
     """Whether a plan was shown for confirmation. It had the forecasts of all parts that were still to run."""
+    has_incomplete_part: bool = False
+    """Whether a part that has run has left something to do."""
     _forecasts: dict[Part, Plan] = field(default_factory=dict)
 
     def run(self, operation: Operation) -> Plan:
@@ -50,9 +52,9 @@ class Change:
             plan = operation(self._with_hooks(self.parts), self._with_forecasts(self.parts))
             while waiting:
                 part = waiting.pop(0)
-                plan = plan.then(
-                    self.forecast(part, plan) if self.consent.dry_run else part.finish(self, plan)
-                )
+                result = self.forecast(part, plan) if self.consent.dry_run else part.finish(self, plan)
+                self.has_incomplete_part |= result.incomplete
+                plan = plan.then(result)
         except BaseException as error:
             for part in waiting:
                 part.after_failure(error)

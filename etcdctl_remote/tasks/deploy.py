@@ -20,8 +20,9 @@ from .runner.running import ChangeFlags, change, changing, consent_on, screen, s
 if TYPE_CHECKING:
     from .runner.running import Operation
 
-DEPLOY = Duties("deploy", clients=Job(sets_auth=True), sets_recipients=True)
-START = replace(upkeep("start"), store=StoreUse.OPTIONAL, needs_users=False, during_restore=True)
+DEPLOY = Duties("deploy", clients=Job(sets_auth=True), sets_recipients=True, ends_rebuild=True)
+_ALL_MEMBERS = replace(upkeep("start"), store=StoreUse.OPTIONAL, needs_users=False, during_restore=True)
+START = replace(_ALL_MEMBERS, during_adoption=True, ends_rebuild=True)
 
 
 @command
@@ -150,19 +151,25 @@ def deploy(context: Context, flags: ChangeFlags, unshared: bool = False) -> None
 
 @command
 def start(
-    context: Context, inventory: str = "", output: str = "text", yes: bool = False, dry_run: bool = False
+    context: Context,
+    inventory: str = "",
+    output: str = "text",
+    confirm: str = "",
+    yes: bool = False,
+    dry_run: bool = False,
 ) -> None:
     """Start all stopped members.
 
     A member that has lost its data is never started, and the task then fails.
     Unreachable hosts are skipped if a majority of the hosts is reachable.
+    Also finishes an interrupted restore, recovery or undo.
 
     Example: `etcdctl-remote start`
     """
     from ..operations.deploy.start_stop import start as operation
 
-    flags = ChangeFlags(inventory, output, yes, dry_run)
-    change(replace(START, during_adoption=True), operation, flags, "every started member is healthy")
+    flags = ChangeFlags(inventory, output, yes, dry_run, confirm)
+    change(START, operation, flags, "every started member is healthy")
 
 
 @command
@@ -186,7 +193,7 @@ def stop(
 
     flags = ChangeFlags(inventory, output, yes, dry_run, confirm)
     change(
-        replace(START, task="stop", needs_all_hosts=True),
+        replace(_ALL_MEMBERS, task="stop", needs_all_hosts=True),
         operation,
         flags,
         "every member is stopped. Next: `start`",
@@ -299,7 +306,11 @@ def destroy(
     if (undo and delete_data) or (date and not undo):
         raise UsageError("--undo cannot be used with --delete-data, and --date needs --undo")
     duties = replace(
-        rebuilding("destroy", outdated=outdated), keeps_schedule=False, unshared=True, during_adoption=False
+        rebuilding("destroy", outdated=outdated),
+        keeps_schedule=False,
+        unshared=True,
+        during_adoption=False,
+        ends_rebuild=False,
     )
     if undo:
         on_success = (

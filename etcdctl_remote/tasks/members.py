@@ -181,7 +181,7 @@ def readdress(context: Context, flags: ChangeFlags, name: str = "", address: str
         "Next: give the new endpoints to applications that are not under `clients`"
     )
     with hint_on_lost_host("readdress", choose_inventory(flags.inventory)):
-        change(Duties("readdress"), run, flags, on_success, journal_flags=journal_flags)
+        change(Duties("readdress", ends_rebuild=True), run, flags, on_success, journal_flags=journal_flags)
 
 
 TASKS = (members, move_leader, add_node, promote, remove_node, replace_node, readdress)

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 from copy import deepcopy
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta
+from functools import partial
 from itertools import count
 from pathlib import Path
 
@@ -12,19 +13,25 @@ import pytest
 
 from etcdctl_remote.engine.installation.choice import installation_of
 from etcdctl_remote.engine.rollout import apply, stability
+from etcdctl_remote.engine.session.duties import rebuilding, upkeep
+from etcdctl_remote.engine.session.records import Records
+from etcdctl_remote.observed.host.change_record import HostRecord
 from etcdctl_remote.operations.backups import drill
 from etcdctl_remote.operations.backups.fetch import FetchedBackup
+from etcdctl_remote.operations.connect.perform import perform
 from etcdctl_remote.operations.deploy.restart import restart
 from etcdctl_remote.operations.deploy.start_stop import start
 from etcdctl_remote.operations.patroni import old_keys
-from etcdctl_remote.operations.recovery import rebuild, recover, restore, resume, undo, undo_renames
+from etcdctl_remote.operations.recovery import ending, rebuild, recover, restore, resume, undo, undo_renames
 from etcdctl_remote.releases.acquire import Archive
+from etcdctl_remote.tasks.deploy import START
 from tests.simulation.attached import AttachedWorld, attached_session
 from tests.simulation.cluster import Crash
 from tests.simulation.consent import unattended_consent
 from tests.simulation.deployment import Deployment, new_deployment
 from tests.simulation.snapshots import SnapshotWorld
 
+RESTORE = rebuilding("restore", outdated=False)
 WORLDS = {"ours": SnapshotWorld, "attached": AttachedWorld}
 
 
@@ -34,6 +41,8 @@ class Operator:
 
     deployment: Deployment
     folder: Path
+    waits: list[timedelta] = field(default_factory=list)
+    """The time that has passed between the runs."""
 
     @property
     def world(self):
@@ -45,19 +54,24 @@ class Operator:
         return self.deployment.session()
 
     def restore(self, backup="old"):
-        return self._run(restore.restore, FetchedBackup(self.folder / backup, backup), self.folder)
+        return self._run(RESTORE, restore.restore, FetchedBackup(self.folder / backup, backup), self.folder)
 
     def undo(self):
-        return self._run(undo.undo, self.folder)
+        return self._run(RESTORE, undo.undo, self.folder)
 
-    def recover(self, node=""):
-        return self._run(recover.recover, self.folder, node)
+    def recover(self, node="", **options):
+        return self._run(
+            rebuilding("recover", outdated=False), partial(recover.recover, **options), self.folder, node
+        )
 
     def start(self):
-        return self._run(start)
+        return self._run(START, start)
 
     def restart(self):
-        return self._run(restart, ())
+        return self._run(upkeep("restart"), restart, ())
+
+    def wait(self, **span):
+        self.waits.append(timedelta(**span))
 
     def note(self):
         return installation_of(self.session()).read_note(self.world.observe())
@@ -93,8 +107,17 @@ class Operator:
             assert not self.world.stopped_api_servers
             assert not self.world.tools
 
-    def _run(self, operation, *arguments):
-        return operation(self.session(), unattended_consent([], confirm="demo"), *arguments)
+    def _run(self, duties, operation, *arguments):
+        session = self.session()
+        if session.cluster.managed:
+            session = replace(session, records=self._records(session.cluster.paths.restore_note))
+        consent = unattended_consent([], confirm="demo")
+        return perform(session, consent, duties, lambda *given: operation(*given, *arguments))
+
+    def _records(self, path):
+        """Read the hosts' notes, as a login does."""
+        files = {name: machine.paths.get(path) for name, machine in self.world.machines.items()}
+        return Records({name: HostRecord(restore_note=file.text) for name, file in files.items() if file})
 
 
 def new_operator(installation, folder, monkeypatch, size=3):
@@ -109,23 +132,25 @@ def new_operator(installation, folder, monkeypatch, size=3):
         monkeypatch.setattr(module, "read_logs", lambda session, state: session.world.logs(state))
     for reader in ("in_file", "on_host"):
         monkeypatch.setattr(old_keys, reader, lambda *given: old_keys.OldKeys(revision=2))
-    monkeypatch.setattr(rebuild, "verify_members", lambda *given: None)
+    for module in (ending, rebuild):
+        monkeypatch.setattr(module, "verify_members", lambda *given: None)
     monkeypatch.setattr(drill.DrillSite, "possible", False)
     monkeypatch.setattr(apply, "acquire_for_hosts", lambda *given: Archive(Path("etcd.tar.gz"), "0" * 64, 1))
     monkeypatch.setattr(stability, "SETTLE", 0.0)
     monkeypatch.setattr(stability, "INTERVAL", 0.0)
-    _advance_clocks(monkeypatch)
-    return Operator(deployment, folder)
+    operator = Operator(deployment, folder)
+    _advance_clocks(monkeypatch, operator.waits)
+    return operator
 
 
-def _advance_clocks(monkeypatch):
+def _advance_clocks(monkeypatch, waits):
     """No two runs begin in the same second."""
     seconds = count()
 
     class Clock(datetime):
         @classmethod
         def now(cls, tz=None):
-            return datetime.now(tz) + timedelta(seconds=next(seconds))
+            return datetime.now(tz) + sum(waits, timedelta(seconds=next(seconds)))
 
-    for module in (recover, restore, resume, undo, undo_renames):
+    for module in (recover, restore, undo, undo_renames):
         monkeypatch.setattr(module, "datetime", Clock)

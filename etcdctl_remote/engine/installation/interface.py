@@ -32,6 +32,13 @@ class MemberSettings:
     """The members that it is known to have had, as `NAME=URL`."""
 
 
+@dataclass(frozen=True, kw_only=True)
+class EndOfSwitch(Stage):
+    """The stage after which a rebuild owes only its ending."""
+
+    note: RestoreNote
+
+
 @dataclass(frozen=True)
 class Installation(ABC):
     """The installation on the hosts of one session. Its methods read and plan, and change no host."""
@@ -124,6 +131,10 @@ class Installation(ABC):
         """Return the note of the last rebuild; None if there is nothing to finish or to undo."""
 
     @abstractmethod
+    def note_at_login(self) -> RestoreNote | None:
+        """Return the note that the hosts had before the task ran. Hosts that do not answer are ignored."""
+
+    @abstractmethod
     def write_note(self, note: RestoreNote, title: str) -> Stage: ...
 
     @abstractmethod
@@ -137,5 +148,19 @@ class Installation(ABC):
         note = self.read_note(state)
         return None if note is None or note.done else note
 
-    def mark_done(self, note: RestoreNote) -> Stage:
-        return self.write_note(replace(note, done=True), "Record that the task has finished")
+    def switching(self, state: ClusterState) -> RestoreNote | None:
+        note = self.read_note(state)
+        return note if note and note.switching else None
+
+    def mark_serving(self, note: RestoreNote) -> Stage:
+        """Plan the last stage of a switch. `close` follows once the other parts of the change have run."""
+        serving = replace(note, done=False, serving=True)
+        stage = self.write_note(serving, "Record that the data is in place")
+        return EndOfSwitch(stage.title, stage.steps, note=serving)
+
+    def close(self, note: RestoreNote) -> Stage:
+        """Plan to record that a run has ended with all its parts."""
+        title = "Record that the task has finished"
+        if note.is_undo:
+            return self.delete_note(replace(note, serving=False), title)
+        return self.write_note(replace(note, done=True, serving=False), title)

@@ -104,12 +104,17 @@ class OurInstallation(Installation):
     def read_note(self, state: ClusterState) -> RestoreNote | None:
         return restore_state.read_note(self.cluster, state)
 
+    def note_at_login(self) -> RestoreNote | None:
+        return restore_state.note_at_login(self.session)
+
     def write_note(self, note: RestoreNote, title: str) -> Stage:
         path = self.cluster.paths.restore_note
-        subject = "that the task has finished" if note.done else "where the old data is kept"
         file = FileSpec(path, note.encode())
         return Stage(
-            title, tuple(WriteFiles(node, f"record in {path} {subject}", (file,)) for node in note.hosts)
+            title,
+            tuple(
+                WriteFiles(node, f"{title[0].lower()}{title[1:]}, in {path}", (file,)) for node in note.hosts
+            ),
         )
 
     def delete_note(self, note: RestoreNote, title: str) -> Stage:

@@ -1,7 +1,10 @@
-"""The note that a restore or recovery leaves on every host: the stamp of the old data, and whether it has finished.
+"""The note that a restore or recovery leaves on every host: the stamp of the old data, and how far the run has come.
 
-It is written before any member stops. Until a host says `done`, the hosts may hold data of two clusters, so every
-task that changes hosts is refused, except the one that wrote the note and those with `Duties.during_restore`.
+1. *Switching.* The note is written before any member stops. The hosts may now hold data of two clusters, so every task
+   that changes hosts is refused, except the one that wrote the note and those with `Duties.during_restore`.
+2. *Serving.* The data is in place and has had a quorum. Repairs may run again, but the run still owes its ending: the
+   verification, auth, the clients' files and Patroni (`recovery/ending.py`).
+3. *Done.* The note only serves an undo. An undo has the same phases, but deletes the note at its end.
 """
 
 from __future__ import annotations
@@ -11,6 +14,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from itertools import chain
+from urllib.parse import quote, unquote
 
 from ...desired.host.identity import Identity
 from ...desired.inventory.abilities import allows
@@ -21,8 +25,10 @@ from ...observed.host.file_state import PathState
 from ...observed.state import ClusterState, Data
 from ...plan.steps.data import ASIDE
 from ...plan.steps.restore import IDENTITY
+from ...values import untrusted
 from ...values.codes import Coded
-from ..session.duties import Duties
+from ...values.quantities import age
+from ..session.duties import REBUILT, Duties, StoreUse
 from ..session.session import Session
 
 TASKS = {"restore": "restore", "recover": "recovery", "readdress": "address change"}
@@ -31,6 +37,8 @@ SALVAGED = "salvaged"
 """The `source` of a recovery from damaged data. Once its members are stopped, nothing else shows the damage."""
 _UNDONE = re.compile("undone=([0-9a-f]{1,16})")
 _FROM = re.compile(f"from=(?P<source>{NAME.pattern}):(?P<id>[0-9a-f]{{1,16}})")
+_BACKUP = re.compile("backup=(.+)")
+_NEXT_RUN = "next-run-began"
 _STAMP = "%Y%m%dT%H%M%S"
 
 Observe = Callable[[Mapping[str, Sequence[str]]], ClusterState]
@@ -45,7 +53,7 @@ class RestoreNote:
     hosts: tuple[str, ...]
     """The hosts that have it: all, unless the run or its undo was interrupted."""
     done: bool
-    """Whether the run has succeeded. That is recorded once its members are healthy."""
+    """Whether the run has ended with all its parts."""
     task: str = "restore"
     """The task that wrote it, a key of `TASKS`."""
     undone: int = 0
@@ -56,6 +64,17 @@ class RestoreNote:
     """The id of the cluster that is built from `source`; 0 if unknown."""
     renaming_back: bool = False
     """Whether an undo by renames has begun. It builds no new cluster, so `undone` stays 0."""
+    serving: bool = False
+    """Whether the run, or its undo, has put its data in place and owes only its ending."""
+    backup: str = ""
+    """The name of the restored backup; empty if unknown."""
+    next_run_began: bool = False
+    """Whether a later run has begun. It replaces this note just before it changes any data."""
+
+    @property
+    def switching(self) -> bool:
+        """Whether the hosts may hold data of two clusters."""
+        return not (self.serving or self.done)
 
     @property
     def is_undo(self) -> bool:
@@ -91,7 +110,25 @@ class RestoreNote:
             words.append(f"undone={self.undone:x}")
         if self.renaming_back:
             words.append("renaming-back")
+        if self.serving:
+            words.append("serving")
+        if self.next_run_began:
+            words.append(_NEXT_RUN)
+        if self.backup:
+            words.append(f"backup={quote(untrusted.line(self.backup, 100))}")
         return f"{' '.join(words)}\n".encode()
+
+
+def describe_run(note: RestoreNote, now: datetime) -> str:
+    """Name a run by its source and its age, so that an undo is not taken for that of another run."""
+    source = ""
+    if note.backup:
+        source = f" of {note.backup}"
+    elif note.source and note.task == "restore":
+        source = f" of the backup whose SHA-256 begins with {note.source}"
+    elif note.source:
+        source = " from salvaged data" if note.source == SALVAGED else f" from the data of {note.source}"
+    return f"the {TASKS[note.task]}{source}, which started {age(now - note.began)} ago"
 
 
 def is_back(note: RestoreNote, state: ClusterState) -> bool:
@@ -134,6 +171,9 @@ def _newest(texts: Mapping[str, str]) -> RestoreNote | None:
     words = list(chain(*newest.values()))
     origin = next(filter(None, map(_FROM.fullmatch, words)), None)
     undone_ids = [int(match[1], 16) for match in map(_UNDONE.fullmatch, words) if match]
+    backup = next(filter(None, map(_BACKUP.fullmatch, words)), None)
+    # A host that an undo has not reached yet still says how far the run itself had come.
+    furthest = [own_words for own_words in newest.values() if _tells_of_undo(own_words)] or newest.values()
     return RestoreNote(
         stamp,
         tuple(newest),
@@ -143,7 +183,14 @@ def _newest(texts: Mapping[str, str]) -> RestoreNote | None:
         undone=max(undone_ids, default=0),
         source=origin["source"] if origin else "",
         cluster_id=int(origin["id"], 16) if origin else 0,
+        serving="serving" in chain(*furthest) and "done" not in words,
+        backup=untrusted.line(unquote(backup[1]), 100) if backup else "",
+        next_run_began=_NEXT_RUN in words,
     )
+
+
+def _tells_of_undo(words: Sequence[str]) -> bool:
+    return "renaming-back" in words or any(map(_UNDONE.fullmatch, words))
 
 
 def _words(text: str) -> list[str]:
@@ -222,15 +269,23 @@ def note_at_login(session: Session) -> RestoreNote | None:
     return _newest({name: host.restore_note for name, host in session.records.hosts.items()})
 
 
+def with_ending(session: Session, duties: Duties, note: RestoreNote | None) -> Duties:
+    """Give a task that ends an unfinished rebuild the duties of that rebuild, if this folder's store is current."""
+    takes_over = note and not note.done and duties.ends_rebuild and not duties.clients
+    if not takes_over or session.certs.readable() is None:
+        return duties
+    return replace(duties, clients=REBUILT, keeps_schedule=True, store=StoreUse.INSTALLS)
+
+
 def refuse_task(cluster: ClusterSpec, note: RestoreNote | None, duties: Duties) -> None:
-    """Refuse a task that changes hosts while a note is not done."""
+    """Refuse a task that changes hosts while a note is switching."""
     if note and not duties.during_restore and duties.task != note.task:
         refuse_unfinished(cluster, note)
 
 
 def refuse_unfinished(cluster: ClusterSpec, note: RestoreNote | None) -> None:
-    """Refuse if there is a note and it is not done."""
-    if note is None or note.done:
+    """Refuse if there is a note and it is switching."""
+    if note is None or not note.switching:
         return
     message = f"{note} has not finished; nothing was changed"
     if not allows(cluster, "deploy"):  # for attached clusters, scripts already rely on this code
@@ -245,6 +300,8 @@ def refuse_unfinished(cluster: ClusterSpec, note: RestoreNote | None) -> None:
 
 def advice(note: RestoreNote) -> str:
     """Name the commands that end an unfinished run; the first one loses no write."""
+    if note.serving:
+        return "its data is in place. Run `start`, which does the remaining steps and keeps all writes"
     if note.task != "restore" and not note.is_undo:
         return f"{advise_rerun(note)}. If the cluster is working, `start` also finishes it"
     return (

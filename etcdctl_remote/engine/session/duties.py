@@ -57,6 +57,10 @@ class Job:
     """The node that the task removes."""
 
 
+REBUILT = Job(sets_auth=True, rebuilds=True)
+"""What the clients need after etcd's data was replaced."""
+
+
 @dataclass(frozen=True)
 class BackupRecord:
     """The hosts' record of the last change, as a backup's manifest has it."""
@@ -88,6 +92,8 @@ class Duties:
     """Whether the nodes' users in etcd must exist before it plans."""
     during_restore: bool = False
     """Whether the task may run while a restore is unfinished: it finishes the restore, undoes it, or only stops members."""
+    ends_rebuild: bool = False
+    """Whether the task runs the ending of a restore, a recovery or an undo, be it its own or an unfinished one."""
     during_adoption: bool = False
     """Whether the task may run while an adoption is unfinished: it brings members back, and knows their old units."""
     adopts: bool = False
@@ -131,12 +137,12 @@ def looking(task: str, mode: Mode = "read", store: StoreUse = StoreUse.OPTIONAL)
 
 def rebuilding(task: str, *, outdated: bool, backup: BackupRecord | None = None) -> Duties:
     """Describe a task that gives all members other data."""
-    job = Job(sets_auth=True, rebuilds=True)
     return Duties(
         task,
-        clients=job,
+        clients=REBUILT,
         needs_users=False,
         during_restore=True,
+        ends_rebuild=True,
         during_adoption=True,
         outdated=outdated,
         backup=backup,

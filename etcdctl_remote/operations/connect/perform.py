@@ -7,8 +7,8 @@ from dataclasses import replace
 
 from ...engine.carry_out import Operation
 from ...engine.change import Change, Part
-from ...engine.installation.attached.record import read_restores
-from ...engine.rollout.restore_state import note_at_login, refuse_task
+from ...engine.installation.choice import installation_of
+from ...engine.rollout.restore_state import refuse_task, with_ending
 from ...engine.session.consent import Consent
 from ...engine.session.duties import Duties
 from ...engine.session.session import Session
@@ -17,20 +17,25 @@ from ..auth import node_users
 from ..backups.schedule_part import SchedulePart
 from ..clients.part import ClientsPart
 from ..patroni.part import PatroniPart
-from ..recovery.ending import ClusterIdPart
+from ..recovery.ending import ClosingPart, ClusterIdPart, VerificationPart
 from ..team import inventory_check
 from ..team.warnings_part import WarningsPart
 
 
 def perform(session: Session, consent: Consent, duties: Duties, operation: Operation) -> Plan:
     """Run an operation with its duties. Return the plan that was carried out, or would be in a dry run."""
-    managed = session.cluster.managed
-    note = note_at_login(session) if managed else read_restores(session).note(session.fleet.hosts)
-    refuse_task(session.cluster, note, duties)
-    new_data = duties.rebuilds or bool(note and not note.done)
+    cluster = session.cluster
+    managed = cluster.managed
+    note = installation_of(session).note_at_login()
+    refuse_task(cluster, note, duties)
+    duties = with_ending(session, duties, note)
+    unfinished = note if note and not note.done and duties.ends_rebuild else None
+    new_data = duties.rebuilds or unfinished is not None
     reverts = inventory_check.reverted_by_task(duties, inventory_check.unseen_changes(session))
 
     def parts() -> Iterator[Part]:
+        if unfinished:
+            yield VerificationPart(unfinished)
         if managed and duties.clients:
             yield ClientsPart(session, duties.clients)
         if managed and duties.keeps_schedule:
@@ -40,6 +45,9 @@ def perform(session: Session, consent: Consent, duties: Duties, operation: Opera
         if new_data and not managed:
             yield ClusterIdPart()
         yield PatroniPart(session, revives=new_data or duties.task == "start")
+        if duties.ends_rebuild:
+            has_clients = bool(cluster.clients) or cluster.auth is not None
+            yield ClosingPart(session, unfinished, lacks_store=managed and has_clients and not duties.clients)
 
     change = Change(session, consent, list(parts()))
     if managed and duties.needs_users and not session.access.behind:

@@ -1,4 +1,4 @@
-"""How `start` ends an unfinished restore, recovery or undo: it keeps the data that is in place."""
+"""How `start` ends the switch of an unfinished restore, recovery or undo: it keeps the data that is in place."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ def refuse_half_swapped(installation: Installation, state: ClusterState) -> None
     If the hosts have a mix of old and new data and no quorum, the larger group would silently win. If etcd has started
     without data on some hosts and no other member serves, the cluster would stay empty.
     """
-    note = installation.unfinished(state)
+    note = installation.switching(state)
     if note is None:
         return
     message = f"{note} has not reached every host"
@@ -41,7 +41,7 @@ def refuse_half_swapped(installation: Installation, state: ClusterState) -> None
 
 def with_restore_ended(installation: Installation, state: ClusterState, start: Plan) -> Plan:
     """Extend the plan of `start` so that it ends an unfinished run, and says which data it keeps."""
-    note = installation.unfinished(state)
+    note = installation.switching(state)
     if note is None:
         return start
     original_run = note.without_undo()
@@ -49,10 +49,12 @@ def with_restore_ended(installation: Installation, state: ClusterState, start: P
     ids_in_use = {host.marker.cluster_id for host in (state.serving or state.hosts).values() if host.marker}
     ids_of_old_data = {note.undone, *(old.cluster_id for old in swapped.values())}
     if swapped and ids_in_use.isdisjoint(ids_of_old_data):
-        end = installation.mark_done(original_run)
+        end = installation.mark_serving(original_run)
         origin = f"the data on {', '.join(swapped)} is from {original_run}"
     else:
-        end = installation.delete_note(note, f"Delete the record of {original_run}")
+        # Data that an undo has put back may have older users than the clients have, so it needs the ending too.
+        title = f"Delete the record of {original_run}"
+        end = installation.mark_serving(note) if note.is_undo else installation.delete_note(note, title)
         origin = f"the data is from before {original_run}"
     outsider_notes = [
         f"{name} is not in the running cluster: {require_runner(state.hosts[name]).advise_stop(name)}, then "

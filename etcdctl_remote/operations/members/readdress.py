@@ -47,7 +47,7 @@ def follow_inventory(session: Session, consent: Consent, folder: Path, name: str
     desired = DesiredState(cluster, session.certs.prepare())
     state = apply.observe(session, desired)
     note = unfinished(cluster, state)
-    rebuild_unfinished = note is not None and note.task == MOVE
+    rebuild_unfinished = note is not None and note.switching and note.task == MOVE
     session = session.among(_members(cluster, state))
     if rebuild_unfinished or (majority_readdressed(cluster, state) and not name):
         return readdress_rebuild(session, consent, folder)

@@ -7,7 +7,7 @@ from ...engine.session.session import Session
 from ...errors import Failed, Problem
 from ...plan.step import Plan, Stage
 from ...plan.steps.edit_snapshot import EditSnapshot
-from ...plan.steps.restore import PutBack, SwapData
+from ...plan.steps.restore import replaces_data
 from .outage_pause import PlannedOutage
 from .resume import MAY_BE_PAUSED, resume, resume_led, with_resume_notes
 
@@ -28,8 +28,7 @@ class PatroniPart(Part):
 
     def forecast(self, plan: Plan) -> Plan:
         pause = self._outage.forecast(plan)
-        replaces_keys = any(isinstance(step, SwapData | PutBack) for step in plan.steps)
-        return with_resume_notes(self._session, pause) if self._revives and not replaces_keys else pause
+        return with_resume_notes(self._session, pause) if self._revives and not replaces_data(plan) else pause
 
     def before_stage(self, stage: Stage) -> None:
         self._outage.before_stage(stage)

@@ -1,9 +1,55 @@
-"""The parts that end a rebuild."""
+"""The parts that end a rebuild. Whichever task ends one runs them all, so it ends as if it had never been interrupted.
+
+The clients, the schedule and Patroni lie between `VerificationPart` and `ClosingPart`: see `connect/perform.py`.
+"""
 
 from __future__ import annotations
 
+from dataclasses import dataclass
+
 from ...engine.change import Change, Part
-from ...plan.step import Plan
+from ...engine.installation.choice import installation_of
+from ...engine.installation.interface import EndOfSwitch
+from ...engine.rollout.restore_state import RestoreNote
+from ...engine.rollout.stability import observe_stable
+from ...engine.session.session import Session
+from ...errors import Failed
+from ...plan.step import Fact, Plan
+from ...plan.steps.restore import replaces_data
+from .verify_members import verify_members
+
+
+def _owing_its_ending(plan: Plan, unfinished: RestoreNote | None) -> RestoreNote | None:
+    """Return the run whose data is in place after this plan, if it has not ended."""
+    switches = [stage.note for stage in plan.stages if isinstance(stage, EndOfSwitch)]
+    if switches:
+        return switches[-1]
+    return unfinished if unfinished and unfinished.serving else None
+
+
+@dataclass(eq=False)
+class VerificationPart(Part):
+    """Compare the members after an unfinished rebuild. A run that replaces the data compares them itself."""
+
+    unfinished: RestoreNote
+
+    def forecast(self, plan: Plan) -> Plan:
+        note = _owing_its_ending(plan, self.unfinished)
+        # After an undo by renames, each member has what it had before, even if the members differed.
+        if note is None or note.renaming_back or replaces_data(plan):
+            return Plan("")
+        return Plan("", notes=(Fact(f"the members are compared, and the rest of {note} is done"),))
+
+    def finish(self, change: Change, plan: Plan) -> Plan:
+        if not self.forecast(plan).notes:
+            return Plan("")
+        confirmed = change.confirm(self, plan)
+        try:
+            verify_members(confirmed, observe_stable(confirmed), None, ())
+        except Failed as problem:  # auth and the clients must not wait for the repair of a member
+            hosts = (f"{name}: {message}" for name, message in problem.hosts.items())
+            return Plan("", notes=(problem.what, *hosts, problem.hint), incomplete=True)
+        return change.forecast(self, plan)
 
 
 class ClusterIdPart(Part):
@@ -14,3 +60,35 @@ class ClusterIdPart(Part):
 
         follow_cluster_id(change.session)
         return Plan("")
+
+
+@dataclass(eq=False)
+class ClosingPart(Part):
+    """Record that the rebuild has finished, unless an earlier part has left something to do."""
+
+    session: Session
+    unfinished: RestoreNote | None
+    """The run that was unfinished when this task began."""
+    lacks_store: bool
+    """Whether the clients' part was left out, because this folder has no current certificates."""
+
+    forecasts_again = True
+
+    def forecast(self, plan: Plan) -> Plan:
+        note = _owing_its_ending(plan, self.unfinished)
+        if note is None:
+            return Plan("")
+        if self.lacks_store:
+            why = (
+                "auth and the clients' files may not fit the data, and this folder has no current certificates to "
+                "update them. Run `start` in the folder that has them"
+            )
+            return Plan("", notes=(why,), left_out=("the clients",), incomplete=True)
+        return Plan("", (installation_of(self.session).close(note),)).as_outline()
+
+    def finish(self, change: Change, plan: Plan) -> Plan:
+        if change.has_incomplete_part:
+            return Plan("")
+        if closing := change.forecast(self, plan):
+            change.confirm(self, plan).execute(closing)
+        return closing

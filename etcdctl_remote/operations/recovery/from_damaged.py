@@ -98,9 +98,14 @@ def _before_stop(job: Rebuild) -> tuple[Stage, ...]:
     def still_down(state: ClusterState) -> str | None:
         return "the cluster has a quorum again" if state.has_quorum else None
 
-    return *rebuild.tools(job), *rebuild.prepare(job), replace(rebuild.write_note_stage(job), gate=still_down)
+    return (
+        *rebuild.begin(job),
+        *rebuild.tools(job),
+        *rebuild.prepare(job),
+        replace(rebuild.write_note_stage(job), gate=still_down),
+    )
 
 
 def _switch(job: Rebuild) -> tuple[Stage, ...]:
     stop = rebuild.stop(job.installation, job.state)
-    return *stop, rebuild.swap(job), *rebuild.start(job), job.installation.mark_done(job.note)
+    return *stop, rebuild.swap(job), *rebuild.start(job), job.installation.mark_serving(job.note)

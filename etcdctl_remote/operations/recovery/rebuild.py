@@ -61,6 +61,8 @@ class Rebuild:
     """The interrupted run that this one continues. The old data stays in the directory that it was first moved to."""
     origin: str = ""
     """Where the snapshot comes from, as `RestoreNote.source` says it."""
+    backup: str = ""
+    """The name of the backup that is restored, or whose restore is undone."""
     pause: Pause | None = None
     """What is known of the snapshot's keys, and the edits that pause Patroni. None for `readdress`, which edits nothing."""
     token: str = field(default_factory=lambda: secrets.token_hex(16))
@@ -101,6 +103,7 @@ class Rebuild:
             task=self.task,
             source=self.origin,
             cluster_id=self.cluster_id,
+            backup=self.backup,
         )
 
     def identity(self, node: str) -> bytes:
@@ -122,6 +125,20 @@ def needs_login(cluster: ClusterSpec, old: OldKeys) -> bool:
 
 
 # -- stages, in their order --------------------------------------------------------------------
+
+
+def begin(job: Rebuild) -> Iterator[Stage]:
+    """Plan to mark the note of the previous run. If this run stops early, an undo must not take that one for it."""
+    if former := _former_run(job):
+        yield job.installation.write_note(
+            replace(former, next_run_began=True), "Record that this task has begun"
+        )
+
+
+def _former_run(job: Rebuild) -> RestoreNote | None:
+    """Return the note that this run replaces, if an undo can still reach its old data."""
+    former = None if job.earlier else job.installation.read_note(job.state)
+    return None if former and former.is_undo and former.serving else former
 
 
 def trials(installation: Installation, state: ClusterState) -> Iterable[Stage]:
@@ -285,7 +302,7 @@ def undo_note(job: Rebuild) -> str:
 
 def lost_undo_notes(job: Rebuild) -> Iterator[LossNote]:
     """Warn that the last finished restore or recovery can no longer be undone after this one."""
-    if not job.earlier and (former := job.installation.read_note(job.state)):
+    if former := _former_run(job):
         yield LossNote(
             f"the data from before {former} stays in {former.aside}, but no undo reaches it any more"
         )
@@ -300,15 +317,21 @@ def cleanup_on_failure(session: Session, job: Rebuild) -> Iterator[None]:
     try:
         yield
     except Problem:
-        steps = []
-        for node, member in job.members.items():
-            prepared = (f"{place}/{PREPARED}" for place in (member.data, member.wal) if place)
-            steps.append(
-                Remove(node, "remove the prepared data", (*prepared, *job.installation.temporary_tools))
-            )
         with suppress(Problem):
-            take_back(session, Plan(f"restore {job.cluster.name}", (Stage("Clean up", tuple(steps)),)))
+            take_back(session, Plan(f"restore {job.cluster.name}", (clean_up(job.installation, job.state),)))
         raise
+
+
+def clean_up(installation: Installation, state: ClusterState) -> Stage:
+    """Plan to remove the prepared data, and the tools that were brought for it."""
+    steps = []
+    for node in installation.cluster.nodes:
+        member = installation.member(state, node.name)
+        prepared = (f"{place}/{PREPARED}" for place in (member.data, member.wal) if place)
+        steps.append(
+            Remove(node.name, "remove the prepared data", (*prepared, *installation.temporary_tools))
+        )
+    return Stage("Clean up", tuple(steps))
 
 
 def switch_and_verify(session: Session, job: Rebuild, switch: Plan, expected: Content | None = None) -> None:

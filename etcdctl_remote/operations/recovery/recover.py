@@ -195,6 +195,7 @@ def _before_stop(job: Rebuild, choice: Choice) -> tuple[Stage, ...]:
         return conditions.no_quorum(state)
 
     return (
+        *rebuild.begin(job),
         *rebuild.trials(job.installation, job.state),
         *rebuild.tools(job),
         replace(rebuild.write_note_stage(job), gate=still_no_quorum),
@@ -207,7 +208,7 @@ def _after_stop(job: Rebuild, best: Survivor) -> tuple[Stage, ...]:
         *rebuild.prepare(job),
         rebuild.swap(job),
         *rebuild.start(job),
-        job.installation.mark_done(job.note),
+        job.installation.mark_serving(job.note),
     )
 
 

@@ -15,8 +15,8 @@ Dangers, and what is done about them:
 - An old leader key makes Patroni promote a replica. That key is not restored: see `patroni/rebuild_pause.py`.
 - The backup may be forged. The plan and the question warn if no signature or journal proves its origin.
 - The restore may be a mistake, or be interrupted. The old data is moved aside, and `restore --undo` brings it back. A
-  second run continues the first, and keeps the same old data. If the same backup is already in place, the second run
-  only does the remaining steps.
+  second run continues the first, and keeps the same old data. If the same backup already serves, the second run only
+  does the remaining steps, however late it comes.
 """
 
 from __future__ import annotations
@@ -64,8 +64,7 @@ def restore(session: Session, consent: Consent, backup: FetchedBackup, folder: P
     cluster = installation.cluster
     _refuse_unfit(cluster, backup)
     installation.refuse_unrestorable(state)
-    earlier = resume.interrupted_run(installation, state)
-    unfinished = earlier or resume.awaiting_patroni(installation, state)
+    unfinished = installation.unfinished(state)
     if unfinished and unfinished.source == backup.checksum and resume.is_in_place(session, unfinished, state):
         return resume.finish(session, consent, unfinished)
     other_members.refuse_running(installation, state)
@@ -84,8 +83,9 @@ def restore(session: Session, consent: Consent, backup: FetchedBackup, folder: P
         backup.path,
         command=revisions.restore_command_with_bump(cluster, state, revision, at),
         at=at,
-        earlier=earlier,
+        earlier=resume.interrupted_run(installation, state),
         origin=backup.checksum,
+        backup=backup.name,
         pause=Pause.of(session, keys_in_backup.result(), folder),
     )
     restore_plan = plan(job, backup, trial)
@@ -130,6 +130,7 @@ def plan(job: Rebuild, backup: FetchedBackup, trial: DrillResult | None) -> Plan
 
 def _before_stop(job: Rebuild) -> tuple[Stage, ...]:
     return (
+        *rebuild.begin(job),
         *rebuild.trials(job.installation, job.state),
         *rebuild.tools(job),
         *rebuild.prepare(job),
@@ -139,7 +140,7 @@ def _before_stop(job: Rebuild) -> tuple[Stage, ...]:
 
 def _switch(job: Rebuild) -> tuple[Stage, ...]:
     stop = rebuild.stop(job.installation, job.state)
-    return *stop, rebuild.swap(job), *rebuild.start(job), job.installation.mark_done(job.note)
+    return *stop, rebuild.swap(job), *rebuild.start(job), job.installation.mark_serving(job.note)
 
 
 def _execute(session: Session, restore_plan: Plan, job: Rebuild, content: Content | None) -> None:

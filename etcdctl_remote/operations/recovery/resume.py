@@ -8,50 +8,37 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import replace
-from datetime import UTC, datetime, timedelta
 
 from ...engine.installation.interface import Installation
 from ...engine.rollout.restore_state import MovedAside, RestoreNote, is_back, mixed
 from ...engine.session.consent import Consent
 from ...engine.session.session import Session
-from ...observed.state import ClusterState, Data
+from ...observed.state import ClusterState, Data, quorum
 from ...plan.step import Plan
 from ..backups.surviving_logs import Survivor, read_logs, refuse_unread
 from ..deploy.start_stop import start
-from ..patroni.resume import still_paused
-
-IN_USE = timedelta(hours=1)
-"""A cluster that is up this long after its restore started is in use, even if the note says unfinished."""
 
 
 def finish(session: Session, consent: Consent, note: RestoreNote) -> Plan:
-    """Finish a run whose data is in place: start the members that are down, and close the note."""
-    session.ui.tell(f"{note} was interrupted. This run only finishes it, and keeps any writes since")
-    if note.done:
-        session.ui.warn(
-            "no data is replaced now. To restore this backup once more, run the task again when Patroni's pause has "
-            "ended; `patronictl resume` ends it by hand"
-        )
+    """Finish a run whose data is in place: start the members that are down. The parts of `ending.py` follow."""
+    session.ui.tell(f"{note} has not finished. This run only finishes it, and keeps any writes since")
     return start(session, consent)
 
 
 def is_in_place(session: Session, note: RestoreNote, state: ClusterState) -> bool:
-    """Whether every host has the data of this run, and clients may have written to it."""
-    swapped = all(
-        host.data is Data.MEMBER
+    """Whether the data of this run serves or can start again, and clients may have written to it."""
+    holders = {
+        name: host
+        for name, host in state.hosts.items()
+        if host.data is Data.MEMBER
         and host.installed
         and host.marker
         and host.marker.cluster_id == note.cluster_id
-        for host in state.hosts.values()
-    )
-    return swapped and had_leader(session, state)
-
-
-def awaiting_patroni(installation: Installation, state: ClusterState) -> RestoreNote | None:
-    """Return the note of a recent run that has done everything but end Patroni's pause."""
-    note = installation.read_note(state)
-    is_recent = note and note.done and datetime.now(UTC) < note.began + IN_USE
-    return note if is_recent and any(still_paused(installation.session)) else None
+    }
+    if state.has_quorum:
+        return not holders.keys().isdisjoint(state.serving or state.denied)
+    can_start = len(holders) >= quorum(len(state.hosts)) and not mixed(session.cluster, state)
+    return can_start and had_leader(session, replace(state, hosts=holders))
 
 
 def had_leader(session: Session, state: ClusterState) -> bool:
@@ -61,33 +48,26 @@ def had_leader(session: Session, state: ClusterState) -> bool:
 
 def interrupted_run(installation: Installation, state: ClusterState) -> RestoreNote | None:
     """Return the note of the run to continue; None if this run is a new one."""
-    stopped = installation.unfinished(state) and not state.has_quorum
+    stopped = installation.switching(state) and not state.has_quorum
     logs = read_logs(installation.session, state) if stopped else {}
-    return note_to_continue(installation, state, logs, datetime.now(UTC))
+    return note_to_continue(installation, state, logs)
 
 
 def note_to_continue(
-    installation: Installation, state: ClusterState, logs: Mapping[str, Survivor], at: datetime
+    installation: Installation, state: ClusterState, logs: Mapping[str, Survivor]
 ) -> RestoreNote | None:
     """Return the note of the run to continue; None if there is none, or if its new cluster has been in use.
 
-    Without a quorum, the `logs` show whether the cluster has been in use.
+    Without a quorum, the `logs` show whether that cluster has had a leader.
     """
-    note = installation.unfinished(state)
+    note = installation.switching(state)
     if note is None or is_back(note, state):
         return None
-    if mixed(installation.cluster, state):
+    moved_aside = installation.moved_aside(note, state)
+    if mixed(installation.cluster, state) or any(old.started_empty for old in moved_aside.values()):
         return note
-    if any(old.started_empty for old in installation.moved_aside(note, state).values()):
-        return note
-    in_use_from = note.began + IN_USE
-    if state.has_quorum:
-        was_in_use = at >= in_use_from or note.task != "restore"
-    else:
-        was_in_use = at >= in_use_from and any(
-            log.had_leader and log.written > in_use_from for log in logs.values()
-        )
-    return None if was_in_use else note
+    in_use = any(state.has_quorum or (name in logs and logs[name].had_leader) for name in moved_aside)
+    return None if in_use else note
 
 
 def find_data_to_recover(

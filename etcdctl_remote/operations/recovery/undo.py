@@ -8,6 +8,7 @@ Dangers, and what is done about them:
   are not renamed back: the data of the old member with the newest log is restored with higher revisions.
 - That restore needs free space, and old data that can be read. It is prepared while the restored cluster still runs. If
   it fails, a second plan renames the directories back (`undo_renames`), and says which clients must restart.
+- The operator may mean a later run that stopped before it changed any data. Then only its preparation is undone.
 - The run may be interrupted. The next run starts again from the old data, or only finishes if all hosts have it in place.
 
 Renames are also used if the old data has no majority, or if etcd cannot raise revisions and the data needs no change.
@@ -28,10 +29,12 @@ from ...desired.inventory.abilities import allows
 from ...desired.inventory.model import ClusterSpec
 from ...engine.carry_out import carry_out
 from ...engine.installation.choice import installation_of
+from ...engine.installation.interface import Installation
 from ...engine.rollout.checks.release import member_versions
 from ...engine.rollout.restore_state import (
     MovedAside,
     RestoreNote,
+    describe_run,
     is_back,
     marked_back,
     stamp_of,
@@ -65,6 +68,8 @@ def undo(session: Session, consent: Consent, folder: Path) -> Plan:
     cluster = installation.cluster
     installation.refuse_unrestorable(state)
     note = installation.read_note(state)
+    if note and note.next_run_began:
+        return _undo_preparation(installation, consent, note, state)
     if note and _is_undone(session, note, state):
         return resume.finish(session, consent, note)
     old_state = old_members(state, note, installation.moved_aside(note, state)) if note else None
@@ -84,6 +89,7 @@ def undo(session: Session, consent: Consent, folder: Path) -> Plan:
         command=command,
         at=at,
         earlier=note,
+        backup=note.backup,
         pause=pause,
     )
     by_renames = partial(_fall_back_to_renames, consent, job, pause)
@@ -113,6 +119,28 @@ def undo(session: Session, consent: Consent, folder: Path) -> Plan:
     return undo_plan
 
 
+def _undo_preparation(
+    installation: Installation, consent: Consent, note: RestoreNote, state: ClusterState
+) -> Plan:
+    """Undo a run that stopped before it changed any data. The `note` is still that of the run before it."""
+    session = installation.session
+    stages = (
+        rebuild.clean_up(installation, state),
+        installation.write_note(
+            replace(note, next_run_began=False), "Record that nothing is left of that run"
+        ),
+    )
+    notes = (
+        "the last restore or recovery stopped before it had changed any data, so no data is replaced now",
+        f"a further `restore --undo` would reach {describe_run(note, datetime.now(UTC))}",
+    )
+    undo_plan = Plan(
+        f"undo the preparation of new data in {session.cluster.name}", stages, notes
+    ).as_outline()
+    carry_out(session, consent, undo_plan, state, canary=False)
+    return undo_plan
+
+
 def _prepare(session: Session, job: Rebuild, old_state: ClusterState, logs: Mapping[str, Survivor]) -> str:
     """Restore the old data beside the present data. Return an empty string, or why that has failed.
 
@@ -137,6 +165,8 @@ def _is_undone(session: Session, note: RestoreNote, state: ClusterState) -> bool
 
     If the cluster has had a leader since, a host without data does not count: it has lost its data after that undo.
     """
+    if note.is_undo and note.serving:
+        return True
     return marked_back(note, state) and (is_back(note, state) or resume.had_leader(session, state))
 
 
@@ -167,6 +197,7 @@ def plan(job: Rebuild, old_state: ClusterState, best: Survivor) -> Plan:
         "revisions continue above all earlier ones, so clients that watch keys will reload them"
     )
     notes = (
+        f"this undoes {describe_run(job.earlier or job.note, job.at)}",
         LossNote(
             f"{cluster.name} is unavailable to all clients for some seconds, while it switches to the prepared data",
             restates=Risk.OUTAGE.value,
@@ -189,7 +220,7 @@ def _switch(job: Rebuild) -> tuple[Stage, ...]:
         *rebuild.stop(job.installation, job.state),
         rebuild.swap(job, "undone"),
         *rebuild.start(job),
-        job.installation.delete_note(note, f"Delete the record of {job.note}"),
+        job.installation.mark_serving(note),
     )
 
 
@@ -251,7 +282,7 @@ def _read_old_data(session: Session, old_state: ClusterState, note: RestoreNote)
     """
     data_dirs = {node: config.data for node, config in old_state.installed.items()}
     old = old_keys.newest(session, {node: (data,) for node, data in data_dirs.items()})
-    if old.revision is None and note.done:  # no downgrade is possible while a restore is unfinished
+    if old.revision is None and not note.switching:  # no downgrade is possible during the switch
         raise Refused(
             "no database from before the restore could be downloaded and read, so it is unknown whether the members "
             "would start with it; nothing was changed",
@@ -267,7 +298,7 @@ def _refuse_newer(cluster: ClusterSpec, state: ClusterState, note: RestoreNote, 
     if old.cluster.minor <= cluster.version.minor:
         return
     line = f"3.{old.cluster.minor}"
-    ready_for_upgrade = note.done and state.serving.keys() == state.hosts.keys()
+    ready_for_upgrade = not note.switching and state.serving.keys() == state.hosts.keys()
     if line not in versions.lines():
         fix = _FROM_BACKUP
     elif ready_for_upgrade or not allows(cluster, "upgrade"):

@@ -21,7 +21,7 @@ from ...plan import conditions
 from ...plan.step import LossNote, Plan, Stage
 from ...plan.steps.api_server import StartApiServer
 from ...plan.steps.data import ASIDE
-from ...plan.steps.node import StartEtcd
+from ...plan.steps.node import Remove, StartEtcd
 from ...plan.steps.restore import Places, PutBack
 from ...values.codes import Coded
 from ..deploy.start_stop import plan_whole_start
@@ -50,30 +50,32 @@ def undo_by_renames(session: Session, consent: Consent, why: str, notes: Sequenc
 
 
 def _execute(session: Session, undo_plan: Plan, why: str) -> None:
-    """Rename, start the members if they can form a quorum, and delete the note."""
-    *renames, delete_note = undo_plan.stages
+    """Rename, and start the members if they can form a quorum. Otherwise delete the note, which would block a recovery."""
+    *renames, mark_serving = undo_plan.stages
     if renames:
         session.execute(replace(undo_plan, stages=tuple(renames)))
         revisions.tell_restarts(session)
-    installation, state = installation_of(session).for_rebuild()
-    members = [name for name, host in state.hosts.items() if host.data is Data.MEMBER]
-    can_form_quorum = len(members) >= quorum(len(state.hosts))
-    if can_form_quorum:
-        start = plan_whole_start(installation, state, session.certs.load())
-        allow_announced(session, StartEtcd, StartApiServer).execute(start)
-    session.execute(replace(undo_plan, stages=(delete_note,)))
     if why:
         session.ui.tell(WATCHERS)
-    if not can_form_quorum:
-        raise Failed(
-            f"the restore was undone, but no member was started: before the restore, {_who_had(members)} data of "
-            f"{session.cluster.name}",
-            "run `recover` to rebuild the cluster from the remaining data, or `restore --from latest` to use a backup",
-        )
+    installation, state = installation_of(session).for_rebuild()
+    members = [name for name, host in state.hosts.items() if host.data is Data.MEMBER]
+    if len(members) >= quorum(len(state.hosts)):
+        start = plan_whole_start(installation, state, session.certs.load())
+        allow_announced(session, StartEtcd, StartApiServer).execute(start)
+        session.execute(replace(undo_plan, stages=(mark_serving,)))
+        return
+    if note := installation.read_note(state):
+        deletion = installation.delete_note(note.without_undo(), f"Delete the record of {note}")
+        allow_announced(session, Remove).execute(replace(undo_plan, stages=(deletion,)))
+    raise Failed(
+        f"the restore was undone, but no member was started: before the restore, {_who_had(members)} data of "
+        f"{session.cluster.name}",
+        "run `recover` to rebuild the cluster from the remaining data, or `restore --from latest` to use a backup",
+    )
 
 
 def plan(installation: Installation, state: ClusterState, at: datetime) -> Plan:
-    """Stop all members and rename the directories back, if any was moved. The note is deleted last."""
+    """Stop all members and rename the directories back, if any was moved."""
     cluster = installation.cluster
     data_dir = installation.member(state, min(state.hosts)).data
     note = installation.read_note(state)
@@ -91,10 +93,8 @@ def plan(installation: Installation, state: ClusterState, at: datetime) -> Plan:
     _refuse_without_old_data(cluster, state, note, moved_aside)
     _refuse_losing_quorum(cluster, state, note, moved_aside)
     renames = tuple(_rename_stages(installation, state, note, at)) if moved_aside else ()
-    stages = (
-        *renames,
-        installation.delete_note(note, f"Delete the record of {note}, once all members are healthy"),
-    )
+    stages = (*renames, installation.mark_serving(replace(note, renaming_back=True)))
+    undoes = f"this undoes {restore_state.describe_run(note, at)}"
     danger = Coded("loses-writes", f"all data written to {cluster.name} since that restore will be lost")
     notes = (
         LossNote(f"all data written to {cluster.name} since {note} will be lost", restates=danger),
@@ -105,7 +105,7 @@ def plan(installation: Installation, state: ClusterState, at: datetime) -> Plan:
     return Plan(
         f"undo {note} in {cluster.name}",
         stages,
-        notes if moved_aside else (nothing_to_move,),
+        (undoes, *notes) if moved_aside else (undoes, nothing_to_move),
         dangers=(danger,) if moved_aside else (),
     ).as_outline()
 
@@ -115,7 +115,7 @@ def _rename_stages(
 ) -> Iterator[Stage]:
     yield from rebuild.trials(installation, state)
     yield installation.write_note(
-        replace(note, done=False, renaming_back=True), "Record that the undo has started"
+        replace(note, done=False, serving=False, renaming_back=True), "Record that the undo has started"
     )
     yield from rebuild.stop(installation, state)
     steps = []
@@ -140,7 +140,7 @@ def _refuse_without_old_data(
     if moved_aside:
         staying = [name for name, id in marked_ids.items() if id not in old_ids and name not in moved_aside]
     else:
-        staying = list(state.hosts) if note.done else []
+        staying = [] if note.switching else list(state.hosts)
     if not staying:
         return
     names = ", ".join(staying)
@@ -169,7 +169,7 @@ def _refuse_losing_quorum(
     ]
     if len(had_data) >= quorum(len(state.hosts)):
         return
-    leaves_no_data = note.done and not had_data
+    leaves_no_data = not (note.switching or had_data)
     if not (state.has_quorum or leaves_no_data):
         return
     say = wording_of(cluster, state).say

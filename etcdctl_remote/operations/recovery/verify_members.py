@@ -58,7 +58,7 @@ def verify_members(
         expected = f"the {describe(backup)} of the backup" if backup else "the same data"
         raise Failed(
             f"the members are running, but do not hold {expected}",
-            "run the task again, or choose another backup from `backup.list`",
+            "`compare` shows how they differ. Or restore another backup from `backup.list`",
             {name: describe(member_content) for name, member_content in contents.items()},
         )
     result = f"every member holds {describe(content)}"

@@ -20,7 +20,7 @@ from ...desired.layout import Layout
 from ...errors import CommandFailed, Failed, Refused
 from ...remote import compression
 from ...remote.host import Command, Host
-from ..step import Progress, adding_up
+from ..step import Plan, Progress, adding_up
 from .data import ASIDE, IN_USE
 
 BAD = 65
@@ -161,3 +161,8 @@ def _move_data(host: Host, command: Command) -> None:
             "run `sudo systemctl stop etcd` on that host (if something else runs etcd, find it with "
             "`ps -C etcd -o pid,args` and stop it), then run the task again",
         ) from error
+
+
+def replaces_data(plan: Plan) -> bool:
+    """Whether a plan gives the members other data."""
+    return any(isinstance(step, SwapData | PutBack) for step in plan.steps)

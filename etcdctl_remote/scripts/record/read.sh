@@ -8,6 +8,6 @@
 section certificates
 readlink -- "$1"
 section note
-[ ! -f "$2" ] || head -c 200 -- "$2"
+[ ! -f "$2" ] || head -c 2048 -- "$2"
 section record
 [ ! -f "$3" ] || head -c 262144 -- "$3"

@@ -35,7 +35,7 @@ HELP = {
     "output": "the output format: text or json (default: text)",
     "yes": "do not ask for confirmation; does not replace --confirm",
     "dry_run": "show what would be done, and change nothing",
-    "confirm": "the cluster's name; confirms a plan that can lose data, stop the cluster or leave no spare member",
+    "confirm": "for scripts: the cluster's name; confirms a plan that can lose data, stop the cluster or risk its quorum",
     "outdated": "go on although another folder has changed certificates or access since; the plan lists what comes back",
     "unshared": "for a repair: install a new CA even if its key cannot be written to `pki.shared`",
     "partial": "if damaged data has no true state, save the readable pages; keys may be missing, old, or back from deletion",

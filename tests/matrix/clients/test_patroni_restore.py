@@ -6,6 +6,7 @@ import pytest
 
 from etcdctl_remote.lab.hosts import execute
 from tests.cluster import drive, patroni_pair
+from tests.cluster.killing import CUT, KILLED
 from tests.lab import faults
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled, pytest.mark.alone, pytest.mark.timeout(900)]
@@ -41,6 +42,18 @@ def test_a_running_primary_lasts_through_a_restore_and_its_undo(lab_factory, pro
             assert "1 key with a lease (locks, leaders) will come back" in done.out + done.err
             assert "Patroni at /service/sql/ keeps its present" in done.out + done.err
         assert not execute(lab.nodes[0], "etcdctl.sh get --prefix /etcdctl-remote/paused")
+
+
+def test_start_lets_patroni_in_after_a_killed_restore_of_older_passwords(lab3, programs):
+    with patroni_pair.deployed(lab3, programs, declared=True, auth=True, pace=PATIENT) as pair:
+        drive.must(lab3, "backup")
+        drive.must(lab3, "rotate-certs", "--passwords", "-y")
+        with pair.keeping("pg1", running=False):
+            words = (*RESTORE, "--confirm", lab3.name)
+            killed = drive.run(lab3, "all", "write /etc/etcd/identity", "after", *words, program=CUT)
+            assert killed.code == KILLED, killed
+            drive.must(lab3, "start", "-y")
+        assert drive.document(lab3, "status")["advice_codes"] == []
 
 
 def test_a_primary_that_demoted_itself_comes_back_on_blank_hosts(lab3, programs):

@@ -165,8 +165,13 @@ class AttachedInstallation(Installation):
     def read_note(self, state: ClusterState) -> RestoreNote | None:
         return self._restores.note(state.hosts)
 
+    def note_at_login(self) -> RestoreNote | None:
+        return record.read_restores(self.session).note(self.session.fleet.hosts)
+
     def write_note(self, note: RestoreNote, title: str) -> Stage:
-        run = replace(self._restores.followed_by(self.cluster, note), peer_urls=self.peer_urls)
+        # Once the members serve, they can be asked for their URLs again, and a repair may change them.
+        peer_urls = self.peer_urls if note.switching else {}
+        run = replace(self._restores.followed_by(self.cluster, note), peer_urls=peer_urls)
         if note.done:
             return Stage(title, tuple(self._closing_steps(note, run)))
         return Stage(

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Collection, Mapping
-from dataclasses import asdict, dataclass, field
+from dataclasses import asdict, dataclass, field, replace
 from hashlib import sha256
 from typing import Annotated, Literal, get_args
 
@@ -50,6 +50,10 @@ class RestoreRun:
     """The URLs in the member list, which a run that continues this one cannot ask for. 0.4.0 ignores this key."""
     renaming_back: bool = False
     """See `RestoreNote.renaming_back`. 0.4.0 ignores this key."""
+    # The other keys are those of `RestoreNote`. Releases before 0.6.0 ignore them.
+    serving: bool = False
+    backup: Message = ""
+    next_run_began: bool = False
 
 
 @dataclass(frozen=True)
@@ -69,12 +73,18 @@ class Restores:
         run = self.unfinished or self.last
         if run is None or (run.undoes and not self.unfinished):
             return None
-        if run.undoes:
-            return RestoreNote(run.undoes, tuple(hosts), done=False, undone=run.ids[-1])
-        return RestoreNote(
-            run.stamp,
+        note = RestoreNote(
+            run.undoes or run.stamp,
             tuple(hosts),
             done=self.unfinished is None,
+            serving=run.serving,
+            backup=run.backup,
+            next_run_began=run.next_run_began,
+        )
+        if run.undoes:
+            return replace(note, undone=run.ids[-1])
+        return replace(
+            note,
             task=run.task,
             source=untrusted.matching(NAME, run.source.rpartition(" ")[2]),
             cluster_id=run.ids[-1],
@@ -87,15 +97,19 @@ class Restores:
         new_id = note.undone or note.cluster_id
         if new_id and new_id not in ids:
             ids = (*ids, new_id)
-        if note.undone:
-            return RestoreRun("restore --undo", note.aside, note.stamp, note.hosts, ids, undoes=note.stamp)
-        return RestoreRun(
+        run = RestoreRun(
             "recover" if note.task == "recover" else "restore",
             note.source,
             note.stamp,
             note.hosts,
             ids,
             renaming_back=note.renaming_back,
+            serving=note.serving,
+            backup=note.backup,
+            next_run_began=note.next_run_began,
+        )
+        return (
+            replace(run, task="restore --undo", source=note.aside, undoes=note.stamp) if note.undone else run
         )
 
 

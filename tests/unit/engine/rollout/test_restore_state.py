@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from datetime import timedelta
 from pathlib import Path
 
 import pytest
@@ -67,29 +66,23 @@ def test_restore_notes_are_parsed_and_invalid_notes_ignored(deployment: Deployme
         assert read_note(deployment.cluster, seen(deployment)) is None
 
 
-def test_restore_whose_data_was_used_for_long_counts_as_finished(deployment: Deployment) -> None:
-    """All members were stopped since, so nobody serves: the logs tell. Else an undo would go back weeks."""
+@pytest.mark.parametrize(("term", "continued"), [(1, True), (2, False)])
+def test_a_stopped_restore_is_continued_only_if_its_data_never_had_a_leader(deployment, term, continued):
+    swapped(deployment, "n1", "n2", "n3")
     deployment.world.stop_all()
-    now = seen(deployment)
+    log = Survivor("n1", Tail(term, 9, HardState(term, 0, 1), 100, 0, 7), "0.wal", PAST.began, 1)
+    note = note_to_continue(OurInstallation(deployment.session()), seen(deployment), {"n1": log})
+    assert (note == PAST) is continued
 
-    def done(hours: float, term: int = 2) -> bool:
-        log = Survivor(
-            "n1",
-            Tail(term, 9, HardState(term, 0, 1), 100, 0, 7),
-            "0.wal",
-            PAST.began + timedelta(hours=hours),
-            1,
-        )
-        return (
-            note_to_continue(
-                OurInstallation(deployment.session()), now, {"n1": log}, PAST.began + timedelta(days=14)
-            )
-            is None
-        )
 
-    assert done(24)
-    assert not done(0.5), "its members had only just begun to serve"
-    assert not done(24, term=1), "nobody was ever elected"
+def test_a_note_keeps_its_phase_and_any_name_of_a_backup():
+    note = replace(PAST, serving=True, next_run_began=True, backup="my done copy, 100%.db")
+    assert noting(*3 * [note.encode().decode()]) == note
+
+
+def test_an_undo_that_has_reached_one_host_is_switching_although_the_restore_was_serving():
+    serving = f"{PAST.stamp} restore serving\n"
+    assert noting(f"{PAST.stamp} restore undone=ab\n", serving, serving).switching
 
 
 def noting(*texts: str | Exception) -> RestoreNote | None:
@@ -136,7 +129,7 @@ def test_start_ends_an_unfinished_restore_without_stopping_members(deployment: D
     with pytest.raises(Refused, match="has not finished"):
         deploy(deployment.session(), unattended_consent([], dry_run=True))
     start(deployment.session(), unattended_consent([]))
-    assert read_note(deployment.cluster, seen(deployment)) == replace(PAST, done=True)
+    assert read_note(deployment.cluster, seen(deployment)) == replace(PAST, serving=True)
     assert not deploy(deployment.session(), unattended_consent([], dry_run=True))
     assert deployment.starts() == starts
 
@@ -158,7 +151,7 @@ def test_start_ends_a_half_swapped_restore_if_a_majority_serves(
         OurInstallation(deployment.session()), now, Plan("start demo", (Stage("Start all members", ()),))
     )
     assert [stage.title for stage in todo.stages] == [
-        "Record that the task has finished",
+        "Record that the data is in place",
         "Start all members",
     ]
     assert todo.notes[1:] == (
@@ -181,4 +174,4 @@ def test_start_says_whether_the_data_is_from_the_backup_or_from_before(deploymen
     assert brought.notes[0].startswith(
         "the data on n1, n2, n3 is from the restore that started on 2026-11-21"
     )
-    assert "that the task has finished" in str(brought.stages[0].steps[0])
+    assert "that the data is in place" in str(brought.stages[0].steps[0])

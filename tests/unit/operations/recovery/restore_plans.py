@@ -25,6 +25,7 @@ from etcdctl_remote.operations.recovery.resume import note_to_continue
 from etcdctl_remote.operations.recovery.revisions import restore_command_with_bump
 from etcdctl_remote.operations.recovery.undo import old_members, plan
 from etcdctl_remote.plan.step import Plan
+from etcdctl_remote.plan.steps.data import ASIDE
 from etcdctl_remote.remote.fleet import Fleet
 from tests.simulation.builders import blank_world, deployed_world
 from tests.simulation.cluster import run
@@ -57,11 +58,17 @@ def survivor_logs(world: SnapshotWorld, now: ClusterState) -> dict[str, Survivor
 
 def observe_for_restore(want: DesiredState, world: SnapshotWorld) -> ClusterState:
     """What the operation asks for, and what it refuses."""
-    now = world.observe(
-        {name: (*known, want.cluster.paths.restore_note) for name, known in paths_to_observe(want).items()}
-    )
+    paths = {
+        name: (*known, want.cluster.paths.restore_note, *_moved_aside(world, name))
+        for name, known in paths_to_observe(want).items()
+    }
+    now = world.observe(paths)
     refuse_unrestorable(want, now)
     return now
+
+
+def _moved_aside(world: SnapshotWorld, name: str) -> list[str]:
+    return [path for path in world.machines[name].paths if f"/{ASIDE}." in path]
 
 
 def rebuild_job(
@@ -70,9 +77,7 @@ def rebuild_job(
     """Set up a rebuild as the operations do, where no log can be read."""
     command = restore_command_with_bump(want.cluster, now, None, at)
     installation = seen_as(want, now)
-    return Rebuild(
-        task, installation, now, snapshot, command, at, note_to_continue(installation, now, {}, at)
-    )
+    return Rebuild(task, installation, now, snapshot, command, at, note_to_continue(installation, now, {}))
 
 
 def plan_restore(want: DesiredState, now: ClusterState, backup: FetchedBackup, at: datetime = AT) -> Plan:
@@ -104,9 +109,19 @@ def plan_undo(want: DesiredState, world: SnapshotWorld, at: datetime) -> Plan:
     return plan(again, before, furthest(survivor_logs(world, before)))
 
 
+def close_run(installation: OurInstallation, world: SnapshotWorld) -> None:
+    """Do the last part of a change, for tests that run a plan without `perform`."""
+    paths = dict.fromkeys(world.machines, (installation.cluster.paths.restore_note,))
+    note = installation.read_note(world.observe(paths))
+    assert note
+    assert note.serving
+    run(Plan("close", (installation.close(note),)), world)
+
+
 def run_undo(want: DesiredState, world: SnapshotWorld, at: datetime) -> None:
     """Carry it out, and start the members that renames put back."""
     run(plan_undo(want, world, at), world)
+    close_run(ours(want, world), world)
     assert read_note(want.cluster, observe_for_restore(want, world)) is None
     if any(world.holds()):
         run(plan_start(want.cluster, observe_for_restore(want, world), want.generation), world)

@@ -8,10 +8,8 @@ from etcdctl_remote.console.run.plans import losses
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.operations.backups.damaged_members import SalvagedMember
 from etcdctl_remote.operations.recovery import from_damaged
-from etcdctl_remote.operations.recovery.recover import recover
 from etcdctl_remote.salvage.method import Outcome
 from etcdctl_remote.salvage.salvage import Salvaged
-from tests.simulation.consent import unattended_consent
 from tests.simulation.rebuilds import WORLDS, Operator, new_operator
 
 
@@ -25,7 +23,7 @@ def simulated_salvage(session, state, folder, request):
 
 
 def salvage(operator):
-    return recover(operator.session(), unattended_consent([], confirm="demo"), operator.folder, salvage=True)
+    return operator.recover(salvage=True)
 
 
 @pytest.fixture(params=WORLDS)

@@ -99,13 +99,44 @@ def test_an_undo_reaches_back_before_a_restore_that_failed_on_one_host(operator)
     operator.assert_serves("first", "second")
 
 
-def test_a_rerun_with_another_backup_says_where_the_newer_writes_stay(operator):
-    operator.kill_before("Record that the task has finished", Operator.restore)
+@pytest.mark.parametrize("title", ["Record that the data is in place", "Record that the task has finished"])
+def test_a_rerun_keeps_the_writes_to_the_restored_data_however_late_it_comes(operator, title):
+    operator.kill_before(title, Operator.restore)
+    assert not is_done(operator)
+    operator.world.write("meanwhile")
+    operator.world.stop_all()
+    operator.wait(days=30)
+    operator.restore()
+    operator.assert_serves("first", "meanwhile")
+    operator.undo()
+    operator.assert_serves("first", "second")
+
+
+@pytest.mark.parametrize("title", ["Record that the data is in place", "Record that the task has finished"])
+def test_an_undo_of_another_backup_brings_back_the_writes_to_an_unfinished_restore(operator, title):
+    operator.kill_before(title, Operator.restore)
     operator.world.write("meanwhile")
     notes = " ".join(operator.restore("other").notes)
     operator.assert_serves("other")
-    (stamp,) = {stamp for (_, stamp), (_, log) in operator.world.kept.items() if "meanwhile" in log}
-    assert f"moved-aside.{stamp}" in notes
+    (stamp,) = {stamp for (_, stamp), (_, log) in operator.world.kept.items() if "second" in log}
+    assert f"stays in moved-aside.{stamp}, but no undo reaches it" in notes
+    operator.undo()
+    operator.assert_serves("first", "meanwhile")
+
+
+def test_a_rerun_restores_again_if_the_restored_data_was_lost_before_the_ending(operator):
+    operator.kill_before("Record that the task has finished", Operator.restore)
+    lose_data(operator.world, "n1", "n2", "n3")
+    operator.restore()
+    operator.assert_serves("first")
+
+
+def test_repairs_may_run_while_a_restore_owes_only_its_ending(operator):
+    operator.kill_before("Record that the task has finished", Operator.restore)
+    operator.restart()
+    assert "Run `start`" in advice(operator.note())
+    operator.start()
+    operator.assert_serves("first")
 
 
 def test_the_data_of_one_backup_never_finishes_the_restore_of_another(operator):
@@ -115,10 +146,17 @@ def test_the_data_of_one_backup_never_finishes_the_restore_of_another(operator):
     operator.assert_serves("other")
 
 
-def test_a_second_restore_that_was_still_preparing_leaves_the_first_to_undo(operator):
+@pytest.mark.parametrize("title", ["Prepare the new data", "Record where"])
+def test_an_undo_of_a_restore_that_was_still_preparing_does_not_undo_the_one_before(operator, title):
     operator.restore()
-    operator.kill_before("Record where", Operator.restore)
-    operator.undo()
+    operator.world.write("since")
+    operator.kill_before(title, lambda each: each.restore("other"))
+    operator.wait(days=3)
+    nothing = operator.undo()
+    operator.assert_serves("first", "since")
+    assert not nothing.dangers
+    assert "a further `restore --undo` would reach the restore of old, which started 3 d ago" in nothing.notes
+    assert "this undoes the restore of old, which started 3 d ago" in operator.undo().notes
     operator.assert_serves("first", "second")
 
 
@@ -197,7 +235,7 @@ def test_a_rerun_takes_the_peer_urls_that_the_member_list_had(operator, monkeypa
     operator.assert_serves("first")
 
 
-@pytest.mark.parametrize("title", ["Move the previous data back", "Delete the record"])
+@pytest.mark.parametrize("title", ["Move the previous data back", "Record that the data is in place"])
 @pytest.mark.parametrize("restore_finished", [True, False])
 def test_a_killed_undo_by_renames_is_reported_as_an_undo(operator, monkeypatch, title, restore_finished):
     monkeypatch.setattr(revisions, "can_raise", lambda version: False)

@@ -59,6 +59,7 @@ from tests.simulation.snapshots import SnapshotWorld
 from tests.unit.observed.wal_records import Log
 from tests.unit.operations.recovery.restore_plans import (
     BACKUP,
+    close_run,
     observe_for_restore,
     ours,
     plan_restore,
@@ -94,7 +95,7 @@ def planned(want: DesiredState, now: ClusterState, found: Mapping[str, Survivor]
 
 def recovering(want: DesiredState, world: SnapshotWorld, at: datetime = AT) -> Plan:
     now = observe_for_restore(want, world)
-    if note := resume.note_to_continue(ours(want, world), now, {}, at):
+    if note := resume.note_to_continue(ours(want, world), now, {}):
         now = resume.with_old_data(now, note, read_moved_aside(want.cluster, note, world.observe))
     refuse_alive(want, now, "")
     return planned(want, now, survivor_logs(world, now), at)
@@ -194,8 +195,9 @@ def test_rerun_after_a_kill_during_the_start_starts_the_remaining_members(tmp_pa
     module.recover(cluster.session(), unattended_consent([], confirm="demo"), tmp_path)
     assert all(machine.running for machine in cluster.world.machines.values())
     assert all(
-        (machine.paths[path].text or "").endswith(" done\n") for machine in cluster.world.machines.values()
+        (machine.paths[path].text or "").endswith(" serving\n") for machine in cluster.world.machines.values()
     )
+    close_run(OurInstallation(cluster.session()), cluster.world)
     with pytest.raises(Refused, match="has a quorum, so there is nothing to recover"):
         module.recover(cluster.session(), unattended_consent([], confirm="demo"), tmp_path)
 
@@ -500,7 +502,7 @@ def test_third_recover_keeps_writes_made_between_two_interrupted_runs(
         world.budget = None
 
     monkeypatch.setattr(module, "datetime", Clock)
-    cut_before("Record that the task has finished")
+    cut_before("Record that the data is in place")
     world.write("second")
     cut_before("Start all members together")
     module.recover(proven_session(found), unattended_consent([], confirm="demo"), tmp_path)

@@ -26,7 +26,8 @@ from etcdctl_remote.errors import Failed, Refused, UsageError
 from etcdctl_remote.observed.host.file_state import PathState
 from etcdctl_remote.observed.state import ClusterState, Data
 from etcdctl_remote.operations.backups.fetch import FetchedBackup
-from etcdctl_remote.operations.deploy.end_restore import refuse_half_swapped
+from etcdctl_remote.operations.deploy.end_restore import refuse_half_swapped, with_restore_ended
+from etcdctl_remote.operations.deploy.start_stop import plan_start
 from etcdctl_remote.operations.recovery import backup_checks, undo_renames
 from etcdctl_remote.operations.recovery.backup_checks import refuse_newer, refuse_other_cluster
 from etcdctl_remote.operations.recovery.rebuild import cleanup_on_failure
@@ -92,8 +93,13 @@ def test_restore_killed_after_any_step_is_finished_by_a_rerun(tmp_path: Path, li
     want = desired_cluster(tmp_path)
     start = world_with_backup(want, live=live)
     for cut, world in enumerate(killed_runs(start, lambda world: restoring(want, world))):
-        past = read_note(want.cluster, observe_for_restore(want, world))
-        if not (past and past.done):  # another one would keep what this one has brought
+        if world.has_quorum() and world.holds() == [["first"]] * 3:  # the task then only finishes the run
+            now = observe_for_restore(want, world)
+            run(
+                with_restore_ended(ours(want, world), now, plan_start(want.cluster, now, want.generation)),
+                world,
+            )
+        else:
             run(restoring(want, world, AT + timedelta(minutes=1)), world)
         assert world.holds() == [["first"]] * 3, f"killed at step {cut}"
         if live:
@@ -186,7 +192,7 @@ def test_rerun_of_an_almost_finished_undo_keeps_new_writes(tmp_path: Path) -> No
     todo = plan_undo(want, world, LATER)
     run(replace(todo, stages=todo.stages[:-1]), world)
     world.write("fourth")
-    assert note_to_continue(ours(want, world), observe_for_restore(want, world), {}, AT) is None, (
+    assert note_to_continue(ours(want, world), observe_for_restore(want, world), {}) is None, (
         "another restore keeps what there is now"
     )
     run_undo(want, world, LAST)
@@ -280,7 +286,7 @@ def test_new_data_is_prepared_before_any_member_stops(tmp_path: Path) -> None:
         "Stop all members",
         "Switch to the new data",
         "Start all members together",
-        "Record that the task has finished",
+        "Record that the data is in place",
     ]
 
 

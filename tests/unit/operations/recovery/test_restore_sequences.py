@@ -82,7 +82,7 @@ class Story:
     def restore(self, cut: int | None) -> None:
         now = observe_for_restore(self.want, self.world)
         at = self.world.at
-        earlier = note_to_continue(ours(self.want, self.world), now, self.world.logs(), at)
+        earlier = note_to_continue(ours(self.want, self.world), now, self.world.logs())
         todo = plan(replace(rebuild_job(self.want, now, BACKUP.path, at), earlier=earlier), BACKUP, None)
         before = list(self.world.acknowledged) if now.has_quorum else None
         goes_on = any("was interrupted" in note for note in todo.notes)

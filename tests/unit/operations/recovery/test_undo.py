@@ -30,7 +30,13 @@ from tests.simulation.consent import unattended_consent
 from tests.simulation.deployment import Deployment, new_deployment
 from tests.simulation.snapshots import SnapshotWorld
 from tests.unit.operations.patroni.patroni_keys import member, scopes
-from tests.unit.operations.recovery.restore_plans import BACKUP, plan_restore, survivor, survivor_logs
+from tests.unit.operations.recovery.restore_plans import (
+    BACKUP,
+    close_run,
+    plan_restore,
+    survivor,
+    survivor_logs,
+)
 
 
 @dataclass
@@ -101,6 +107,7 @@ def test_undo_changes_nothing_if_a_majority_of_copies_is_damaged(
 def test_second_undo_is_refused_and_changes_nothing(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     found, world = restored(tmp_path, monkeypatch)
     module.undo(found.session(), unattended_consent([], confirm="demo"), tmp_path)
+    close_run(OurInstallation(found.session()), world)
     with pytest.raises(Refused, match="no host of demo has a record of a restore") as caught:
         module.undo(found.session(), unattended_consent([], confirm="demo"), tmp_path)
     assert "moved-aside.*-undone/member/snap/db" in caught.value.hint
@@ -177,7 +184,7 @@ def test_undo_killed_before_the_swap_leaves_the_restored_data_in_place(
     start = with_restore_ended(OurInstallation(session), now(), Plan("start demo", ()))
     assert start.notes[0].startswith("the data on n1, n2, n3 is from the restore that started on")
     run(start, world)
-    assert read_note(found.cluster, now()) == replace(past, undone=0, done=True)
+    assert read_note(found.cluster, now()) == replace(past, undone=0, serving=True)
 
 
 @pytest.mark.parametrize(

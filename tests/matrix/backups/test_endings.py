@@ -1,0 +1,99 @@
+"""Whichever command ends an interrupted restore, the cluster ends as after an undisturbed one."""
+
+from __future__ import annotations
+
+from datetime import timedelta
+
+import pytest
+
+from etcdctl_remote.lab.hosts import execute
+from tests.cluster import clocks, drive, saved_cluster
+from tests.cluster import declared_clients as clients
+from tests.cluster.killing import CUT, KILLED
+
+pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
+
+SWAPPED = "write /etc/etcd/identity"
+STARTED = "start etcd*"
+COMPARING = "record that the data is in place*"
+"""The members are compared right after this step."""
+DECLARED = {
+    "app": {"hosts": ["n1"], "prefix": "/app/"},
+    "pg": {"kind": "gateway", "hosts": ["n1"], "prefix": "/service/", "reload": "true"},
+}
+
+
+def restore(lab, backup):
+    return "restore", "--from", backup, "--confirm", lab.name
+
+
+def kill_after(lab, step, *words):
+    done = drive.run(lab, "all", step, "after", *words, program=CUT)
+    assert done.code == KILLED, done
+
+
+def undo(lab):
+    return drive.must(lab, "restore", "--undo", "--confirm", lab.name)
+
+
+def values(lab, *keys):
+    (same_everywhere,) = {tuple(drive.get(node, key) for key in keys) for node in lab.nodes}
+    return same_everywhere
+
+
+def assert_finished(lab):
+    assert execute(lab.nodes[0], "cat /etc/etcd/before-restore").split().count("done") == 1
+    assert "restore-unfinished" not in drive.document(lab, "status")["advice_codes"]
+    drive.assert_converged(lab)
+
+
+def test_start_gives_restored_data_the_auth_and_the_passwords_of_today(lab3):
+    n1 = lab3.nodes[0]
+    clients.declare(lab3, **DECLARED)
+    drive.deploy(lab3)
+    before_auth = drive.document(lab3, "backup")["name"]
+    clients.declare(lab3, True, **DECLARED)
+    drive.must(lab3, "deploy", "--confirm", lab3.name)
+    kill_after(lab3, SWAPPED, *restore(lab3, before_auth))
+    drive.must(lab3, "start", "-y")
+    assert clients.auth_state(n1)[0]
+    assert "permission denied" in clients.ask(lab3, n1, "app", "put", "/service/a", "1")
+    assert_finished(lab3)
+
+    old_passwords = drive.document(lab3, "backup")["name"]
+    drive.must(lab3, "rotate-certs", "--passwords", "-y")
+    kill_after(lab3, SWAPPED, *restore(lab3, old_passwords))
+    drive.must(lab3, "start", "-y")
+    assert clients.ask(lab3, n1, "pg", "put", "/service/a", "1") == "OK"
+    assert_finished(lab3)
+
+
+@pytest.mark.parametrize("step", [STARTED, COMPARING])
+def test_a_rerun_two_hours_later_keeps_the_writes_and_the_undo(lab3, step):
+    saved_cluster.restore(lab3)
+    backup = drive.document(lab3, "backup")["name"]
+    drive.put(lab3.nodes[0], "original", "yes")
+    kill_after(lab3, step, *restore(lab3, backup))
+    execute(lab3.nodes[0], "until etcdctl.sh put since yes; do sleep 0.2; done")
+    assert "restore-unfinished" in drive.document(lab3, "status")["advice_codes"]
+    done = clocks.run(lab3, timedelta(hours=2), *restore(lab3, backup))
+    assert done.code == 0, done
+    assert values(lab3, "original", "since") == ("", "yes")
+    assert_finished(lab3)
+    undo(lab3)
+    assert values(lab3, "original", "since") == ("yes", "")
+
+
+def test_an_undo_of_a_restore_that_was_still_preparing_leaves_the_earlier_one_alone(lab3):
+    saved_cluster.restore(lab3)
+    backup = drive.document(lab3, "backup")["name"]
+    drive.put(lab3.nodes[0], "original", "yes")
+    drive.must(lab3, *restore(lab3, backup))
+    drive.put(lab3.nodes[0], "since", "yes")
+    kill_after(lab3, "restore *", *restore(lab3, backup))
+    nothing = undo(lab3)
+    assert values(lab3, "original", "since") == ("", "yes")
+    drive.assert_line(nothing, f"a further `restore --undo` would reach the restore of {backup}")
+    assert "etcdctl-remote.restored" not in execute(lab3.nodes[0], "ls /var/lib/etcd")
+    drive.assert_line(undo(lab3), f"this undoes the restore of {backup}, which started", "min ago")
+    assert values(lab3, "original", "since") == ("yes", "")
