@@ -78,7 +78,7 @@ def parse(cluster: ClusterSpec, node: str, text: str, now: datetime) -> OnNode:
         node,
         schedule=installed,
         waits=answer["timer"] == ["active", "enabled"],
-        next=_time(_first(answer["next"])),
+        next=parse_time(_first(answer["next"])),
         result=line(_first(answer["result"]), 40),
         last_line=last_line,
         last_line_at=last_line_at,
@@ -124,12 +124,13 @@ def _last_log_line(lines: list[str]) -> tuple[str, datetime | None]:
         entry = json.loads(lines[-1])
         message = line(entry["MESSAGE"])
         microseconds = entry["__REALTIME_TIMESTAMP"]
-        return message, _time(seconds=microseconds[:-6])
+        return message, parse_time(seconds=microseconds[:-6])
     except (LookupError, ValueError, TypeError, RecursionError):
         return "", None
 
 
-def _time(seconds: str) -> datetime | None:
+def parse_time(seconds: str) -> datetime | None:
+    """Parse a host's seconds since 1970; None if they are no date."""
     try:
         return datetime.fromtimestamp(digits(seconds, MAX_TIMESTAMP), UTC)
     except ValueError:

@@ -69,8 +69,8 @@ def salvage_best_member(
         findings_by_node = {name: _examine(session, state, folder / name, backup) for name in names}
         node = _choose_node(findings_by_node, request, backup)
         findings = findings_by_node[node]
-        version = _replay_version(session, state, node, findings.minor)
-        etcd = _choose_temporary_etcd(DrillSite(session, state, version), node, dry_run=request.dry_run)
+        version = replay_version(session, state, node, findings.minor)
+        etcd = choose_temporary_etcd(DrillSite(session, state, version), node, dry_run=request.dry_run)
         result = salvage(
             findings, findings.method(partial=request.partial), etcd, folder, partial(_stage, session)
         )
@@ -98,8 +98,8 @@ def _stage(session: Session, title: str, size: int, where: str = LAPTOP) -> Abst
 def _examine(session: Session, state: ClusterState, folder: Path, backup: Manifest | None) -> Examination:
     """Download a node's files into `folder`, which has the node's name, and report what is sound."""
     node = folder.name
-    folder.mkdir()
-    files = _download(session, state, node, folder)
+    config = state.installed[node]
+    files = download_files(session, node, folder, (config.data, config.wal))
     with _stage(session, f"check the files of {node}", files.size) as sent:
         findings = examine(files, sent)
     if backup and backup.cluster_id == findings.log.cluster_id and findings.has_unused_entries:
@@ -115,10 +115,12 @@ def _examine(session: Session, state: ClusterState, folder: Path, backup: Manife
     return findings
 
 
-def _download(session: Session, state: ClusterState, node: str, folder: Path) -> MemberFiles:
-    config = state.installed[node]
+def download_files(session: Session, node: str, folder: Path, places: tuple[str, str]) -> MemberFiles:
+    """Copy a member's files into a new folder. `places` are the directories of its data, and of its log or nothing."""
+    folder.mkdir()
+    data, _ = places
     about = "download a copy of the database and the log"
-    command = Command(scripts.load("salvage/send_files"), (config.data, config.wal), about, writes=False)
+    command = Command(scripts.load("salvage/send_files"), places, about, writes=False)
     archive = folder / f"{node}.tar"
     errors = ErrorTail()
     with _stage(session, about, 0, node) as sent, archive.open("wb") as file:
@@ -130,7 +132,7 @@ def _download(session: Session, state: ClusterState, node: str, folder: Path) ->
         if session.fleet.hosts[node].stream(command, None, take, errors.take):
             raise Failed(
                 f"{node}: its files cannot be copied: {line(errors)}; nothing was changed",
-                f"if permission is denied, run `sudo chown -R --reference={config.data} {config.data}/member` on {node}. "
+                f"if permission is denied, run `sudo chown -R --reference={data} {data}/member` on {node}. "
                 "If a file has changed, stop etcd there. Then run the task again",
                 rerun=True,
             )
@@ -169,14 +171,14 @@ def _choose_node(
     )
 
 
-def _replay_version(session: Session, state: ClusterState, node: str, minor: int) -> Version:
+def replay_version(session: Session, state: ClusterState, node: str, minor: int) -> Version:
     """Prefer the inventory's version, unless another minor version has written the data."""
     preferred = (session.cluster.version, version_on(session.cluster, state.hosts[node]))
     candidates = (*preferred, *map(versions.newest, versions.lines()))
     return next((version for version in candidates if version.minor == minor), session.cluster.version)
 
 
-def _choose_temporary_etcd(site: DrillSite, node: str, *, dry_run: bool) -> TemporaryEtcd:
+def choose_temporary_etcd(site: DrillSite, node: str, *, dry_run: bool) -> TemporaryEtcd:
     """Run etcd on this computer if possible, and otherwise on the member's host."""
     session = site.session
     host_can_replay = str(site.version) in site.state.hosts[node].releases and not dry_run

@@ -1,0 +1,71 @@
+"""List the folders of old data that lie on the hosts. Only reads; a host's answer is untrusted."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import dataclass
+from datetime import datetime
+
+from ... import scripts
+from ...backups.on_nodes import parse_time
+from ...engine.session.session import Session
+from ...errors import split_answers
+from ...observed.state import ClusterState
+from ...plan.steps.data import ASIDE
+from ...remote.host import Command, Host
+
+_ENDING = r"\.[A-Za-z0-9][A-Za-z0-9._-]{0,99}"
+_PLACES = f"{_ENDING}|(?:{_ENDING})?/{ASIDE}{_ENDING}"
+"""What the path of a moved folder adds to that of the directory it came from."""
+
+
+@dataclass(frozen=True)
+class MovedFolder:
+    """A member's data that was moved aside."""
+
+    node: str
+    path: str
+    wal: str = ""
+    """The folder of its log; empty if the log is in `path`, or is missing."""
+    written: datetime | None = None
+    """When its database was last written, by the host's clock; None if it has none."""
+
+    @property
+    def name(self) -> str:
+        return self.path.rpartition("/")[2]
+
+    def __str__(self) -> str:
+        """Name the folder as `--from` takes it."""
+        return f"{self.node}:{self.name}"
+
+
+def read_moved_folders(session: Session, state: ClusterState) -> dict[str, list[MovedFolder]]:
+    """List the folders of each observed host, in one round trip. A host that does not answer is left out."""
+    hosts = {name: host for name, host in session.fleet.hosts.items() if name in state.hosts}
+    answers = session.fleet.spread(hosts, lambda host: read_folders_of(session, state, host))
+    folders, _ = split_answers(answers, "look for data that was moved aside")
+    return folders
+
+
+def read_folders_of(session: Session, state: ClusterState, host: Host) -> list[MovedFolder]:
+    """List one host's folders, the last written first. After a `destroy`, only the inventory says where they lie."""
+    paths = state.installed.get(host.name) or session.cluster.paths
+    words = (paths.data, paths.wal or "")
+    about = "look for data that was moved aside"
+    answer = host.run(Command(scripts.load("data/list_aside"), words, about, writes=False))
+    return parse_folders(host.name, answer.text, *words)
+
+
+def parse_folders(node: str, text: str, data: str, wal: str) -> list[MovedFolder]:
+    """Parse the lines of `data/list_aside.sh`. Leave out any path that no move can have made."""
+    row = re.compile(f"({re.escape(data)}(?:{_PLACES}))\t([0-9]*)\t({re.escape(wal)}(?:{_PLACES}))?")
+    folders = [
+        MovedFolder(node, match[1], wal=match[3] if wal and match[3] else "", written=parse_time(match[2]))
+        for match in map(row.fullmatch, text.split("\n"))
+        if match
+    ]
+    return sorted(folders, key=_recency, reverse=True)
+
+
+def _recency(folder: MovedFolder) -> tuple[float, str]:
+    return folder.written.timestamp() if folder.written else 0, folder.name

@@ -1,0 +1,69 @@
+"""The folders of old data are found wherever a task, or its advice, has moved them."""
+
+from __future__ import annotations
+
+import os
+
+import pytest
+
+from etcdctl_remote.operations.backups.host_copies import parse_folders
+from tests.shells import runs
+
+DATE = "20270101T000000"
+LATER = "20270202T000000"
+
+
+def make(root, *files):
+    for name in files:
+        (root / name).parent.mkdir(parents=True, exist_ok=True)
+        (root / name).touch()
+
+
+def listed(host, root, wal=""):
+    words = (str(root / "etcd"), wal and str(root / wal))
+    code, text, *_ = host.run("data/list_aside", *words)
+    assert code == 0
+    return parse_folders("n1", text, *words)
+
+
+@runs("data/list_aside")
+@pytest.mark.parametrize(
+    ("member", "log", "name"),
+    [
+        (f"etcd.{DATE}/member", f"log.{DATE}", f"etcd.{DATE}"),
+        (f"etcd.{DATE}/member", f"log/moved-aside.{DATE}", f"etcd.{DATE}"),
+        (f"etcd/moved-aside.{DATE}/member", f"log.{DATE}", f"moved-aside.{DATE}"),
+        (f"etcd.{LATER}/moved-aside.{DATE}/member", f"log.{LATER}/moved-aside.{DATE}", f"moved-aside.{DATE}"),
+        ("etcd/moved-aside.first-start", "log/moved-aside.first-start", "moved-aside.first-start"),
+    ],
+)
+def test_a_folder_is_found_with_its_own_log_and_never_with_the_one_in_use(host, tmp_path, member, log, name):
+    make(tmp_path, "etcd/member/snap/db", "log/wal/0.wal", f"{member}/snap/db")
+    assert [(str(folder), folder.wal) for folder in listed(host, tmp_path, "log")] == [(f"n1:{name}", "")]
+    make(tmp_path, f"{log}/wal/0.wal")
+    assert [folder.wal for folder in listed(host, tmp_path, "log")] == [str(tmp_path / log)]
+
+
+@runs("data/list_aside")
+def test_the_last_written_is_first_and_a_folder_without_data_is_left_out(host, tmp_path):
+    undone = f"etcd/moved-aside.{DATE}-undone/member/snap/db"
+    older = f"etcd.{LATER}/member/snap/db"
+    make(tmp_path, undone, older, f"etcd/moved-aside.{DATE}/whole", "etcd/moved-aside.a\nb/member/snap/db")
+    os.utime(tmp_path / older, (1000, 1000))
+    first, second = listed(host, tmp_path)
+    assert (first.name, second.name) == (f"moved-aside.{DATE}-undone", f"etcd.{LATER}")
+    assert second.written.timestamp() == 1000
+
+
+@pytest.mark.parametrize(
+    "row",
+    [
+        "/etc/ssh\t1\t",
+        "/data/moved-aside.x/../../etc\t1\t",
+        "/data/moved-aside.`x`\t1\t",
+        "/data/moved-aside.x\t1\t/etc/ssh",
+    ],
+)
+def test_a_host_cannot_name_another_path(row):
+    folders = parse_folders("n1", f"{row}\n/data/moved-aside.old\t{'9' * 30}\t\n", "/data", "/log")
+    assert [(folder.path, folder.written) for folder in folders] == [("/data/moved-aside.old", None)]
