@@ -28,7 +28,7 @@ from ...plan.steps.restore import IDENTITY
 from ...values import untrusted
 from ...values.codes import Coded
 from ...values.quantities import age
-from ..session.duties import REBUILT, Duties, StoreUse
+from ..session.duties import REBUILT, Duties, Job, StoreUse
 from ..session.session import Session
 
 TASKS = {"restore": "restore", "recover": "recovery", "readdress": "address change"}
@@ -271,10 +271,13 @@ def note_at_login(session: Session) -> RestoreNote | None:
 
 def with_ending(session: Session, duties: Duties, note: RestoreNote | None) -> Duties:
     """Give a task that ends an unfinished rebuild the duties of that rebuild, if this folder's store is current."""
-    takes_over = note and not note.done and duties.ends_rebuild and not duties.clients
-    if not takes_over or session.certs.readable() is None:
+    if note is None or note.done or not duties.ends_rebuild or duties.sets_auth:
         return duties
-    return replace(duties, clients=REBUILT, keeps_schedule=True, store=StoreUse.INSTALLS)
+    if session.access.behind or session.certs.readable() is None:
+        return duties
+    keeps_users = note.task == "readdress" and not note.is_undo
+    job = Job() if keeps_users else REBUILT
+    return replace(duties, clients=job, keeps_schedule=True, store=StoreUse.INSTALLS)
 
 
 def refuse_task(cluster: ClusterSpec, note: RestoreNote | None, duties: Duties) -> None:

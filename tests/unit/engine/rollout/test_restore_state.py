@@ -13,8 +13,9 @@ from etcdctl_remote.engine.rollout.restore_state import (
     note_at_login,
     read_note,
     refuse_task,
+    with_ending,
 )
-from etcdctl_remote.engine.session.duties import Duties, rebuilding
+from etcdctl_remote.engine.session.duties import REBUILT, Duties, Job, rebuilding
 from etcdctl_remote.engine.session.records import Records
 from etcdctl_remote.engine.session.session import Session
 from etcdctl_remote.errors import Refused, Unreachable
@@ -113,6 +114,22 @@ def test_tasks_that_can_end_an_unfinished_restore_are_allowed() -> None:
     assert caught.value.hint.startswith("run `readdress` to finish it")
     refuse_task(cluster_spec(), noting(note, f"{PAST.stamp} readdress done\n", ""), Duties("deploy"))
     refuse_task(cluster_spec(), noting("", "", ""), Duties("deploy"))
+
+
+@pytest.mark.parametrize("ender", [START, Duties("readdress", ends_rebuild=True)])
+@pytest.mark.parametrize(
+    ("words", "job"), [("restore", REBUILT), ("readdress", Job()), ("readdress undone=ab", REBUILT)]
+)
+def test_whoever_ends_a_rebuild_does_for_the_clients_what_that_rebuild_would(deployment, ender, words, job):
+    note = noting(f"{PAST.stamp} {words} serving\n")
+    assert with_ending(deployment.session(), ender, note).clients == job
+
+
+def test_start_delivers_nothing_from_a_store_that_may_be_outdated(deployment):
+    """A store with a damaged history counts as behind, but is still read."""
+    session = deployment.session()
+    session = replace(session, access=replace(session.access, behind={"nodes": None}))
+    assert with_ending(session, START, replace(PAST, serving=True)) == START
 
 
 def swapped(deployment: Deployment, *names: str) -> None:
