@@ -50,9 +50,7 @@ def carry_out(
     with ExitStack() as stack:
         # The canary starts with the first change, so that it does not run while a passphrase is typed.
         begin = cache(lambda: stack.enter_context(with_canary(session, plan, on=canary and state.has_quorum)))
-        confirmed = replace(
-            session, guards=replace(session.guards, begin=begin, confirmed=ConfirmedPlan(plan))
-        )
+        confirmed = confirmed_session(session, plan, begin)
         if run:
             run(confirmed)
         else:
@@ -60,9 +58,9 @@ def carry_out(
     return True
 
 
-def confirmed_session(session: Session, part: Plan) -> Session:
-    """Return a session without the canary, for a `part` of a confirmed plan that disturbs no member."""
-    return replace(session, guards=replace(session.guards, begin=lambda: None, confirmed=ConfirmedPlan(part)))
+def confirmed_session(session: Session, plan: Plan, begin: Callable[[], object] = lambda: None) -> Session:
+    """Return a session that may run a confirmed plan. Without `begin` it has no canary, so disturb no member."""
+    return replace(session, guards=replace(session.guards, begin=begin, confirmed=ConfirmedPlan(plan)))
 
 
 def allow_announced(session: Session, *kinds: type[Step]) -> Session:

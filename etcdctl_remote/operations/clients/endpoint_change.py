@@ -17,6 +17,7 @@ from urllib.parse import urlsplit
 
 from ...desired.client_files import ENDPOINTS
 from ...engine.carry_out import allow_announced, confirmed_session
+from ...engine.change import Part
 from ...engine.rollout.stability import observe_stable
 from ...engine.session.duties import Job
 from ...engine.session.progress import StageReporter
@@ -51,8 +52,8 @@ RESTART = (
 )
 
 
-@dataclass
-class EndpointChange:
+@dataclass(eq=False)
+class EndpointChange(Part):
     """The endpoints that one task takes away."""
 
     session: Session

@@ -12,11 +12,10 @@ from ...engine.session.consent import Consent
 from ...engine.session.duties import Job
 from ...engine.session.session import Session
 from ...errors import Failed, Problem, Refused
-from ...plan.step import Fact, Plan, Stage
+from ...plan.step import Fact, Plan
 from ...plan.steps.auth import ChangeAuth
 from ..patroni import patroni
 from .deliver import STEPS, deliver, departed, forecast, survey
-from .endpoint_change import EndpointChange
 from .state import Place
 
 AFTERWARDS = Fact("at the end, any client whose files or user are out of date is updated and reloaded")
@@ -28,13 +27,28 @@ class ClientsPart(Part):
     def __init__(self, session: Session, job: Job) -> None:
         self._session = session
         self._job = job
-        self._endpoint_change = EndpointChange(session)
 
     def forecast(self, plan: Plan) -> Plan:
-        return self._endpoint_change.forecast(plan).then(_forecast(self._session, self._job, plan))
+        """Plan the clients' steps that follow the task's own plan.
 
-    def before_stage(self, stage: Stage) -> None:
-        self._endpoint_change.before_stage(stage)
+        A problem with the clients refuses only a task that sets auth and rebuilds nothing. It must not hold up a repair.
+        """
+        session = self._session
+        own = Plan("")
+        try:
+            if _has_clients_or_auth(session):
+                own = forecast(session, *survey(session, self._job, ahead=bool(plan)))
+            changes_users = any(isinstance(step, ChangeAuth) for step in (*plan.steps, *own.steps))
+            if changes_users and tokens.auth_seen_enabled(session) and not tokens.uses_simple_tokens(session):
+                own = own.then(patroni.stale_token_warnings(session))
+        except Problem as problem:
+            if self._job.sets_auth and not self._job.rebuilds:
+                raise
+            why = f"the clients' part cannot be planned now: {problem.what}"
+            own = Plan("", notes=(why,), incomplete=True)
+        if plan and session.cluster.clients:
+            own = own.with_notes([AFTERWARDS])
+        return own.with_notes(departed(session))
 
     def finish(self, change: Change, plan: Plan) -> Plan:
         shown = change.forecast(self, plan)
@@ -66,27 +80,6 @@ def _has_clients_or_auth(session: Session) -> bool:
     return (
         bool(session.cluster.clients) or session.cluster.auth is not None or tokens.auth_seen_enabled(session)
     )
-
-
-def _forecast(session: Session, job: Job, task_plan: Plan) -> Plan:
-    """Plan the clients' part that follows the task's own plan.
-
-    A problem with the clients refuses only a task that sets auth and rebuilds nothing. It must not hold up a repair.
-    """
-    plan = Plan("")
-    try:
-        if _has_clients_or_auth(session):
-            plan = forecast(session, *survey(session, job, ahead=bool(task_plan)))
-        changes_users = any(isinstance(step, ChangeAuth) for step in (*task_plan.steps, *plan.steps))
-        if changes_users and tokens.auth_seen_enabled(session) and not tokens.uses_simple_tokens(session):
-            plan = plan.then(patroni.stale_token_warnings(session))
-    except Problem as problem:
-        if job.sets_auth and not job.rebuilds:
-            raise
-        plan = Plan("", notes=(f"the clients' part cannot be planned now: {problem.what}",), incomplete=True)
-    if task_plan and session.cluster.clients:
-        plan = plan.with_notes([AFTERWARDS])
-    return plan.with_notes(departed(session))
 
 
 def _finish(session: Session, job: Job) -> Mapping[Place, str]:

@@ -15,6 +15,7 @@ from ...engine.session.session import Session
 from ...plan.step import Plan
 from ..auth import node_users
 from ..backups.schedule_part import SchedulePart
+from ..clients.endpoint_change import EndpointChange
 from ..clients.part import ClientsPart
 from ..patroni.part import PatroniPart
 from ..recovery.ending import ClosingPart, ClusterIdPart, VerificationPart
@@ -37,6 +38,7 @@ def perform(session: Session, consent: Consent, duties: Duties, operation: Opera
         if unfinished:
             yield VerificationPart(unfinished)
         if managed and duties.clients:
+            yield EndpointChange(session)
             yield ClientsPart(session, duties.clients)
         if managed and duties.keeps_schedule:
             yield SchedulePart(session)
