@@ -62,6 +62,7 @@ class AppliedPosition:
     members: frozenset[int] = frozenset()
     minor: int = 0
     """The minor version that the members had agreed on; 0 if unknown."""
+    revision: int = 1
     last_put: tuple[bytes, bytes] = field(default=(b"", b""), repr=False)
     """The key and value that were put last."""
     ends_with_put: bool = False
@@ -94,6 +95,7 @@ def check_state(path: Path, state: DatabaseState, sent: Callable[[int], None]) -
         term=meta.get(b"term", 0),
         members=frozenset(int(id, 16) for id in small_buckets[b"members"] if _MEMBER_ID.fullmatch(id)),
         minor=int(minor[1]) if minor else 0,
+        revision=max(history.revision, compacted, 1),
         last_put=(protobuf.bytes_at(last_put, _KEY), protobuf.bytes_at(last_put, _VALUE)),
         ends_with_put=protobuf.number_at(last_put, _MODIFIED) == history.revision > compacted,
     )

@@ -24,6 +24,10 @@ _ENTRY_TYPE = 1
 _ENTRY_TERM = 2
 _ENTRY_INDEX = 3
 _ENTRY_DATA = 4
+# The fields of a change of the members, and the kind that removes one.
+_CHANGE_KIND = 2
+_CHANGE_MEMBER = 3
+_REMOVAL = 1
 _VERSION = re.compile(rb"\x053\.([0-9])\.0")
 """The cluster's version, in the request that sets it."""
 
@@ -55,7 +59,8 @@ class MemberLog:
         self.member_id = 0
         self.minor = 0
         """The last minor version that an entry gives the cluster."""
-        self.member_changes = 0
+        self.member_changes: dict[int, tuple[int, int]] = {}
+        """The kind and the member of each change of the member list, by the index of its entry."""
         self.first_damaged: Path | None = None
         self._indexes = array("Q")
         self._terms = array("Q")
@@ -85,7 +90,7 @@ class MemberLog:
             tuple(stretches),
             reached=max([self.committed, *self._indexes[-1:]]),
             ends_cleanly=self._committed_before_gap is None and last_was_open,
-            began_empty=self.term_at(1) == _FIRST_TERM and self._had_leader and not self._may_be_restored,
+            began_empty=self.term_at(1) == _FIRST_TERM and self.had_leader and not self._may_be_restored,
         )
 
     def term_at(self, index: int) -> int:
@@ -103,8 +108,17 @@ class MemberLog:
                     if not number_at(entry, _ENTRY_TYPE) and changes_data(bytes_at(entry, _ENTRY_DATA)):
                         yield bytes_at(entry, _ENTRY_DATA)
 
+    def members_after(self, index: int, members: frozenset[int]) -> frozenset[int]:
+        """Apply the changes after entry `index` to the members of that time. A removal counts once it is committed."""
+        for changed_at, (kind, member) in sorted(self.member_changes.items()):
+            if changed_at > index and kind != _REMOVAL:
+                members |= {member}
+            elif index < changed_at <= self.committed:
+                members -= {member}
+        return members
+
     @property
-    def _had_leader(self) -> bool:
+    def had_leader(self) -> bool:
         return bool(self._terms) and self._terms[-1] > _FIRST_TERM
 
     def _take(self, record: LogRecord, file_number: int) -> None:
@@ -127,7 +141,7 @@ class MemberLog:
         self._last_file_read = file_number
 
     def _note_gap(self) -> None:
-        self._may_be_restored |= not self._had_leader
+        self._may_be_restored |= not self.had_leader
         if self._committed_before_gap is None:
             self._committed_before_gap = self.committed
 
@@ -154,7 +168,8 @@ class MemberLog:
         self._offsets.append(offset)
         request = bytes_at(entry, _ENTRY_DATA)
         if number_at(entry, _ENTRY_TYPE):
-            self.member_changes += 1
+            change = dict(protobuf.fields(request))
+            self.member_changes[index] = number_at(change, _CHANGE_KIND), number_at(change, _CHANGE_MEMBER)
         elif (version := _VERSION.search(request, 0, 100)) and not changes_data(request):
             self.minor = int(version[1])
 

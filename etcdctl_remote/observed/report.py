@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Literal
 
 from ..desired.inventory.model import ClusterSpec
 from ..values.codes import Coded
+from .data.copies import CopyRanking
 from .diagnosis.faults import Fault, diagnose, member_of_row
 from .diagnosis.first_identity import keeps_first_identity
 from .diagnosis.split import describe_split
@@ -56,6 +57,8 @@ class Status:
     """Whether the members no longer form one cluster."""
     writes_fail: bool = False
     """Whether members answer reads, but none of them answers a test write."""
+    copies: CopyRanking | None = None
+    """The copies of the data; looked for only if the data is in doubt."""
 
     @property
     def state(self) -> State:

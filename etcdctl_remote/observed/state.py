@@ -204,6 +204,8 @@ class ClusterState:
     """The unreachable hosts that belong to another cluster or installation. No task observes them."""
     inventory_cluster_id: int | None = None
     """Which of several clusters that answer is the inventory's; None if that cannot be told, or one answers."""
+    rebuild_advice: str = ""
+    """How the best copy of the data comes back, if all copies were ranked and a start of the members is not enough."""
 
     @property
     def endpoints(self) -> dict[str, Endpoint]:

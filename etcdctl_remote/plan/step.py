@@ -8,6 +8,7 @@ from dataclasses import dataclass, replace
 from typing import Protocol
 
 from ..errors import Refused
+from ..observed.data.copies import CopyRanking
 from ..observed.state import ClusterState
 from ..remote.host import Host
 from ..values.codes import Coded, code_of
@@ -165,6 +166,8 @@ class Plan:
     """Why the operator should rather do something else first. Where nobody can be asked, the task ends with it."""
     limiting_flags: tuple[str, ...] = ()
     """Flags without which a run that was confirmed in advance would do more than this plan."""
+    copies: CopyRanking | None = None
+    """The copies of the data, if the plan chooses among them."""
 
     def __bool__(self) -> bool:
         return bool(self.steps)
@@ -195,6 +198,7 @@ class Plan:
             left_out=(*self.left_out, *other.left_out),
             incomplete=self.incomplete or other.incomplete,
             dangers=(*self.dangers, *other.dangers),
+            copies=other.copies or self.copies,
             if_empty=other.if_empty or self.if_empty,
             objection=self.objection or other.objection,
             limiting_flags=(*self.limiting_flags, *other.limiting_flags),

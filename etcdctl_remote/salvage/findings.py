@@ -53,10 +53,31 @@ class Examination:
         stored = stored_cluster(self.files.database).minor if self.files.database else 0
         return max(stored, self.log.minor, *(base.applied.minor for base in self.bases))
 
+    def members(self) -> frozenset[int]:
+        """Return the cluster's members, learners included, as this member last knew them; none if that is lost."""
+        method = self.method()
+        if method.outcome is Outcome.NOTHING:
+            return frozenset()
+        return self.log.members_after(method.base.applied.index, method.base.applied.members)
+
     @property
     def is_only_member(self) -> bool:
+        return len(self.members()) == 1
+
+    def highest_revision(self) -> int:
+        """Return the highest revision that a replay can reach. Each entry that writes keys adds at most one."""
+        method = self.method()
+        requests = self.log.requests(after=method.base.applied.index, last=method.last)
+        return method.base.applied.revision + sum(any(True for _ in written_keys(each)) for each in requests)
+
+    def damaged_parts(self) -> list[str]:
+        """Name what keeps etcd from starting with all that these files hold."""
         base = self.method().base
-        return self.log.member_changes <= 1 and (base is EMPTY or len(base.applied.members) == 1)
+        has_sound_database = base.place is not None and base.place[0] == self.files.database
+        parts = [] if has_sound_database and base.title != _STATE_TITLES[1] else ["database"]
+        if self.log.first_damaged or self.cut_off or not self.extent.stretches or self.has_unused_entries:
+            parts.append("log")
+        return parts
 
     def later_keys(self) -> list[bytes]:
         """List the keys of the readable entries that do not come back, up to `LISTED_KEYS`."""

@@ -109,6 +109,8 @@ class AttachedHost:
         if command.script == scripts.load("attach/read"):
             files = map(self.world.machines[self.name].paths.get, command.args[2:])
             return command_result("\n".join(_encoded(file.text if file else "") for file in files))
+        if command.script == scripts.load("data/list_aside"):
+            return command_result("")
         assert command.script == scripts.load("attach/before_restore")
         stopped = self.name in self.world.stopped_api_servers
         manifest = API_SERVER.stopped_manifest if stopped else API_SERVER.manifest

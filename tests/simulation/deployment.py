@@ -75,7 +75,7 @@ class HashingHost(NamedHost):
             if self.name in self.rootless:
                 raise CommandFailed(self.name, command.about, 1, "Error: etcdserver: user name not found")
             return command_result("")
-        if command.script == scripts.load("releases/read_v2"):
+        if command.script in map(scripts.load, ("releases/read_v2", "data/list_aside")):
             return command_result("")
         assert command.script == scripts.load("etcdctl/hash")
         reply = {"header": {"revision": 1}, "hash": zlib.crc32(self.diverged.get(self.name, "").encode())}

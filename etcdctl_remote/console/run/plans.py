@@ -12,6 +12,7 @@ from ...values.quantities import counted
 from ..terminal.clean import clean, one_line
 from ..terminal.lines import wrapped
 from ..terminal.style import Paint, plain
+from ..views.copies import copies_document, copies_table
 from .diff_words import changed_lines, step_in_words
 from .plan_repeats import repeats
 
@@ -50,7 +51,8 @@ class PlanView:
         title = paint(one_line(self.plan.title), "bold")
         steps = [*self._stages(stages, repeated, paint, width), summary(self.plan)]
         notes = list(self._notes(paint, brief=brief, folded=folded))
-        lines = [title, *steps, *notes] if width else [title, *notes, *steps]
+        copies = [copies_table(self.plan.copies).text(paint, width)] if self.plan.copies else []
+        lines = [title, *steps, *copies, *notes] if width else [title, *copies, *notes, *steps]
         if warnings := losses(self.plan):
             lines.append("")
             lines += [paint(f"warning: {one_line(as_shown(warning))}", "red") for warning in warnings]
@@ -184,6 +186,8 @@ def document(plan: Plan) -> dict[str, object]:
         "confirm": bool(dangers(plan)),
         "stages": stages,
     }
+    if plan.copies:
+        fields["copies"] = copies_document(plan.copies)
     return fields | ({"incomplete": True} if plan.incomplete else {})
 
 

@@ -41,6 +41,7 @@ class Table:
     """The headings of the columns that a narrow terminal leaves out, in that order."""
     paths: str | None = None
     """The heading of a column of paths, which have no spaces at which they could wrap."""
+    followed_by: Table | None = None
 
     def text(self, paint: Paint, width: int | None = None) -> str:
         """Render; a column in which every cell is empty is left out."""
@@ -50,6 +51,8 @@ class Table:
                 columns = self._with_broken_paths(columns, width)
             lines += _lines(*self._arranged(columns, width), paint, width)
         lines += [paint(_indented(line.text), line.style) for line in self.after]
+        if self.followed_by:
+            lines.append(self.followed_by.text(paint, width))
         return "\n".join(lines)
 
     def _columns(self) -> Iterator[_Column]:

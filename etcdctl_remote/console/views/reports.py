@@ -4,14 +4,17 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
+from ...observed.data.copies import CopyRanking
 from ...observed.data.quota import NEARLY_FULL_SHARE
 from ...observed.health import StatusRow
 from ...observed.host.findings import Finding, Grade, ordered
 from ...observed.report import Status
 from ...values.quantities import counted, size
 from ..terminal.tables import GAP, Cell, Table
+from .copies import copies_document, copies_table
 from .health import error_fields
 
 if TYPE_CHECKING:
@@ -45,16 +48,14 @@ def status_table(status: Status, *, terminal: bool = False) -> Table:
     urls = [row.endpoint for row in status.members if row.endpoint and row.role != "learner"]
     endpoints = [Cell(f"endpoints: {','.join(urls)}")] if urls and terminal else []
     changed = [Cell(f"last change: by {status.last_change.by}")] if status.last_change else []
+    copies = copies_table(status.copies or CopyRanking())
+    advice = [Cell(f"→ {line}", "yellow") for line in status.advice]
     return Table(
         HEADINGS,
         tuple(_status_row(row) for row in status.members),
         before=(Cell(_state(status), STATE_COLOURS[status.state]), Cell(_headline(status), "bold")),
-        after=(
-            *endpoints,
-            *changed,
-            _tolerance(status),
-            *(Cell(f"→ {line}", "yellow") for line in status.advice),
-        ),
+        after=(*endpoints, *changed, _tolerance(status)),
+        followed_by=replace(copies, after=(*copies.after, *advice)) if advice or status.copies else None,
         optional=(">INDEX", ">TERM", "MEMBER ID", ">IN USE", ">CERT DAYS", ">LAG"),
     )
 
@@ -161,6 +162,7 @@ def _id(value: int | None) -> str | None:
 
 def status_document(status: Status) -> dict[str, object]:
     """Return the JSON shape of `status`; ids are hex strings, null means not seen."""
+    copies = {"copies": copies_document(status.copies)} if status.copies else {}
     return {
         "cluster": status.cluster,
         "state": status.state,
@@ -175,6 +177,7 @@ def status_document(status: Status) -> dict[str, object]:
         "advice": list(status.advice),
         "advice_codes": [line.code for line in status.advice],
         "last_change": status.last_change and _last_change(status.last_change),
+        **copies,
     }
 
 

@@ -27,7 +27,7 @@ from ...plan.steps.restore import IDENTITY
 from ...values import untrusted
 from ...values.codes import Coded
 from ...values.quantities import age
-from ..session.duties import REBUILT, Duties, Job, StoreUse
+from ..session.duties import Duties
 from ..session.session import Session
 
 TASKS = {"restore": "restore", "recover": "recovery", "readdress": "address change"}
@@ -266,17 +266,6 @@ def _read_cluster_id(node: str, path: str, identity: PathState | None) -> int:
 def note_at_login(session: Session) -> RestoreNote | None:
     """Return the note that our own hosts had when the session began. Hosts that did not answer are ignored."""
     return _newest({name: host.restore_note for name, host in session.records.hosts.items()})
-
-
-def with_ending(session: Session, duties: Duties, note: RestoreNote | None) -> Duties:
-    """Give a task that ends an unfinished rebuild the duties of that rebuild, if this folder's store is current."""
-    if note is None or note.done or not duties.ends_rebuild or duties.sets_auth:
-        return duties
-    if session.access.behind or session.certs.readable() is None:
-        return duties
-    keeps_users = note.task == "readdress" and not note.is_undo
-    job = Job() if keeps_users else REBUILT
-    return replace(duties, clients=job, keeps_schedule=True, store=StoreUse.INSTALLS)
 
 
 def refuse_task(cluster: ClusterSpec, note: RestoreNote | None, duties: Duties) -> None:

@@ -287,6 +287,8 @@ def _advise_without_quorum(cluster: ClusterSpec, state: ClusterState, node: str)
     voters = voter_count(cluster, state)
     needed = quorum(voters)
     able = len(able_hosts)
+    if state.rebuild_advice and not state.unreachable:
+        return state.rebuild_advice
     blocked = {host.node: obstacle for host in able_hosts if (obstacle := current_obstacle(host))}
     if able - len(blocked) < needed <= able:
         first = min(blocked)
@@ -302,7 +304,7 @@ def _advise_without_quorum(cluster: ClusterSpec, state: ClusterState, node: str)
         return task
     if state.unreachable:
         if able + len(state.unreachable) < needed:
-            task = "run `recover`"
+            task = state.rebuild_advice or "run `recover`"
         return f"make {' '.join(sorted(state.unreachable))} reachable, then {task}"
     return advise_recovery(state)
 
@@ -334,6 +336,8 @@ def advise_start_or_replace(cluster: ClusterSpec, state: ClusterState) -> str:
 
 def advise_recovery(state: ClusterState) -> str:
     """Advise which task brings back a cluster that has permanently lost its quorum."""
+    if state.rebuild_advice:
+        return state.rebuild_advice
     if with_data(state):
         return "run `recover` to rebuild the cluster from the data that is left"
     if needs_salvage(state):

@@ -46,12 +46,15 @@ class Fall:
     backup: str
     """The last backup from before the fall; empty if none is known."""
 
-    def advice(self, cluster: str) -> Coded:
+    def advice(self, cluster: str, rebuild: str = "") -> Coded:
+        """Describe the fall. `rebuild` is the advice from a ranking of all copies, if one was made."""
         change = f"has fallen from {self.reached} to {self.present}"
         if self.present >= self.reached:
             change = f"has fallen from {self.reached}, and has since risen to {self.present}"
         repair = "No backup from before is known here, so keep any old data directory"
-        if self.backup:
+        if rebuild:
+            repair = f"To get the data back, {rebuild}"
+        elif self.backup:
             repair = (
                 f"To get the data back, run `restore --from {self.backup}`, unless `backup.list` "
                 "shows a newer backup that counts"

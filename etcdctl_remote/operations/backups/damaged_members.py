@@ -23,7 +23,6 @@ from ...engine.session.cache import cache_dir
 from ...engine.session.progress import LAPTOP, StageReporter
 from ...engine.session.session import Session
 from ...errors import Failed, Problem, Refused, unchanged
-from ...observed.diagnosis.data_loss import with_remains
 from ...observed.state import ClusterState, quorum
 from ...remote.exchange import ErrorTail
 from ...remote.host import Command
@@ -31,9 +30,8 @@ from ...salvage.files import MemberFiles, unpack_member_files
 from ...salvage.findings import Examination, Sent, add_backup, examine
 from ...salvage.method import Outcome
 from ...salvage.replay import replay_on_host
-from ...salvage.salvage import PARTIAL, Salvaged, TemporaryEtcd, describe, nothing_true, salvage
+from ...salvage.salvage import Salvaged, TemporaryEtcd, describe, salvage
 from ...values.untrusted import line
-from .baselines import newest_backups
 from .drill import DrillSite
 from .fetch import Fetcher
 from .surviving_logs import version_on
@@ -49,6 +47,15 @@ class SalvageRequest:
 
 
 @dataclass(frozen=True)
+class Evidence:
+    """What a survey of all copies has found."""
+
+    examined: Mapping[str, Examination]
+    revision: int
+    """The highest revision that any copy of the member's history surely has."""
+
+
+@dataclass(frozen=True)
 class SalvagedMember:
     node: str
     cluster_id: int
@@ -58,48 +65,56 @@ class SalvagedMember:
     result: Salvaged
 
 
-def salvage_best_member(
-    session: Session, state: ClusterState, folder: Path, request: SalvageRequest
+def salvage_member(
+    session: Session, state: ClusterState, folder: Path, request: SalvageRequest, evidence: Evidence
 ) -> SalvagedMember:
-    """Examine a copy of each member's files, and make a snapshot of the member whose salvaged data is the newest."""
-    backups = newest_backups(session.cluster, open_backup_stores(session.cluster, session.ui.password))
-    backup = next((manifest for manifest in reversed(backups) if not manifest.objection), None)
+    """Make a snapshot of the files of `request.node`, and say what it lacks."""
+    node = request.node
     with explain_errors(f"{folder}: the copy cannot be made"):
-        names = [name for name in with_remains(state) if request.node in ("", name)]
-        findings_by_node = {name: _examine(session, state, folder / name, backup) for name in names}
-        node = _choose_node(findings_by_node, request, backup)
-        findings = findings_by_node[node]
+        config = state.installed[node]
+        findings = evidence.examined.get(node) or examine_files(
+            session, node, (config.data, config.wal), folder / node
+        )
+        for sentence in describe(findings):
+            session.ui.tell(f"{node}: {sentence}.")
         version = replay_version(session, state, node, findings.minor)
         etcd = choose_temporary_etcd(DrillSite(session, state, version), node, dry_run=request.dry_run)
         result = salvage(
             findings, findings.method(partial=request.partial), etcd, folder, partial(_stage, session)
         )
-    complete_members = sum(
-        examination.method().outcome is Outcome.EVERYTHING for examination in findings_by_node.values()
-    )
-    node_count = len(session.cluster.nodes)
-    cluster_size = max(node_count, state.size(node_count), len(findings.method().base.applied.members))
-    result = replace(result, had_all_writes=complete_members >= quorum(cluster_size))
-    if backup and backup.content and backup.content.revision > result.proof.content.revision:
-        session.ui.warn(
-            f"the backup {backup.name} has a higher revision, {backup.content.revision}: see `backup.list`"
-        )
-        if result.outcome is Outcome.EVERYTHING and backup.cluster_id == findings.log.cluster_id:
-            result = replace(
-                result, outcome=Outcome.EARLIER_STATE
-            )  # the files are sound, but older than the backup
+    result = replace(result, had_all_writes=has_every_write(findings, {**evidence.examined, node: findings}))
+    if result.outcome is Outcome.EVERYTHING and evidence.revision > result.proof.content.revision:
+        result = replace(result, outcome=Outcome.EARLIER_STATE)  # the files are sound, but old
     return SalvagedMember(node, findings.log.cluster_id, findings.log.member_id, version, result)
+
+
+def has_every_write(chosen: Examination, examined: Mapping[str, Examination]) -> bool:
+    """Whether a majority of the members has whole logs, none of which goes further than the chosen one.
+
+    The members are those that the data lists: an inventory may have lost nodes. A log that has never had a leader was
+    begun anew, so it does not show what its member has acknowledged.
+    """
+    members = chosen.members()
+    witnesses = {
+        findings.log.member_id
+        for findings in examined.values()
+        if findings.log.cluster_id == chosen.log.cluster_id
+        and findings.log.had_leader
+        and findings.method().outcome is Outcome.EVERYTHING
+        and findings.rank <= chosen.rank
+    }
+    return len(witnesses & members) >= quorum(len(members))
 
 
 def _stage(session: Session, title: str, size: int, where: str = LAPTOP) -> AbstractContextManager[Sent]:
     return StageReporter(session, 1).stage(title, where, size)
 
 
-def _examine(session: Session, state: ClusterState, folder: Path, backup: Manifest | None) -> Examination:
-    """Download a node's files into `folder`, which has the node's name, and report what is sound."""
-    node = folder.name
-    config = state.installed[node]
-    files = download_files(session, node, folder, (config.data, config.wal))
+def examine_files(
+    session: Session, node: str, places: tuple[str, str], folder: Path, backup: Manifest | None = None
+) -> Examination:
+    """Download a member's files into a new folder, and find what is sound. A `backup` may bridge a gap in its log."""
+    files = download_files(session, node, folder, places)
     with _stage(session, f"check the files of {node}", files.size) as sent:
         findings = examine(files, sent)
     if backup and backup.cluster_id == findings.log.cluster_id and findings.has_unused_entries:
@@ -110,8 +125,6 @@ def _examine(session: Session, state: ClusterState, folder: Path, backup: Manife
                 add_backup(findings, fetched.path, sent)
         except Problem as problem:
             session.ui.warn(f"{backup.name} could bring back more data, but cannot be used: {problem.what}")
-    for sentence in describe(findings):
-        session.ui.tell(f"{node}: {sentence}.")
     return findings
 
 
@@ -143,32 +156,6 @@ def download_files(session: Session, node: str, folder: Path, places: tuple[str,
     )
     archive.unlink()
     return files
-
-
-def _choose_node(
-    findings_by_node: Mapping[str, Examination], request: SalvageRequest, backup: Manifest | None
-) -> str:
-    """Choose the node with the newest state that the cluster really had, or else the one with the largest files."""
-    if len({findings.log.cluster_id for findings in findings_by_node.values()} - {0}) > 1:
-        choices = " or ".join(f"`{request.command} --node {node}`" for node in findings_by_node)
-        cluster_ids = {
-            node: f"has a log of cluster {findings.log.cluster_id:x}"
-            for node, findings in findings_by_node.items()
-        }
-        raise unchanged(
-            Refused("the hosts have data of different clusters", f"choose one: {choices}", cluster_ids)
-        )
-    has_true_state = any(
-        findings.method().outcome is not Outcome.NOTHING for findings in findings_by_node.values()
-    )
-    if not (has_true_state or (findings_by_node and request.partial)):
-        advice = f"`{request.command} --partial` saves what can be read, but {PARTIAL}"
-        if backup:
-            advice = f"run `restore --from latest`. Or {advice}"
-        raise nothing_true(f"keep the members' files. {advice}")
-    return max(
-        findings_by_node, key=lambda node: (findings_by_node[node].rank, findings_by_node[node].files.size)
-    )
 
 
 def replay_version(session: Session, state: ClusterState, node: str, minor: int) -> Version:

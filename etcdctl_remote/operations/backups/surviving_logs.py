@@ -61,15 +61,15 @@ class Survivor:
         )
 
 
-def read_logs(session: Session, state: ClusterState) -> Mapping[str, Survivor]:
-    """Read on every host where its log ends."""
+def read_logs(session: Session, state: ClusterState, *, tell: bool = True) -> Mapping[str, Survivor]:
+    """Read on every host where its log ends. A log that cannot be read is left out, and with `tell` reported."""
     with_data = [name for name, host in state.hosts.items() if host.data is Data.MEMBER and host.installed]
     answers = session.fleet.spread(
         {name: session.fleet.hosts[name] for name in with_data},
         lambda host: _read_log(host, state.hosts[host.name]),
     )
     for name, answer in answers.items():
-        if isinstance(answer, Exception):
+        if tell and isinstance(answer, Exception):
             session.ui.tell(f"{name}: its log could not be read: {in_full(name, answer)}")
     return {name: answer for name, answer in answers.items() if isinstance(answer, Survivor)}
 

@@ -19,7 +19,7 @@ from ...engine.session.cache import work_folder
 from ...engine.session.session import Session
 from ...errors import Failed, Problem, Refused, Unreachable, message_without_host
 from ...etcd_files.bbolt import Malformed
-from ...observed.diagnosis.data_loss import needs_salvage, with_remains
+from ...observed.diagnosis.data_loss import with_remains
 from ...observed.state import ClusterState
 from ...plan.step import ignore_progress
 from ...plan.steps import snapshot
@@ -27,7 +27,9 @@ from ...plan.steps.recover import Unreadable
 from ...salvage.salvage import NothingTrue
 from ..compare.compare import compare_files
 from ..compare.comparison import Comparison
-from .damaged_members import SalvageRequest, salvage_best_member
+from .best_member import choose_member, evidence_for
+from .copy_survey import CopySurvey
+from .damaged_members import SalvageRequest, salvage_member
 from .source import DownloadedSnapshot, agreement
 from .surviving_logs import Survivor, plan_snapshot, read_logs
 
@@ -39,25 +41,38 @@ class AllDamaged(Refused):
 def save_from_remains(
     session: Session, state: ClusterState, path: Path, request: SalvageRequest, *, with_log: bool
 ) -> DownloadedSnapshot:
-    """Save the best member's data. Salvage it if all members are known to be damaged, or turn out to be."""
-    if not needs_salvage(state, request.node):
-        with suppress(AllDamaged):
-            return save_from_best_member(session, state, path, request.node, with_log=with_log)
-    try:
-        return _salvage(session, state, path, request)
-    except NothingTrue:
-        raise
-    except Problem as problem:
-        session.ui.warn(f"{problem.what}. So nothing is salvaged, and a database file is saved as it is")
-        return save_from_best_member(session, state, path, request.node, with_log=False)
-
-
-def _salvage(
-    session: Session, state: ClusterState, path: Path, request: SalvageRequest
-) -> DownloadedSnapshot:
+    """Save the best member's data. Salvage it if it is known to be damaged, or turns out to be."""
     with work_folder() as folder:
-        member = salvage_best_member(session, state, folder, request)
-        member.result.path.replace(path)
+        survey = CopySurvey(session, state, read_logs(session, state, tell=False), folder)
+        if not _needs_salvage(survey, request.node):
+            with suppress(AllDamaged):
+                return save_from_best_member(session, state, path, request.node, with_log=with_log)
+        try:
+            return _salvage(survey, path, request)
+        except NothingTrue:
+            raise
+        except Problem as problem:
+            session.ui.warn(f"{problem.what}. So nothing is salvaged, and a database file is saved as it is")
+            return save_from_best_member(session, state, path, request.node, with_log=False)
+
+
+def _needs_salvage(survey: CopySurvey, node: str) -> bool:
+    """Whether the member with the newest data is damaged. Several histories are refused later."""
+    members = [copy for copy in survey.ranking.copies if copy.is_member and node in ("", copy.name)]
+    newest = max(members, key=lambda copy: (copy.position, not copy.damaged), default=None)
+    return newest is not None and newest.damaged
+
+
+def _salvage(survey: CopySurvey, path: Path, request: SalvageRequest) -> DownloadedSnapshot:
+    best = choose_member(survey, request)
+    member = salvage_member(
+        survey.session,
+        survey.state,
+        survey.folder,
+        replace(request, node=best.name),
+        evidence_for(survey, best),
+    )
+    member.result.path.replace(path)
     why = (
         f"{member.result.amount} were salvaged from the damaged files of {member.node}. {member.result.loss}"
     )

@@ -8,12 +8,13 @@ from dataclasses import replace
 from ...engine.carry_out import Operation
 from ...engine.change import Change, Part
 from ...engine.installation.choice import installation_of
-from ...engine.rollout.restore_state import refuse_task, with_ending
+from ...engine.rollout.restore_state import refuse_task
 from ...engine.session.consent import Consent
 from ...engine.session.duties import Duties
 from ...engine.session.session import Session
 from ...plan.step import Plan
 from ..auth import node_users
+from ..backups.newer_data import NewerDataPart
 from ..backups.schedule_part import SchedulePart
 from ..clients.endpoint_change import EndpointChange
 from ..clients.part import ClientsPart
@@ -21,6 +22,7 @@ from ..patroni.part import PatroniPart
 from ..recovery.ending import ClosingPart, ClusterIdPart, VerificationPart
 from ..team import inventory_check
 from ..team.warnings_part import WarningsPart
+from .takeover import with_ending
 
 
 def perform(session: Session, consent: Consent, duties: Duties, operation: Operation) -> Plan:
@@ -35,6 +37,8 @@ def perform(session: Session, consent: Consent, duties: Duties, operation: Opera
     reverts = inventory_check.reverted_by_task(duties, inventory_check.unseen_changes(session))
 
     def parts() -> Iterator[Part]:
+        if not duties.rebuilds:
+            yield NewerDataPart(session)
         if unfinished:
             yield VerificationPart(unfinished)
         if managed and duties.clients:
@@ -49,7 +53,7 @@ def perform(session: Session, consent: Consent, duties: Duties, operation: Opera
         yield PatroniPart(session, revives=new_data or duties.task == "start")
         if duties.ends_rebuild:
             has_clients = bool(cluster.clients) or cluster.auth is not None
-            yield ClosingPart(session, unfinished, lacks_store=managed and has_clients and not duties.clients)
+            yield ClosingPart(session, unfinished, is_outdated=managed and has_clients and not duties.clients)
 
     change = Change(session, consent, list(parts()))
     if managed and duties.needs_users and not session.access.behind:

@@ -34,6 +34,7 @@ from ...plan import conditions
 from ...plan.quorum_gate import Risk
 from ...plan.step import LossNote, Plan, Stage
 from ...values.codes import code_of
+from ..backups.copy_survey import rank_if_in_doubt
 from .end_restore import refuse_half_swapped, with_restore_ended
 from .unlisted_members import refuse_unlisted, unlisted_members, with_unlisted
 
@@ -49,6 +50,8 @@ def start(session: Session, consent: Consent) -> Plan:
     installation = installation_of(session)
     state, generation = _observe(session, settle=True)
     refuse_half_swapped(installation, state)
+    if not data_loss.quorum_has_data(session.cluster, state):
+        state, _ = rank_if_in_doubt(session, state)  # for the advice of the refusal
     plan = with_restore_ended(installation, state, plan_whole_start(installation, state, generation))
     if plan:
         carry_out(session, consent, plan, state, canary=False)

@@ -69,8 +69,8 @@ class ClosingPart(Part):
     session: Session
     unfinished: RestoreNote | None
     """The run that was unfinished when this task began."""
-    lacks_store: bool
-    """Whether the clients' part was left out, because this folder has no current certificates."""
+    is_outdated: bool
+    """Whether the clients' part was left out, because this folder has no current certificates or inventory."""
 
     forecasts_again = True
 
@@ -78,10 +78,10 @@ class ClosingPart(Part):
         note = _owing_its_ending(plan, self.unfinished)
         if note is None:
             return Plan("")
-        if self.lacks_store:
+        if self.is_outdated:
             why = (
-                "auth and the clients' files may not fit the data, and this folder has no current certificates to "
-                "update them. Run `start` in the folder that has them"
+                "auth and the clients' files may not fit the data, and this folder lacks the current certificates or "
+                "inventory. Run `start` in the folder that has both"
             )
             return Plan("", notes=(why,), left_out=("the clients",), incomplete=True)
         return Plan("", (installation_of(self.session).close(note),)).as_outline()

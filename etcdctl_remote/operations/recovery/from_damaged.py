@@ -8,7 +8,6 @@ from __future__ import annotations
 
 from dataclasses import replace
 from datetime import UTC, datetime
-from pathlib import Path
 
 from ...engine.carry_out import carry_out
 from ...engine.installation.interface import Installation
@@ -17,12 +16,15 @@ from ...engine.rollout.restore_state import SALVAGED
 from ...engine.session.consent import Consent
 from ...engine.session.session import Session
 from ...errors import Refused, unchanged
+from ...observed.data.copies import DataCopy
 from ...observed.diagnosis.data_loss import with_data
 from ...observed.diagnosis.remedies import Remedy, wording_of
 from ...observed.state import ClusterState
 from ...plan.step import Plan, Stage
 from ...values.codes import Coded
-from ..backups.damaged_members import SalvagedMember, SalvageRequest, salvage_best_member
+from ..backups.best_member import evidence_for
+from ..backups.copy_survey import CopySurvey
+from ..backups.damaged_members import SalvagedMember, SalvageRequest, salvage_member
 from ..patroni import old_keys
 from ..patroni.rebuild_pause import Pause
 from . import rebuild, revisions
@@ -33,12 +35,15 @@ from .verify_members import edited_content
 
 
 def salvage_for_rebuild(
-    installation: Installation, state: ClusterState, folder: Path, request: SalvageRequest
+    installation: Installation, survey: CopySurvey, best: DataCopy, request: SalvageRequest
 ) -> tuple[Rebuild, SalvagedMember]:
-    """Salvage the best member, and describe the cluster that is built from it."""
+    """Salvage a member, and describe the cluster that is built from it."""
     cluster = installation.cluster
-    _refuse_running(installation, state)
-    member = salvage_best_member(installation.session, state, folder, request)
+    state = survey.state
+    folder = survey.folder
+    _refuse_running(installation, state, best.name)
+    chosen = replace(request, node=best.name)
+    member = salvage_member(installation.session, state, folder, chosen, evidence_for(survey, best))
     snapshot = member.result.path
     refuse_newer_data(cluster, state, member.node, member.version.minor)
     refuse_beyond_quota(cluster, member.node, snapshot.stat().st_size)
@@ -56,20 +61,23 @@ def salvage_for_rebuild(
     return job, member
 
 
-def _refuse_running(installation: Installation, state: ClusterState) -> None:
-    """Refuse while a member with data runs: it could take writes after its files are copied."""
-    if running := [name for name in with_data(state) if state.hosts[name].unit.running]:
+def _refuse_running(installation: Installation, state: ClusterState, node: str) -> None:
+    """Refuse while the member runs: it could take writes after its files are copied."""
+    if node in with_data(state) and state.hosts[node].unit.running:
         stop = wording_of(installation.cluster, state).say(Remedy.STOP_ALL)
-        message = f"etcd still runs on {', '.join(running)}, so its files may change"
+        message = f"etcd still runs on {node}, so its files may change"
         raise unchanged(Refused(message, f"{stop}, then run the task again", rerun=True))
 
 
-def recover_salvaged(session: Session, consent: Consent, job: Rebuild, member: SalvagedMember) -> Plan:
-    """Rebuild the cluster from the salvaged snapshot, once the operator has confirmed what is lost."""
+def recover_salvaged(
+    session: Session, consent: Consent, job: Rebuild, member: SalvagedMember, copies: Plan
+) -> Plan:
+    """Rebuild the cluster from the salvaged snapshot, once the operator has confirmed what is lost.
+
+    `copies` lists the other copies of the data.
+    """
     result = member.result
     outcome = f"{result.amount} can be recovered. {result.loss}"
-    if not result.is_lossless and (sound := sorted(set(with_data(job.state)) - {member.node})):
-        outcome += f". No damage is known on {', '.join(sound)}: see what `recover --node {sound[0]} --dry-run` keeps"
     plan = Plan(
         f"recover {job.cluster.name} from the salvaged data of {member.node}",
         (*_before_stop(job), *_switch(job)),
@@ -80,7 +88,7 @@ def recover_salvaged(session: Session, consent: Consent, job: Rebuild, member: S
         ),
         dangers=(Coded("rebuilds", outcome),),
     )
-    plan = rebuild.with_warnings(job, plan)
+    plan = rebuild.with_warnings(job, plan).then(copies)
 
     def run(ready: Session) -> None:
         signed_job = job.with_certificates()
@@ -96,7 +104,7 @@ def recover_salvaged(session: Session, consent: Consent, job: Rebuild, member: S
 
 def _before_stop(job: Rebuild) -> tuple[Stage, ...]:
     def still_down(state: ClusterState) -> str | None:
-        return "the cluster has a quorum again" if state.has_quorum else None
+        return "the cluster has a quorum again" if state.has_quorum and not job.state.has_quorum else None
 
     return (
         *rebuild.begin(job),

@@ -3,9 +3,9 @@
 Dangers, and what is done about them:
 
 - The quorum may not be lost, or only for a while. Then the task is refused, and the message names the right task.
-- The chosen member may be behind. Every log is read from its disk and shown; of those whose data is not damaged, the
-  newest by raft's rule is used.
-- No member may be sound. Then the best one is salvaged: see `from_damaged.py`.
+- The chosen member may be behind. All copies of the data are ranked and shown (`observed/data/copies.py`). If a backup is
+  newer than every member, the task is refused unless the operator names a member.
+- The best member may be damaged. Then it is salvaged: see `from_damaged.py`.
 - The survivors may hold different data. Then the operator must choose with `--node`.
 - The cluster may be split. Then the operator must choose too, and the other sides are saved as backups.
 - The attempt may damage the last data. Only a copy is started; the original is moved aside at the end.
@@ -33,15 +33,20 @@ from ...engine.rollout.restore_state import SALVAGED, RestoreNote
 from ...engine.session.consent import Consent
 from ...engine.session.session import Session
 from ...errors import Failed, Refused, unchanged
+from ...observed.data.copies import CopyRanking, DataCopy
 from ...observed.diagnosis import data_loss
+from ...observed.diagnosis.best_copy import cluster_size, command_for, describe, start_is_enough
 from ...observed.diagnosis.remedies import Remedy, wording_of
 from ...observed.diagnosis.split import describe_split
 from ...observed.state import ClusterState, Data, HostState, quorum
 from ...plan import conditions
-from ...plan.step import Plan, Stage
+from ...plan.step import Detail, LossNote, Plan, Stage
 from ...plan.steps.recover import Unreadable
 from ...values.codes import Coded
 from ...values.quantities import counted
+from ..backups import newer_data
+from ..backups.best_member import choose_member, newer_backup, refuse_older
+from ..backups.copy_survey import CopySurvey
 from ..backups.damaged_members import SalvageRequest
 from ..backups.surviving_logs import (
     Survivor,
@@ -49,7 +54,6 @@ from ..backups.surviving_logs import (
     furthest,
     keep_agreeing_logs,
     read_logs,
-    refuse_mixed,
     same_cluster,
 )
 from ..patroni import old_keys
@@ -96,28 +100,57 @@ def recover(
     # After an interrupted run, `state` shows the data that this `earlier` run has moved aside.
     earlier, state = resume.find_data_to_recover(installation, in_place)
 
-    refuse_quorum(cluster, state, node)
-    continues_salvage = earlier is not None and earlier.source == SALVAGED
-    salvage = salvage or continues_salvage or data_loss.needs_salvage(state, node)
-    if not salvage:
-        refuse_startable(cluster, state, node)
+    survey = _survey_copies(session, state, folder, node)
+    salvage = salvage or (earlier is not None and earlier.source == SALVAGED)
+    if not (salvage or node) and start_is_enough(cluster, state, survey.ranking):
+        refuse_startable(cluster, state)
     if consent.dry_run and state.unreachable:
-        return _plan_with_logs_only(session, state)
+        return _plan_without_hosts(session, survey)
     installation.refuse_unrestorable(in_place)
     other_members.refuse_running(installation, state)
-    if salvage:
-        request = SalvageRequest("recover --salvage", node, partial, consent.dry_run)
-        job, member = salvage_for_rebuild(installation, state, folder, request)
-        return recover_salvaged(session, consent, replace(job, earlier=earlier), member)
+    request = SalvageRequest("recover --salvage" if salvage else "recover", node, partial, consent.dry_run)
+    best = choose_member(survey, request)
+    copies = _compare_with_backups(survey.ranking, best, named=bool(node or partial))
+    if salvage or best.damaged:
+        job, member = salvage_for_rebuild(installation, survey, best, request)
+        revision = member.result.proof.content.revision
+        copies = _compare_with_backups(survey.ranking, best, revision, named=bool(node or partial))
+        return recover_salvaged(session, consent, replace(job, earlier=earlier), member, copies)
 
-    choice = _choose_survivor(session, state, node)
+    choice = _choose_survivor(survey, best, named=bool(node))
     job = _build_job(installation.with_release(state, dry_run=consent.dry_run), state, choice.best, folder)
     job = replace(job, earlier=earlier)
-    recovery = plan(job, choice, loss_note(cluster, state, choice.logs, choice.best, choice.sides))
+    size = cluster_size(cluster, state, survey.ranking)
+    recovery = plan(job, choice, loss_note(state, size, choice)).then(copies)
     carry_out(
         session, consent, recovery, state, lambda ready: execute(ready, recovery, job, choice), canary=False
     )
     return recovery
+
+
+def _survey_copies(session: Session, state: ClusterState, folder: Path, node: str) -> CopySurvey:
+    """Refuse a cluster with a quorum, unless the operator names a member with data that this quorum has lost."""
+    ahead = newer_data.logs_ahead(session, state, state.hosts)
+    if not ahead:
+        refuse_quorum(session.cluster, state, node)
+    anew = state.hosts.keys() - ahead.keys() if ahead else ()
+    survey = CopySurvey(session, state, read_logs(session, state), folder, anew)
+    if ahead and node not in ahead:
+        raise unchanged(Refused(newer_data.describe_ahead(ahead), newer_data.advise(survey.ranking)))
+    return survey
+
+
+def _compare_with_backups(
+    ranking: CopyRanking, member: DataCopy, revision: int | None = None, *, named: bool
+) -> Plan:
+    """Return the part of the plan that lists all copies. Refuse if a backup is newer, unless the member was `named`."""
+    backup = newer_backup(ranking, member, revision)
+    if not named:
+        refuse_older(member, backup)
+    notes = (
+        (LossNote(f"{describe(backup)} is newer: to use it, run {command_for(backup)}"),) if backup else ()
+    )
+    return Plan("", notes=notes, copies=ranking)
 
 
 def _agrees_with_source(node: str, note: RestoreNote) -> bool:
@@ -125,11 +158,18 @@ def _agrees_with_source(node: str, note: RestoreNote) -> bool:
     return note.source in ("", SALVAGED) or node in ("", note.source)
 
 
-def _choose_survivor(session: Session, state: ClusterState, node: str) -> Choice:
-    logs = read_logs(session, state)
-    best = best_log(session, state, logs, node)
-    refuse_beyond_quota(session.cluster, best.node, best.size)
-    return Choice(logs, best, named=bool(node), sides=find_sides(session, state, logs, best.node))
+def _choose_survivor(survey: CopySurvey, best: DataCopy, *, named: bool) -> Choice:
+    """Take the `best` member's log. If nobody has named it and its keys differ from a majority's, take theirs."""
+    session = survey.session
+    state = survey.state
+    logs = survey.logs
+    if named:
+        log = choose(session.cluster, state, logs, best.name)
+    else:
+        sound = [copy.name for copy in survey.ranking.history_of(best) if copy.is_member and not copy.damaged]
+        log = furthest(keep_agreeing_logs(session, state, {name: logs[name] for name in sound}))
+    refuse_beyond_quota(session.cluster, log.node, log.size)
+    return Choice(logs, log, named=named, sides=find_sides(session, state, logs, log.node))
 
 
 def _build_job(installation: Installation, state: ClusterState, best: Survivor, folder: Path) -> Rebuild:
@@ -147,23 +187,6 @@ def _build_job(installation: Installation, state: ClusterState, best: Survivor, 
         origin=best.node,
         pause=Pause(keys, {}, folder),
     )
-
-
-def best_log(session: Session, state: ClusterState, logs: Mapping[str, Survivor], node: str) -> Survivor:
-    """Return the log of `node`, or else the newest of those whose data is sound and agrees."""
-    if node:
-        return choose(session.cluster, state, logs, node)
-    choose_undamaged(session.cluster, state, logs)  # refuses if the logs cannot be compared
-    sound_logs = {name: logs[name] for name in data_loss.with_data(state)}
-    return furthest(keep_agreeing_logs(session, state, sound_logs))
-
-
-def choose_undamaged(cluster: ClusterSpec, state: ClusterState, logs: Mapping[str, Survivor]) -> Survivor:
-    """Choose the newest log among the members whose data is not damaged. Refused if the logs cannot be compared."""
-    refuse_mixed(cluster, logs)
-    sound_state = replace(state, hosts={name: state.hosts[name] for name in data_loss.with_data(state)})
-    sound_logs = {name: log for name, log in logs.items() if name in sound_state.hosts}
-    return choose(cluster, sound_state, sound_logs, node="")
 
 
 def plan(job: Rebuild, choice: Choice, cost: str) -> Plan:
@@ -188,9 +211,10 @@ def plan(job: Rebuild, choice: Choice, cost: str) -> Plan:
 
 def _before_stop(job: Rebuild, choice: Choice) -> tuple[Stage, ...]:
     def still_no_quorum(state: ClusterState) -> str | None:
-        # A silent member is no obstacle if it cannot be in a quorum, or if the operator has named the node.
+        # A silent member is no obstacle if it cannot be in a quorum, or if the operator has named the node. A quorum
+        # that the plan has seen has lost the cluster's history.
         counts_as_down = not state.has_quorum and (choice.named or not _may_serve_unseen(state))
-        if counts_as_down and not state.unreachable:
+        if (counts_as_down or job.state.has_quorum) and not state.unreachable:
             return None
         return conditions.no_quorum(state)
 
@@ -269,20 +293,22 @@ def hint_next_best(logs: Mapping[str, Survivor], best: Survivor) -> Iterator[Non
         raise
 
 
-def _plan_with_logs_only(session: Session, state: ClusterState) -> Plan:
-    """Show the logs in a dry run that cannot reach every host."""
-    logs = read_logs(session, state)
-    notes = list(log_notes(state, logs))
+def _plan_without_hosts(session: Session, survey: CopySurvey) -> Plan:
+    """Show the copies in a dry run that cannot reach every host."""
+    state = survey.state
+    notes = list(log_notes(state, survey.logs))
     give_up_host = wording_of(session.cluster).say(Remedy.GIVE_UP_HOST)
     notes += [f"{name} is unreachable; if it is lost for good, {give_up_host}" for name in state.unreachable]
     title = f"recover {session.cluster.name}"
-    return Plan(title, notes=tuple(notes), left_out=tuple(state.unreachable), incomplete=True)
+    return Plan(
+        title, notes=tuple(notes), left_out=tuple(state.unreachable), incomplete=True, copies=survey.ranking
+    )
 
 
 def log_notes(state: ClusterState, logs: Mapping[str, Survivor], chosen: str = "") -> Iterator[str]:
     """Say what is left on each host."""
     for name, host in state.hosts.items():
-        yield f"{name}: {_describe_data(host, logs.get(name))}{', chosen' if name == chosen else ''}"
+        yield Detail(f"{name}: {_describe_data(host, logs.get(name))}{', chosen' if name == chosen else ''}")
 
 
 def _describe_data(host: HostState, log: Survivor | None) -> str:
@@ -321,12 +347,12 @@ def _may_serve_unseen(state: ClusterState) -> list[str]:
     ]
 
 
-def refuse_startable(cluster: ClusterSpec, state: ClusterState, node: str) -> None:
-    """Refuse if no data is left, or if a majority has its data and the operator named no `node`."""
+def refuse_startable(cluster: ClusterSpec, state: ClusterState) -> None:
+    """Refuse if a majority has its data."""
     name = cluster.name
     size = data_loss.voter_count(cluster, state)
     voters = data_loss.voters_with_data(state)
-    if len(voters) >= quorum(size) and not node:
+    if len(voters) >= quorum(size):
         if data_loss.majority_readdressed(cluster, state):
             advice = data_loss.advise_start(cluster, state)
         else:
@@ -339,24 +365,14 @@ def refuse_startable(cluster: ClusterSpec, state: ClusterState, node: str) -> No
             "nothing to recover; nothing was changed",
             advice,
         )
-    if not (data_loss.with_data(state) or node or state.unreachable):
-        raise Refused(
-            f"no host has any usable data of {name}; nothing was changed",
-            "restore a backup with `restore --from latest`",
-        )
 
 
-def loss_note(
-    cluster: ClusterSpec,
-    state: ClusterState,
-    logs: Mapping[str, Survivor],
-    best: Survivor,
-    sides: Sequence[Side] = (),
-) -> str:
+def loss_note(state: ClusterState, size: int, choice: Choice) -> str:
     """Say which writes will be lost, or may be. The confirmation shows this."""
+    best = choice.best
     after = f"after entry {best.tail.index} of {best.node} ({best.written:%Y-%m-%d %H:%M:%S} UTC)"
-    side_nodes = [side.node for side in sides]
-    logs = {name: log for name, log in same_cluster(logs, best).items() if name not in side_nodes}
+    side_nodes = [side.node for side in choice.sides]
+    logs = {name: log for name, log in same_cluster(choice.logs, best).items() if name not in side_nodes}
     newest = furthest(logs)
     if newest.rank > best.rank:
         holders = " and ".join(sorted(name for name, log in logs.items() if log.rank == newest.rank))
@@ -368,7 +384,7 @@ def loss_note(
             else f"log entries of the later term {last_term}"
         )
         if data_loss.describe_damage(state.hosts[newest.node]):
-            fix = "its data is damaged, but `recover --salvage` may keep them"
+            fix = f"its data is damaged, but `recover --node {newest.node}` may keep them"
         else:
             fix = f"to keep them, run `recover --node {newest.node}`"
         return f"writes {after} will be lost, although they are still on {holders} ({amount}); {fix}"
@@ -377,5 +393,4 @@ def loss_note(
         return (
             f"the cluster keeps only the data of {best.node}, and loses the writes that only {given_up} took"
         )
-    size = state.size(len(cluster.nodes))
     return f"any writes that the other {counted(size - 1, 'member')} acknowledged {after} will be lost"

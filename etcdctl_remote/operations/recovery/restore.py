@@ -43,6 +43,7 @@ from ..backups.fetch import FetchedBackup
 from ..patroni import old_keys
 from ..patroni.rebuild_pause import Pause
 from . import backup_checks, other_members, rebuild, resume, revisions
+from .better_copies import better_copy_notes
 from .hints import UNDO_HINT, hint_on_failure
 from .rebuild import Rebuild
 from .restore_certificates import restore_certificates
@@ -66,12 +67,16 @@ def restore(session: Session, consent: Consent, backup: FetchedBackup, folder: P
     installation.refuse_unrestorable(state)
     unfinished = installation.unfinished(state)
     if unfinished and unfinished.source == backup.checksum and resume.is_in_place(session, unfinished, state):
+        session.ui.tell(
+            "to replace the data with this backup once more, run the task again after that run has finished"
+        )
         return resume.finish(session, consent, unfinished)
     other_members.refuse_running(installation, state)
 
     installation = installation.with_release(state, dry_run=consent.dry_run)
     site = DrillSite(session, state, cluster.version)
     keys_in_backup = start_in_background(old_keys.in_file, backup.path)
+    better_copies = start_in_background(better_copy_notes, session, state, backup)
     trial = trial_restore(site, backup, dry_run=consent.dry_run) if site.possible else None
     content = trial.content if trial else backup.content
     revision = content.revision if content else None
@@ -88,7 +93,7 @@ def restore(session: Session, consent: Consent, backup: FetchedBackup, folder: P
         backup=backup.name,
         pause=Pause.of(session, keys_in_backup.result(), folder),
     )
-    restore_plan = plan(job, backup, trial)
+    restore_plan = plan(job, backup, trial).with_notes(better_copies.result())
     carry_out(
         session,
         consent,

@@ -22,6 +22,8 @@ from ...observed.certificates.leaf_checks import parse_bundle
 from ...observed.certificates.on_node import NodeCertificates
 from ...observed.certificates.report_model import Survey
 from ...observed.certificates.unloadable_files import with_unusable
+from ...observed.data.copies import CopyRanking
+from ...observed.diagnosis.best_copy import DataDoubt, advise_rebuild
 from ...observed.diagnosis.data_loss import never_deployed
 from ...observed.diagnosis.failed_writes import WriteFault
 from ...observed.diagnosis.other_clusters import describe_clone
@@ -69,6 +71,9 @@ def status(session: Session) -> Status:
     cert_days = {
         name: days_left(on_node, session.observer.running(name).tls) for name, on_node in certificates.items()
     }
+    fall = observed_fall(reading_baselines.result(), state)
+    doubt = _judge_data(session, state, revision_fell=bool(fall))
+    state = doubt.state
     pending = pending_change.advice(cluster, state)
     network = connection_faults(
         session, state, certificates, expired=any((left or 0) < 0 for left in cert_days.values())
@@ -78,7 +83,7 @@ def status(session: Session) -> Status:
         state,
         cert_days=cert_days,
         served=_formed_record(generation, state),
-        pending=pending,
+        pending=(*pending, *doubt.ahead),
         explained=network.explained,
     )
     result = _with_broken_links(result, state, network.explained)
@@ -117,9 +122,20 @@ def status(session: Session) -> Status:
     result = _with_stops_and_write_faults(
         result, state, find_told_to_stop(session, state, reading_logs.result()), trying_writes.result()
     )
-    if fall := observed_fall(reading_baselines.result(), state):
-        return replace(result, advice=(fall.advice(cluster.name), *result.advice), revision_fell=True)
-    return result
+    if fall:
+        result = _put_first(
+            result, [fall.advice(cluster.name, advise_rebuild(doubt.copies or CopyRanking()))]
+        )
+    result = _put_first(result, doubt.advice)
+    return replace(result, copies=doubt.copies, revision_fell=bool(fall or doubt.ahead))
+
+
+def _judge_data(session: Session, state: ClusterState, *, revision_fell: bool) -> DataDoubt:
+    if state.serving.keys() == state.hosts.keys() and not revision_fell:
+        return DataDoubt(state)
+    from .doubtful_data import judge_data  # noqa: PLC0415 (a healthy cluster needs none of this)
+
+    return judge_data(session, state, revision_fell=revision_fell)
 
 
 def _with_broken_links(result: Status, state: ClusterState, failing_nodes: Iterable[str]) -> Status:

@@ -90,7 +90,8 @@ def _prepare_managed(session: Session, duties: Duties) -> Iterator[Session]:
             records = read_records(session, duties) if is_change else get_records()
             session = check_store(session, duties, records)
         if is_change and session.journal:
-            from ...engine.rollout.restore_state import note_at_login, with_ending
+            from ...engine.rollout.restore_state import note_at_login
+            from ...operations.connect.takeover import with_ending
             from ...operations.team.recorder import Recorder
 
             recorder = Recorder(

@@ -13,22 +13,23 @@ from etcdctl_remote.engine.rollout.restore_state import (
     note_at_login,
     read_note,
     refuse_task,
-    with_ending,
 )
 from etcdctl_remote.engine.session.duties import REBUILT, Duties, Job, rebuilding
 from etcdctl_remote.engine.session.records import Records
 from etcdctl_remote.engine.session.session import Session
 from etcdctl_remote.errors import Refused, Unreachable
 from etcdctl_remote.etcd_files.wal import HardState, Tail
-from etcdctl_remote.observed.host.change_record import HostRecord
+from etcdctl_remote.observed.host.change_record import Author, HostRecord
 from etcdctl_remote.observed.host.file_state import PathState
 from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.operations.backups.surviving_logs import Survivor
+from etcdctl_remote.operations.connect.takeover import with_ending
 from etcdctl_remote.operations.deploy.deploy import deploy
 from etcdctl_remote.operations.deploy.end_restore import refuse_half_swapped, with_restore_ended
 from etcdctl_remote.operations.deploy.start_stop import start
 from etcdctl_remote.operations.recovery.resume import note_to_continue
 from etcdctl_remote.operations.status.status import status
+from etcdctl_remote.operations.team import inventory_check
 from etcdctl_remote.plan.step import Plan, Stage
 from etcdctl_remote.tasks.deploy import START
 from tests.simulation.consent import unattended_consent
@@ -103,6 +104,14 @@ def test_other_tasks_are_refused_during_an_unfinished_restore(task: str) -> None
         refuse_task(cluster_spec(), note, Duties(task))
     assert caught.value.hint.startswith("run `start` to end it and keep the current data")
     assert "`restore --undo`" in caught.value.hint
+
+
+def test_start_applies_no_auth_from_an_old_inventory(deployment, monkeypatch):
+    revert = inventory_check.Revert(
+        "auth", "false", "true", Author("run", "ann", "deploy", "2026-11-21T05:00:00Z")
+    )
+    monkeypatch.setattr(inventory_check, "unseen_changes", lambda session: [revert])
+    assert with_ending(deployment.session(), START, PAST) == START
 
 
 def test_tasks_that_can_end_an_unfinished_restore_are_allowed() -> None:

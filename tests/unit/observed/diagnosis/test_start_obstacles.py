@@ -24,7 +24,7 @@ from etcdctl_remote.observed.member.member_state import Endpoint, Member
 from etcdctl_remote.observed.report import status
 from etcdctl_remote.observed.state import ClusterState, Data, HostState
 from etcdctl_remote.operations.backups.surviving_logs import Survivor
-from etcdctl_remote.operations.recovery.recover import choose_undamaged, loss_note, refuse_startable
+from etcdctl_remote.operations.recovery.recover import Choice, loss_note, refuse_startable
 from etcdctl_remote.plan.steps.node import CreateUser
 from tests.shells import runs, sh
 from tests.simulation.fake_hosts import cluster_spec
@@ -142,7 +142,7 @@ def test_two_damaged_members_of_three_need_recover():
     assert "`recover`" in said
     assert "`start`" not in said
     assert "replace-node" not in said
-    refuse_startable(cluster_spec(), now, "")
+    refuse_startable(cluster_spec(), now)
 
 
 def test_three_damaged_members_are_salvaged():
@@ -201,14 +201,11 @@ def log(number, index, cluster_id=9):
     return Survivor(f"n{number}", tail, "0.wal", datetime(2030, 1, 1, tzinfo=UTC), 100)
 
 
-def test_recover_picks_the_undamaged_member_and_reports_lost_entries():
+def test_a_recovery_from_a_named_member_reports_the_entries_of_a_damaged_one():
     now = seen(leaderless(1), down(2, "database=damaged"), down(3, "database=damaged"))
     logs = {each.node: each for each in (log(1, 10), log(2, 15), log(3, 10))}
-    best = choose_undamaged(cluster_spec(), now, logs)
-    assert best.node == "n1"
-    assert "still on n2 (log entries: 5); its data is damaged" in loss_note(cluster_spec(), now, logs, best)
-    with pytest.raises(Refused, match="2 different clusters"):
-        choose_undamaged(cluster_spec(), now, {**logs, "n1": log(1, 10, cluster_id=8)})
+    note = loss_note(now, 3, Choice(logs, logs["n1"]))
+    assert "still on n2 (log entries: 5); its data is damaged, but `recover --node n2` may keep them" in note
 
 
 def test_under_an_alarm_no_tolerance_is_claimed():

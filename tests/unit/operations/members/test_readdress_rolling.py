@@ -156,7 +156,7 @@ def test_without_a_quorum_deploy_start_and_recover_advise_readdress(tmp_path: Pa
     for refusing in (
         lambda: plan(want, now),
         lambda: plan_start(want.cluster, now),
-        lambda: refuse_startable(want.cluster, now, ""),
+        lambda: refuse_startable(want.cluster, now),
     ):
         with pytest.raises(Refused) as caught:
             refusing()

@@ -13,7 +13,7 @@ from etcdctl_remote.salvage.salvage import Salvaged
 from tests.simulation.rebuilds import WORLDS, Operator, new_operator
 
 
-def simulated_salvage(session, state, folder, request):
+def simulated_salvage(session, state, folder, request, evidence):
     path = folder / "salvaged.db"
     path.touch()
     session.world.snapshots[path] = [*session.world.lying("n1", state.installed["n1"].data)[1], "salvaged"]
@@ -28,7 +28,7 @@ def salvage(operator):
 
 @pytest.fixture(params=WORLDS)
 def operator(request, tmp_path, monkeypatch):
-    monkeypatch.setattr(from_damaged, "salvage_best_member", simulated_salvage)
+    monkeypatch.setattr(from_damaged, "salvage_member", simulated_salvage)
     return new_operator(request.param, tmp_path, monkeypatch, size=1)
 
 

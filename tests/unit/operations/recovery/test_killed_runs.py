@@ -87,6 +87,12 @@ def test_a_killed_recovery_is_finished_by_the_next(operator):
         killed.assert_serves("first", "second")
 
 
+def test_recover_without_any_data_names_the_restore(operator):
+    lose_data(operator.world, "n1", "n2", "n3")
+    with pytest.raises(Refused, match=r"no host has any usable data.*\n.*`restore --from latest`"):
+        operator.recover()
+
+
 def test_an_undo_reaches_back_before_a_restore_that_failed_on_one_host(operator):
     operator.world.machines["n3"].stuck = True
     with pytest.raises(Problem, match="n3"):

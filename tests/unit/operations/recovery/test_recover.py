@@ -84,13 +84,18 @@ def struck(want: DesiredState, gone: int = 2) -> SnapshotWorld:
 
 def refuse_alive(want: DesiredState, now: ClusterState, node: str) -> None:
     refuse_quorum(want.cluster, now)
-    refuse_startable(want.cluster, now, node)
+    if not node:
+        refuse_startable(want.cluster, now)
 
 
 def planned(want: DesiredState, now: ClusterState, found: Mapping[str, Survivor], at: datetime = AT) -> Plan:
     best = furthest(found)
     recovery = rebuild_job(want, now, Path("recovered.db"), at, "recover")
-    return plan(recovery, module.Choice(found, best), loss_note(want.cluster, now, found, best))
+    return plan(
+        recovery,
+        module.Choice(found, best),
+        loss_note(now, len(want.cluster.nodes), module.Choice(found, best)),
+    )
 
 
 def recovering(want: DesiredState, world: SnapshotWorld, at: datetime = AT) -> Plan:
@@ -168,7 +173,6 @@ def test_recover_is_refused_while_a_quorum_exists_or_can_be_started(tmp_path: Pa
     for name, world, said, way in (
         ("serves", struck(want, gone=1), "has a quorum, so there is nothing to recover", "replace-node"),
         ("could", struck(want, gone=0), "3 of 3 members of demo still have their data", "`start`"),
-        ("nothing", struck(want, gone=3), "no host has any usable data of demo", "restore --from latest"),
     ):
         if name == "could":
             world.stop_all()
@@ -310,7 +314,7 @@ def test_hint_after_damaged_data_names_the_next_best_survivor(tmp_path: Path) ->
 def test_loss_note_says_which_writes_may_be_lost(tmp_path: Path) -> None:
     want = desired_cluster(tmp_path)
     now = observe_for_restore(want, struck(want))
-    assert loss_note(want.cluster, now, {"n1": survivor("n1", 9)}, survivor("n1", 9)) == (
+    assert loss_note(now, 3, module.Choice({"n1": survivor("n1", 9)}, survivor("n1", 9))) == (
         "any writes that the other 2 members acknowledged after entry 9 of n1 (2026-11-21 05:00:00 UTC) will be lost"
     )
     fewer = replace(want, cluster=replace(want.cluster, nodes=want.cluster.nodes[:1]))
@@ -326,13 +330,17 @@ def test_loss_note_names_the_nodes_that_have_newer_writes(tmp_path: Path) -> Non
     want = desired_cluster(tmp_path)
     now = observe_for_restore(want, struck(want))
     found = {one.node: one for one in (survivor("n1", 9), survivor("n2", 30), survivor("n3", 30))}
-    assert loss_note(want.cluster, now, found, found["n1"]) == (
+    assert loss_note(now, len(want.cluster.nodes), module.Choice(found, found["n1"])) == (
         "writes after entry 9 of n1 (2026-11-21 05:00:00 UTC) will be lost, although they are still on n2 and n3 "
         "(log entries: 21); to keep them, run `recover --node n3`"
     )
-    assert "any writes that the other" in loss_note(want.cluster, now, found, found["n2"])
+    assert "any writes that the other" in loss_note(
+        now, len(want.cluster.nodes), module.Choice(found, found["n2"])
+    )
     found["n3"] = survivor("n3", 8, term=3)
-    assert " (log entries of the later term 3)" in loss_note(want.cluster, now, found, found["n1"])
+    assert " (log entries of the later term 3)" in loss_note(
+        now, len(want.cluster.nodes), module.Choice(found, found["n1"])
+    )
 
 
 def test_plan_reports_the_loss_for_the_named_node(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -1,0 +1,68 @@
+"""The copies of a cluster's data: their table and their JSON."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from datetime import UTC, datetime
+from string import ascii_uppercase
+
+from ...observed.data.copies import CopyHistory, CopyRanking, DataCopy
+from ...values.quantities import age, counted
+from ..terminal.tables import Cell, Table
+
+HEADINGS = ("COPY", "HISTORY", ">REVISION", ">AGE", "CONDITION", "")
+OLDER_SHOWN = 3
+"""How many copies of each history the table has, besides the members."""
+
+
+def copies_table(ranking: CopyRanking) -> Table:
+    """Show the copies, the best first. Several histories each get a letter, and their own best."""
+    rows = [
+        _row(ranking, history, copy, number)
+        for number, history in enumerate(ranking.histories)
+        for copy in _shown(history)
+    ]
+    after = []
+    if len(ranking.histories) > 1:
+        after.append(Cell("Copies of different histories cannot be compared by their revisions.", "dim"))
+    if hidden := len(ranking.copies) - len(rows):
+        after.append(Cell(f"Not shown: {counted(hidden, 'older backup')}.", "dim"))
+    return Table(HEADINGS, tuple(rows), after=tuple(after), optional=(">AGE",))
+
+
+def _shown(history: CopyHistory) -> Iterator[DataCopy]:
+    newest = [copy for copy in history.copies if not copy.is_member][:OLDER_SHOWN]
+    return (copy for copy in history.copies if copy.is_member or copy in newest)
+
+
+def _row(ranking: CopyRanking, history: CopyHistory, copy: DataCopy, number: int) -> tuple[Cell | str, ...]:
+    letter = ascii_uppercase[number % len(ascii_uppercase)] if len(ranking.histories) > 1 else ""
+    mark = ""
+    if copy is history.best and history in ranking.candidates:
+        mark = "best" if ranking.best else f"best of {letter}"
+    return (
+        copy.name,
+        letter,
+        "?" if copy.revision is None else str(copy.revision),
+        age(datetime.now(UTC) - copy.written) if copy.written else "?",
+        Cell(copy.condition, "" if copy.usable else "red"),
+        Cell(mark, "green"),
+    )
+
+
+def copies_document(ranking: CopyRanking) -> list[dict[str, object]]:
+    """Return the JSON shape: `history` counts from 1, and `best` is false everywhere if the operator must choose."""
+    return [
+        {
+            "name": copy.name,
+            "kind": copy.kind.value,
+            "history": number,
+            "revision": copy.revision,
+            "written_at": copy.written.isoformat(timespec="seconds") if copy.written else None,
+            "condition": copy.condition,
+            "usable": copy.usable,
+            "best": copy is ranking.best,
+        }
+        for number, history in enumerate(ranking.histories, 1)
+        for copy in history.copies
+    ]

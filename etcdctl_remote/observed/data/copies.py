@@ -1,0 +1,180 @@
+"""The copies of a cluster's data, and which of them is the best. Pure.
+
+Copies are ranked only within one history. Members are compared as raft compares them, by the ends of their logs. A
+backup has no log, so it wins only if its revision is above any that the best member can have.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass, replace
+from datetime import datetime, timedelta
+from enum import StrEnum
+
+ANEW = "anew"
+"""The `side` of members that serve although they have lost the cluster's history, and of backups taken from them."""
+_ENDED = "ended"
+"""The `side` of copies from before a fall that the operator has accepted."""
+_CLOCK_TOLERANCE = timedelta(minutes=5)
+
+
+class CopyKind(StrEnum):
+    """Where a copy lies. Among equal copies the earlier kind wins. JSON shows the values: never change one."""
+
+    MEMBER = "member"
+    BACKUP = "backup"
+    TIMER = "timer"
+    MOVED_ASIDE = "moved-aside"
+
+
+@dataclass(frozen=True)
+class DataCopy:
+    """One copy of a cluster's data."""
+
+    name: str
+    """A node, or else what `restore --from` takes."""
+    kind: CopyKind
+    condition: str
+    cluster_id: int = 0
+    """0 if unknown."""
+    side: str = ""
+    """Sets a copy apart from others with its cluster ID: etcd keeps that ID through a split, and if it starts empty."""
+    revision: int | None = None
+    """The highest revision that it can give; None if unknown. A write in a log may have changed nothing."""
+    proven_revision: int = 0
+    """A revision that it surely has."""
+    position: tuple[int, int] = (0, 0)
+    """The term and the index of the last log entry that it can give."""
+    committed: int = 0
+    """The last entry that it knows to be committed."""
+    keys: int | None = None
+    written: datetime | None = None
+    usable: bool = True
+    """Whether it can give a state that the cluster really had."""
+    damaged: bool = False
+    """Whether it gives that state only through a salvage."""
+    members: int = 0
+    """How many members its own data lists; 0 if unknown."""
+
+    @property
+    def is_member(self) -> bool:
+        return self.kind is CopyKind.MEMBER
+
+
+@dataclass(frozen=True)
+class CopyHistory:
+    """Copies that descend from each other, the best first."""
+
+    copies: tuple[DataCopy, ...]
+
+    @property
+    def best(self) -> DataCopy | None:
+        return self.copies[0] if self.copies[0].usable else None
+
+    @property
+    def usable_members(self) -> tuple[DataCopy, ...]:
+        """The members' copies, the best first."""
+        return tuple(
+            sorted((c for c in self.copies if c.is_member and c.usable), key=_log_order, reverse=True)
+        )
+
+
+@dataclass(frozen=True)
+class CopyRanking:
+    """All copies by history. The histories in `candidates` come first."""
+
+    histories: tuple[CopyHistory, ...] = ()
+    candidates: tuple[CopyHistory, ...] = ()
+    """The histories with a usable copy that may be the cluster's last one. Among several, the operator chooses."""
+
+    @property
+    def copies(self) -> tuple[DataCopy, ...]:
+        return tuple(copy for history in self.histories for copy in history.copies)
+
+    @property
+    def best(self) -> DataCopy | None:
+        """The copy to rebuild the cluster from; None if there is none, or if the operator must choose."""
+        return self.candidates[0].best if len(self.candidates) == 1 else None
+
+    def history_of(self, copy: DataCopy) -> tuple[DataCopy, ...]:
+        return next(history.copies for history in self.histories if copy in history.copies)
+
+
+def rank(copies: Sequence[DataCopy], last_id: int = 0) -> CopyRanking:
+    """Sort copies into histories, and rank those of each. `last_id` is the ID that the hosts last had; 0 if unknown.
+
+    A history with another ID than the members have is no candidate: a restore has ended it on purpose.
+    """
+    histories = [CopyHistory(_best_first(group)) for group in _group(_with_ended_sides(copies))]
+    usable = [history for history in histories if history.best and history.best.side != _ENDED]
+    current_ids = {history.copies[0].cluster_id for history in usable if history.usable_members} or {last_id}
+    candidates = [history for history in usable if history.copies[0].cluster_id in current_ids] or usable
+    if len({history.copies[0].cluster_id for history in candidates}) > 1:
+        candidates.sort(key=_last_written, reverse=True)
+    others = [history for history in histories if history not in candidates]
+    return CopyRanking((*candidates, *sorted(others, key=_last_written, reverse=True)), tuple(candidates))
+
+
+def is_provably_newer(copy: DataCopy, other: DataCopy) -> bool:
+    """Whether a copy has an acknowledged write that another copy of its history lacks."""
+    _, last_index = other.position
+    has_more_entries = bool(last_index) and min(copy.committed, copy.position[1]) > last_index
+    return has_more_entries or (other.revision is not None and copy.proven_revision > other.revision)
+
+
+def _with_ended_sides(copies: Sequence[DataCopy]) -> Iterator[DataCopy]:
+    """Set apart what is older than a backup that counts, but has a higher revision. Such a backup was accepted."""
+    counting = [copy for copy in copies if copy.kind is CopyKind.BACKUP and copy.usable and copy.revision]
+    for copy in copies:
+        tolerance = 0 if copy.kind is CopyKind.BACKUP else _CLOCK_TOLERANCE.total_seconds()
+        later = (backup for backup in counting if _seconds(backup) > _seconds(copy) + tolerance)
+        has_ended = not copy.is_member and any(
+            backup.cluster_id == copy.cluster_id and is_provably_newer(copy, backup) for backup in later
+        )
+        yield replace(copy, side=_ENDED) if has_ended else copy
+
+
+def _group(copies: Iterable[DataCopy]) -> list[list[DataCopy]]:
+    """Put each copy into the first history that it does not contradict. The members come first."""
+    groups: list[list[DataCopy]] = []
+    for copy in sorted(copies, key=lambda copy: (copy.is_member, copy.revision or 0), reverse=True):
+        fitting = (group for group in groups if not any(_are_apart(copy, other) for other in group))
+        if (group := next(fitting, None)) is None:
+            groups.append([copy])
+        else:
+            group.append(copy)
+    return groups
+
+
+def _are_apart(one: DataCopy, other: DataCopy) -> bool:
+    """Whether two copies cannot share a history. In raft, the log that ends later has every acknowledged write."""
+    if (one.cluster_id, one.side) != (other.cluster_id, other.side):
+        return True
+    earlier, later = sorted((one, other), key=lambda copy: copy.position)
+    return (0, 0) < earlier.position < later.position and is_provably_newer(earlier, later)
+
+
+def _best_first(copies: Sequence[DataCopy]) -> tuple[DataCopy, ...]:
+    by_revision = sorted(copies, key=_revision_order, reverse=True)
+    best = max((copy for copy in by_revision if copy.usable), key=_log_order, default=None)
+    for copy in by_revision:
+        if best and copy.usable and copy.position == (0, 0) and is_provably_newer(copy, best):
+            best = copy
+    return tuple(sorted(by_revision, key=lambda copy: copy is not best))
+
+
+def _log_order(copy: DataCopy) -> tuple[tuple[int, int], bool, bool, str]:
+    """Rank by the end of the log. Among equals a member wins, and a sound one needs no salvage."""
+    return copy.position, copy.is_member, not copy.damaged, copy.name if copy.is_member else ""
+
+
+def _revision_order(copy: DataCopy) -> tuple[bool, int, int, float]:
+    return copy.usable, copy.revision or 0, -list(CopyKind).index(copy.kind), _seconds(copy)
+
+
+def _last_written(history: CopyHistory) -> float:
+    return max(map(_seconds, history.copies))
+
+
+def _seconds(copy: DataCopy) -> float:
+    return copy.written.timestamp() if copy.written else 0.0

@@ -1,0 +1,79 @@
+"""Advise how to bring a cluster back from the best copy of its data. Pure."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from ...desired.inventory.model import ClusterSpec
+from ...values.codes import Coded
+from ..data.copies import ANEW, CopyRanking, DataCopy, is_provably_newer
+from ..state import ClusterState, quorum
+from . import data_loss
+from .split import describe_split
+
+
+@dataclass(frozen=True)
+class DataDoubt:
+    """What `status` adds about the data."""
+
+    state: ClusterState
+    copies: CopyRanking | None = None
+    ahead: tuple[str, ...] = ()
+    """The members that are down with data that the serving members have lost. The usual advice would give it up."""
+    advice: tuple[Coded, ...] = ()
+
+
+def is_in_doubt(cluster: ClusterSpec, state: ClusterState) -> bool:
+    """Whether a cluster without a quorum may need other data than its members would start with."""
+    if state.has_quorum or state.denied or not (state.formed or data_loss.with_remains(state)):
+        return False
+    sound = data_loss.with_data(state)
+    has_lost_data = any(name not in sound for name in state.installed)
+    return has_lost_data or bool(describe_split(state)) or not data_loss.quorum_has_data(cluster, state)
+
+
+def start_is_enough(cluster: ClusterSpec, state: ClusterState, ranking: CopyRanking) -> bool:
+    """Whether a majority can start, and would then have all that the best copy has."""
+    best = ranking.best
+    if best is None:
+        return False
+    members = ranking.candidates[0].usable_members
+    sound = [copy for copy in members if not copy.damaged and copy.name in data_loss.voters_with_data(state)]
+    return len(sound) >= quorum(cluster_size(cluster, state, ranking)) and not is_provably_newer(
+        best, sound[0]
+    )
+
+
+def cluster_size(cluster: ClusterSpec, state: ClusterState, ranking: CopyRanking) -> int:
+    """Count the voters. Without a member list, the members' data knows better than the inventory."""
+    in_data = [history.usable_members[0].members for history in ranking.candidates if history.usable_members]
+    known = data_loss.voter_count(cluster, state)
+    return known if state.last_members else max(in_data, default=0) or known
+
+
+def advise_rebuild(ranking: CopyRanking) -> str:
+    """Name the task that rebuilds the cluster from its best copy, or the choices; empty if no copy is usable."""
+    bests = [history.best for history in ranking.candidates if history.best]
+    lost = [copy for copy in bests if copy.side != ANEW]
+    if len(lost) > 1:
+        choices = ", or ".join(f"{command_for(copy)} for {describe(copy)}" for copy in lost)
+        return f"choose among copies of different histories: run {choices}"
+    if not lost:
+        return ""
+    (best,) = lost
+    if best is not ranking.best:
+        return f"run {command_for(best)}, which brings back {describe(best)}"
+    if not best.is_member:
+        return f"run {command_for(best)}, because {describe(best)} is the newest copy"
+    if best.damaged:
+        return "run `recover`, which salvages what is sound. Delete no file"
+    return "run `recover` to rebuild the cluster from the data that is left"
+
+
+def command_for(copy: DataCopy) -> str:
+    return f"`recover --node {copy.name}`" if copy.is_member else f"`restore --from {copy.name}`"
+
+
+def describe(copy: DataCopy) -> str:
+    name = f"the data of {copy.name}" if copy.is_member else copy.name
+    return name if copy.revision is None else f"{name} (revision {copy.revision})"

@@ -1,0 +1,73 @@
+"""Choose the member whose data is used when there is no quorum, for `recover` and `backup`."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from ...errors import Refused, unchanged
+from ...observed.data.copies import CopyRanking, DataCopy, is_provably_newer
+from ...observed.diagnosis.best_copy import advise_rebuild, command_for, describe
+from ...observed.diagnosis.remedies import RESTORE
+from ...salvage.salvage import PARTIAL, nothing_true
+from ...values.codes import Coded
+from .copy_survey import CopySurvey
+from .damaged_members import Evidence, SalvageRequest
+from .surviving_logs import refuse_unread
+
+
+def choose_member(survey: CopySurvey, request: SalvageRequest) -> DataCopy:
+    """Return the member that the operator has named, or else the best. Refused if only the operator can choose."""
+    ranking = survey.ranking
+    remains = [copy for copy in ranking.copies if copy.is_member and request.node in ("", copy.name)]
+    if not remains:
+        message = f"{request.node} has no readable data" if request.node else "no host has any usable data"
+        raise unchanged(Refused(message, advise_rebuild(ranking) or f"restore a backup with {RESTORE}"))
+    if not request.node:
+        unexamined = {
+            copy.name: survey.state.hosts[copy.name] for copy in remains if copy.name not in survey.examined
+        }
+        refuse_unread(replace(survey.state, hosts=unexamined), survey.logs)
+    bests = [history.usable_members[0] for history in ranking.candidates if history.usable_members]
+    if len(bests) > 1 and not request.node:
+        raise _only_the_operator_knows(bests, request)
+    if usable := [copy for copy in (remains if request.node else bests) if copy.usable]:
+        return usable[0]
+    if request.partial:
+        return max(remains, key=lambda copy: survey.examined[copy.name].files.size)
+    advice = f"`{request.command} --partial` saves what can be read, but {PARTIAL}"
+    if rebuild := advise_rebuild(ranking):
+        advice = f"{rebuild}. Or {advice}"
+    raise nothing_true(f"keep the members' files. {advice}")
+
+
+def _only_the_operator_knows(bests: list[DataCopy], request: SalvageRequest) -> Refused:
+    choices = " or ".join(f"`{request.command} --node {copy.name}`" for copy in bests)
+    return unchanged(
+        Refused(
+            "the hosts have data of different clusters or histories, and it is not clear which was in use last",
+            f"choose a node of the one that was in use last: {choices}",
+            {copy.name: f"has {describe(copy)}, of cluster {copy.cluster_id:x}" for copy in bests},
+        )
+    )
+
+
+def evidence_for(survey: CopySurvey, member: DataCopy) -> Evidence:
+    return Evidence(survey.examined, max(copy.proven_revision for copy in survey.ranking.history_of(member)))
+
+
+def newer_backup(ranking: CopyRanking, member: DataCopy, revision: int | None = None) -> DataCopy | None:
+    """Return the best copy outside the members, if it has writes that `member` lacks. A salvage gives its `revision`."""
+    exact = member if revision is None else replace(member, revision=revision)
+    others = (copy for copy in ranking.history_of(member) if copy.usable and not copy.is_member)
+    return next((copy for copy in others if is_provably_newer(copy, exact)), None)
+
+
+def refuse_older(member: DataCopy, backup: DataCopy | None) -> None:
+    """Refuse to rebuild from a member that nobody has named, if a backup has newer data."""
+    if backup:
+        raise unchanged(
+            Refused(
+                Coded("newer-data", f"{describe(backup)} is newer than the data of every member"),
+                f"run {command_for(backup)}. To use the older data anyway, run {command_for(member)}",
+            )
+        )

@@ -1,0 +1,237 @@
+"""Find every copy of the cluster's data: in members, backups, the timers' backups and moved-aside folders. Only reads.
+
+A stopped member's files are downloaded and examined, because its database alone may be damaged, or far behind its log.
+A copy that cannot be read is reported, and the survey goes on.
+"""
+
+from __future__ import annotations
+
+import shutil
+from collections.abc import Collection, Iterator, Mapping
+from dataclasses import dataclass, field, replace
+from datetime import UTC, datetime
+from functools import cached_property
+from itertools import islice
+from pathlib import Path
+
+from ...backups.listing import read_backwards
+from ...backups.local_files import explain_errors
+from ...backups.manifest import Manifest
+from ...backups.on_nodes import read_node_schedule
+from ...backups.open import open_backup_store
+from ...backups.provenance import read_provenance
+from ...engine.session.cache import work_folder
+from ...engine.session.session import Session
+from ...errors import Problem, split_answers
+from ...observed.data.copies import ANEW, CopyKind, CopyRanking, DataCopy, rank
+from ...observed.diagnosis.best_copy import advise_rebuild, is_in_doubt, start_is_enough
+from ...observed.diagnosis.data_loss import describe_damage, with_remains
+from ...observed.diagnosis.split import describe_split
+from ...observed.member.member_state import Endpoint
+from ...observed.state import ClusterState, Data
+from ...salvage.findings import Examination
+from ...salvage.method import Outcome
+from ..patroni import old_keys
+from .damaged_members import examine_files
+from .host_copies import read_moved_folders
+from .surviving_logs import Survivor, read_logs
+
+RECENT = 10
+"""How many backups of each location are looked at, the newest first."""
+
+
+@dataclass
+class CopySurvey:
+    """One search for copies. Downloads go into `folder`."""
+
+    session: Session
+    state: ClusterState
+    logs: Mapping[str, Survivor]
+    folder: Path
+    anew: Collection[str] = ()
+    """The members that have lost the cluster's history, and went on with another."""
+    examined: dict[str, Examination] = field(default_factory=dict)
+    """What was found in the files of each stopped member, so that a salvage need not download them again."""
+
+    @cached_property
+    def ranking(self) -> CopyRanking:
+        manifests = stored_backups(self.session)
+        newest = next((manifest for manifest in manifests if not manifest.objection), None)
+        members = [self._member(name, newest) for name in with_remains(self.state)]
+        copies = [*members, *map(copy_of_backup, manifests), *timer_copies(self.session, self.state)]
+        return rank([*copies, *self._moved_aside(copies)], self._last_id())
+
+    def _moved_aside(self, others: list[DataCopy]) -> Iterator[DataCopy]:
+        """List the moved-aside folders. Examine a host's last one, if it was written after all `others`."""
+        dates = [copy.written for copy in others if copy.usable and copy.side != ANEW and copy.written]
+        for folders in read_moved_folders(self.session, self.state).values():
+            for moved in folders:
+                copy = DataCopy(
+                    str(moved), CopyKind.MOVED_ASIDE, "not examined", written=moved.written, usable=False
+                )
+                if moved is folders[0] and moved.written and all(moved.written > date for date in dates):
+                    copy = self._with_files(copy, moved.node, (moved.path, moved.wal))
+                yield replace(copy, condition=f"moved aside, {copy.condition}")
+
+    def _last_id(self) -> int:
+        markers = [host.marker.cluster_id for host in self.state.hosts.values() if host.marker]
+        return max(markers, key=markers.count, default=self.session.cluster.cluster_id or 0)
+
+    def _member(self, name: str, backup: Manifest | None) -> DataCopy:
+        host = self.state.hosts[name]
+        copy = self._by_log(name)
+        # After an interrupted rebuild, `state` may describe other data than the running member has.
+        if host.endpoint and (name not in self.logs or host.endpoint.cluster_id == copy.cluster_id):
+            copy = _as_answered(copy, host.endpoint, serves=name in self.state.serving)
+        elif host.unit.running and not copy.damaged:
+            copy = self._with_database(copy)
+        elif name not in self.anew:
+            config = self.state.installed[name]
+            copy = self._with_files(copy, name, (config.data, config.wal), backup)
+        if name in self.anew:
+            return replace(copy, side=ANEW)
+        return replace(copy, side=name) if describe_split(self.state) else copy
+
+    def _by_log(self, name: str) -> DataCopy:
+        """Describe a member by the end of its log, and by what its failed starts have shown."""
+        host = self.state.hosts[name]
+        damaged = host.data is not Data.MEMBER or bool(describe_damage(host))
+        condition = "damaged, not examined" if damaged else "not examined"
+        copy = DataCopy(name, CopyKind.MEMBER, condition, self._last_id(), damaged=damaged)
+        if log := self.logs.get(name):
+            return replace(
+                copy,
+                cluster_id=log.tail.cluster,
+                position=log.rank,
+                committed=log.tail.state.commit,
+                written=log.written,
+            )
+        return copy
+
+    def _with_database(self, copy: DataCopy) -> DataCopy:
+        """Read the database of a member that runs but does not answer. It has applied all that it knows as committed."""
+        database = old_keys.on_host(self.session, copy.name, self.state.installed[copy.name].data)
+        copy = replace(copy, condition="running, without an answer")
+        return copy if database.revision is None else _at_revision(copy, database.revision, database.count)
+
+    def _with_files(
+        self, copy: DataCopy, node: str, places: tuple[str, str], backup: Manifest | None = None
+    ) -> DataCopy:
+        folder = self.folder / copy.name
+        try:
+            with explain_errors(f"{folder}: the copy cannot be made"):
+                findings = examine_files(self.session, node, places, folder, backup)
+        except Problem as problem:
+            shutil.rmtree(folder, ignore_errors=True)
+            self.session.ui.tell(f"the files of {copy.name} were not examined: {problem.what}")
+            return copy
+        if copy.is_member:
+            self.examined[node] = findings
+        return as_examined(copy, findings)
+
+
+def rank_if_in_doubt(session: Session, state: ClusterState) -> tuple[ClusterState, CopyRanking | None]:
+    """Rank the copies of a cluster that has lost its quorum and some data. Return the state with the advice, and them."""
+    if not is_in_doubt(session.cluster, state):
+        return state, None
+    with work_folder() as folder:
+        ranking = CopySurvey(session, state, read_logs(session, state, tell=False), folder).ranking
+    if not start_is_enough(session.cluster, state, ranking):
+        state = replace(state, rebuild_advice=advise_rebuild(ranking))
+    return state, ranking if ranking.copies else None
+
+
+def _as_answered(copy: DataCopy, answer: Endpoint, *, serves: bool) -> DataCopy:
+    if serves:
+        position = (answer.raft_term, answer.raft_index)
+        copy = replace(copy, position=position, committed=answer.raft_index, written=datetime.now(UTC))
+    copy = replace(
+        copy, cluster_id=answer.cluster_id, condition="serving" if serves else "running, no quorum"
+    )
+    return _at_revision(copy, answer.revision, None)
+
+
+def _at_revision(copy: DataCopy, revision: int, keys: int | None) -> DataCopy:
+    """Give a running member its revision. Each entry that it does not know to be committed may add one."""
+    uncommitted = max(0, copy.position[1] - copy.committed)
+    return replace(copy, revision=revision + uncommitted, proven_revision=revision, keys=keys)
+
+
+def as_examined(copy: DataCopy, findings: Examination) -> DataCopy:
+    """Complete a copy with what its files can give."""
+    method = findings.method()
+    copy = replace(copy, cluster_id=findings.log.cluster_id or copy.cluster_id)
+    if method.outcome is Outcome.NOTHING:
+        return replace(
+            copy, condition="damaged beyond a true state", position=(0, 0), usable=False, damaged=True
+        )
+    copy = replace(
+        copy,
+        revision=findings.highest_revision(),
+        proven_revision=method.base.applied.revision,
+        members=len(findings.members()),
+        usable=True,
+    )
+    damaged_parts = findings.damaged_parts()
+    if not (damaged_parts or copy.damaged) and copy.position != (0, 0):
+        return replace(copy, condition="sound, stopped")
+    states = (f"{part} {'damaged' if part in damaged_parts else 'sound'}" for part in ("database", "log"))
+    readable = "does not start, but is readable" if copy.is_member else "sound"
+    return replace(
+        copy,
+        condition=", ".join(states) if damaged_parts else readable,
+        position=findings.rank,
+        committed=max(findings.log.committed, method.base.applied.index),
+        damaged=True,
+    )
+
+
+def stored_backups(session: Session) -> list[Manifest]:
+    """Read the recent backups of all locations, the newest first. Of a backup in two locations, take the first."""
+    cluster = session.cluster
+    provenance = read_provenance(cluster)
+    backups: dict[str, Manifest] = {}
+    for place in cluster.backup.to:
+        try:
+            store = open_backup_store(place, cluster.source, session.ui.password)
+            for manifest in islice(read_backwards(store, cluster.name, provenance), RECENT):
+                backups.setdefault(manifest.name, manifest)
+        except Problem as problem:
+            session.ui.tell(f"a location may have newer backups, but cannot be read: {problem.what}")
+    current = (manifest for manifest in backups.values() if not manifest.ahead(datetime.now(UTC)))
+    return sorted(current, key=lambda manifest: manifest.taken_at, reverse=True)
+
+
+def copy_of_backup(manifest: Manifest) -> DataCopy:
+    count = manifest.key_count
+    condition = "drilled" if manifest.drilled else "not drilled"
+    if manifest.failed or manifest.objection:
+        condition = "its drill failed" if manifest.failed else "does not count"
+    return DataCopy(
+        manifest.name,
+        CopyKind.BACKUP,
+        condition,
+        manifest.cluster_id,
+        side=ANEW if manifest.fell_from else "",
+        revision=count.revision if count else None,
+        proven_revision=count.revision if count else 0,
+        keys=count.keys if count else None,
+        written=manifest.taken_at,
+        usable=not (manifest.failed or manifest.objection),
+    )
+
+
+def timer_copies(session: Session, state: ClusterState) -> Iterator[DataCopy]:
+    """List the recent backups that the hosts have taken on their own."""
+    cluster = session.cluster
+    scheduled = {name: session.fleet.hosts[name] for name, host in state.hosts.items() if host.scheduled}
+    answers = session.fleet.spread(scheduled, lambda host: read_node_schedule(cluster, host))
+    reports, problems = split_answers(answers, "list backups")
+    for name, problem in problems.items():
+        session.ui.tell(f"{name} may have newer backups, but they cannot be listed: {problem.what}")
+    for name, report in reports.items():
+        for manifest in report.backups[-RECENT:]:
+            copy = copy_of_backup(manifest)
+            condition = "taken by the timer" if copy.usable else copy.condition
+            if manifest.cluster == cluster.name:
+                yield replace(copy, name=f"{name}:{manifest.name}", kind=CopyKind.TIMER, condition=condition)

@@ -1,0 +1,50 @@
+"""Name the copies that may be better than the backup which the operator has chosen."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import replace
+
+from ...engine.session.cache import work_folder
+from ...engine.session.session import Session
+from ...observed.data.copies import CopyRanking, DataCopy, is_provably_newer, rank
+from ...observed.diagnosis.best_copy import command_for, describe
+from ...observed.state import ClusterState
+from ...plan.step import LossNote
+from ...values.quantities import counted
+from ..backups import newer_data
+from ..backups.copy_survey import CopySurvey, copy_of_backup, stored_backups, timer_copies
+from ..backups.fetch import FetchedBackup
+from ..backups.surviving_logs import read_logs
+
+
+def better_copy_notes(session: Session, state: ClusterState, backup: FetchedBackup) -> list[LossNote]:
+    """Survey all copies, and compare them with the backup. Without a manifest, its history is unknown."""
+    if backup.manifest is None:
+        return []
+    session = replace(session, ui=replace(session.ui, password=None))  # the task has asked for what it needs
+    if ahead := newer_data.logs_ahead(session, state, state.hosts):
+        ranking = newer_data.rank_against_serving(session, state, ahead)
+    elif state.has_quorum:  # the loss already speaks of what the members serve
+        ranking = rank([*map(copy_of_backup, stored_backups(session)), *timer_copies(session, state)])
+    else:
+        with work_folder() as folder:
+            ranking = CopySurvey(session, state, read_logs(session, state, tell=False), folder).ranking
+    return list(compare_with(copy_of_backup(backup.manifest), ranking))
+
+
+def compare_with(chosen: DataCopy, ranking: CopyRanking) -> Iterator[LossNote]:
+    """Name the best newer copy of the same history, and the largest copy if it has more than twice the keys."""
+    history = (chosen.cluster_id, chosen.side)
+    others = [copy for copy in ranking.copies if copy.usable and copy.cluster_id == chosen.cluster_id]
+    related = (copy for copy in others if (copy.cluster_id, copy.side) == history)
+    if newer := next((copy for copy in related if is_provably_newer(copy, chosen)), None):
+        yield LossNote(
+            f"{describe(newer)} is newer than {describe(chosen)}: to use it, run {command_for(newer)}"
+        )
+    largest = max(others, key=lambda copy: copy.keys or 0, default=None)
+    if largest and largest.keys and chosen.keys is not None and largest.keys > 2 * chosen.keys:
+        yield LossNote(
+            f"{describe(largest)} has {counted(largest.keys, 'key')}, and this backup only {chosen.keys}: to use that "
+            f"copy, run {command_for(largest)}"
+        )

@@ -1,0 +1,22 @@
+"""Rank the copies of the data for `status`, if the members may not have the best one."""
+
+from __future__ import annotations
+
+from ...engine.session.session import Session
+from ...observed.diagnosis.best_copy import DataDoubt
+from ...observed.state import ClusterState
+from ...values.codes import Coded
+from ..backups import newer_data
+from ..backups.copy_survey import rank_if_in_doubt
+
+
+def judge_data(session: Session, state: ClusterState, *, revision_fell: bool) -> DataDoubt:
+    if not state.has_quorum:
+        return DataDoubt(*rank_if_in_doubt(session, state))
+    ahead = newer_data.logs_ahead(session, state, state.hosts)
+    if not (ahead or revision_fell):
+        return DataDoubt(state)
+    copies = newer_data.rank_against_serving(session, state, ahead)
+    problem = newer_data.describe_ahead(ahead)
+    advice = (Coded(problem.code, f"{problem}. {newer_data.advise(copies)}"),) if ahead else ()
+    return DataDoubt(state, copies, tuple(ahead), advice)

@@ -1,0 +1,155 @@
+"""After a disaster the data lies in several places, and the printed advice brings back the newest."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import pytest
+
+from etcdctl_remote.lab.hosts import execute
+from tests.cluster import adopting, attached, drive, installers, power_damage, saved_cluster
+from tests.cluster.follow_advice import answered, next_command
+from tests.cluster.installers import INSTALLERS, installed
+from tests.waiting import until
+
+pytestmark = pytest.mark.cluster
+
+THEIRS = replace(INSTALLERS["percona"], version="3.6.18", nodes=3)
+RUN_TIMER = "sleep 1; systemctl start etcd-backup; cd /var/backups/etcd-*/ && ls *.db"
+"""Backups are named by the second."""
+
+
+def write(node, first, last):
+    execute(node, 'for n in $(seq "$1" "$2"); do etcdctl.sh put "/key/$n" v; done', str(first), str(last))
+
+
+def count(node):
+    return execute(node, "etcdctl.sh get /key/ --prefix --keys-only").count("/key/")
+
+
+def write_theirs(node, first, last):
+    for number in range(first, last + 1):
+        installers.etcdctl(node, THEIRS, "put", f"/key/{number}", "v")
+
+
+def count_theirs(node):
+    return installers.etcdctl(node, THEIRS, "get", "/key/", "--prefix", "--keys-only").count("/key/")
+
+
+def advised(lab):
+    """Return what `status` reports, and the first command that it advises."""
+    print(drive.run(lab, "status").out)  # shown if the test then fails
+    status = drive.document(lab, "status")
+    return status, next_command(status["advice"], lab).text
+
+
+def best(status):
+    (name,) = (copy["name"] for copy in status["copies"] if copy["best"])
+    return name
+
+
+@pytest.mark.preinstalled
+def test_plain_recover_salvages_damaged_members_instead_of_taking_a_stale_one(lab3):
+    saved_cluster.restore(lab3)
+    n1, n2, n3 = lab3.nodes
+    write(n1, 1, 3)
+    execute(n1, "systemctl stop etcd")
+    write(n2, 4, 20)
+    backup = drive.run(lab3, "backup", "-o", "json").json()["name"]
+    write(n2, 21, 25)
+    for node in (n2, n3):
+        execute(node, f"systemctl stop etcd; {power_damage.ZEROED_ROOT}")
+    for node in (n2, n3):
+        execute(node, "systemctl start --no-block etcd")
+    power_damage.advised_command(lab3, "member/snap/db")
+
+    status, command = advised(lab3)
+    revisions = {copy["name"]: copy["revision"] for copy in status["copies"]}
+    assert (best(status) in ("n2", "n3"), command) == (True, "recover")
+    assert revisions["n2"] - 22 == revisions[backup] - 17 == revisions["n1"]
+    done = answered(lab3, "recover")
+    print(done)
+    drive.assert_line(done, "database damaged, log sound", "best")
+    drive.assert_line(done, backup, "drilled")
+    assert "No acknowledged write is lost" in done.err
+    assert [count(node) for node in lab3.nodes] == [25] * 3
+
+
+@pytest.mark.preinstalled
+def test_recover_names_a_backup_that_is_newer_than_the_only_survivor(lab3):
+    saved_cluster.restore(lab3)
+    n1, n2, n3 = lab3.nodes
+    execute(n1, "systemctl stop etcd")
+    write(n2, 1, 5)
+    backup = drive.run(lab3, "backup", "-o", "json").json()["name"]
+    for node in (n2, n3):
+        execute(node, "systemctl stop etcd; rm -r /var/lib/etcd/member")
+
+    refused = drive.run(lab3, "recover", "--confirm", lab3.name, "-o", "json")
+    assert (refused.code, refused.json()["error_code"]) == (4, "newer-data")
+    assert f"{backup} (revision" in drive.must(lab3, "recover", "--node", "n1", "-n").out
+    _, command = advised(lab3)
+    assert command == f"restore --from {backup}"
+    assert answered(lab3, *command.split()).code == 0
+    assert [count(node) for node in lab3.nodes] == [5] * 3
+
+
+@pytest.mark.preinstalled
+def test_the_advice_names_the_timers_backup_if_it_is_the_newest(lab_factory):
+    lab = lab_factory(1)
+    (node,) = lab.nodes
+    drive.deploy(lab)
+    write(node, 1, 3)
+    drive.must(lab, "backup")
+    drive.must(lab, "backup.schedule", "-y")
+    write(node, 4, 10)
+    newest = f"n1:{execute(node, RUN_TIMER).split()[-1]}"
+    execute(node, "systemctl stop etcd; rm -r /var/lib/etcd/member")
+
+    assert f"`restore --from {newest}`" in drive.run(lab, "start", "-y").err
+    drive.assert_line(drive.must(lab, "restore", "--from", "latest", "-n"), f"{newest} (revision", "is newer")
+    status, command = advised(lab)
+    assert (best(status), command) == (newest, f"restore --from {newest}")
+    assert answered(lab, *command.split()).code == 0
+    assert count(node) == 10
+
+
+def test_a_stopped_member_outranks_a_majority_that_has_started_empty(lab3, tmp_path):
+    n1, n2, n3 = lab3.nodes
+    with installed(lab3, THEIRS, tmp_path):
+        adopting.attach(lab3)
+        write_theirs(n1, 1, 4)
+        drive.must(lab3, "backup")
+        write_theirs(n1, 5, 8)
+        for node in (n3, n1, n2):
+            execute(node, "systemctl stop etcd")
+        for node in (n1, n2):
+            execute(node, "rm -r /var/lib/etcd/member; systemctl start --no-block etcd")
+        until(lambda: drive.document(lab3, "status")["leader"], "a leader of the empty members", pause=1.0)
+
+        for words in (("replace-node", "--name", "n3"), ("remove-node", "--name", "n3"), ("start",)):
+            refused = drive.run(lab3, *words, "--confirm", lab3.name, "-o", "json")
+            assert (refused.code, refused.json()["error_code"]) == (4, "newer-data"), refused
+            assert "`recover --node n3`" in refused.json()["hint"]
+        status, command = advised(lab3)
+        assert (status["state"], command) == ("degraded", "recover --node n3")
+        assert "never-started" not in status["advice_codes"]
+        attached.obey(lab3, command)
+        assert [count_theirs(node) for node in lab3.nodes] == [8] * 3
+        attached.await_healthy(lab3)
+
+
+def test_a_salvage_counts_the_members_in_the_log_and_not_in_the_inventory(lab3, tmp_path):
+    n1, n2, n3 = lab3.nodes
+    with installed(lab3, THEIRS, tmp_path):
+        adopting.attach(lab3)
+        write_theirs(n1, 1, 3)
+        execute(n1, f"systemctl stop etcd; {power_damage.ZEROED_ROOT}")
+        write_theirs(n2, 4, 8)
+        for node in (n2, n3):
+            execute(node, "systemctl stop etcd")
+        adopting.edit(lab3, nodes={"n1": n1.address}, attach=None)
+
+        plan = attached.run(lab3, "recover -n")
+        assert "Other members may have acknowledged later writes" in plan.out
+        assert "No acknowledged write is lost" not in plan.out + plan.err
