@@ -200,8 +200,8 @@ def recover(
     the address of a lost one, or remove it from the inventory. You must type
     the cluster's name.
 
-    If every member is damaged, it salvages the sound parts of the database and
-    the log, and says exactly what comes back.
+    If the member with the newest data is damaged, it salvages the sound parts of
+    the database and the log, and says exactly what comes back.
 
     Example: `etcdctl-remote recover --dry-run`
     """
