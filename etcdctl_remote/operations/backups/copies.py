@@ -45,9 +45,13 @@ class Copy:
     """Why its origin is not proven; empty if it is."""
 
     @property
-    def rank(self) -> tuple[bool, bool, bool]:
-        """Prefer a proven origin, then a passed drill, then a manifest."""
-        return not self.doubt, bool(self.manifest and self.manifest.drilled), self.manifest is not None
+    def rank(self) -> tuple[bool, ...]:
+        return _rank(self.manifest, proven=not self.doubt)
+
+
+def _rank(manifest: Manifest | None, *, proven: bool) -> tuple[bool, ...]:
+    """Prefer a proven origin, then a manifest that counts, then a passed drill, then any manifest."""
+    return (proven, manifest.counts, manifest.drilled) if manifest else (proven,)
 
 
 @dataclass(frozen=True)
@@ -87,8 +91,8 @@ def find_named(stores: Sequence[BackupStore], name: str, provenance: Provenance)
     where = ", ".join(store.url for store in stores)
     raise UsageError(
         f"{where}: {name} was not found; {NOTHING_WAS_CHANGED}",
-        "`backup.list` shows the available backups. A backup from `backup.schedule` is on its node: copy it to this "
-        f'computer first, as {page("docs/backups.md")}, "Schedule backups", shows{_deleted_backups_hint(stores)}',
+        "`backup.list` shows the available backups. For a backup of a host's timer or a moved-aside folder, put the "
+        f"node's name first, as in `--from NODE:NAME`{_deleted_backups_hint(stores)}",
     )
 
 
@@ -113,20 +117,43 @@ def _deleted_backups_hint(stores: Sequence[BackupStore]) -> str:
 class Catalog:
     """The backups in all stores, by name. A name includes the date."""
 
+    now: datetime
     journal_order: Sequence[str] = ()
     """The backups recorded in the local journal, in order."""
     manifests: dict[str, Manifest] = field(default_factory=dict)
-    """The manifest of each backup that has one, by name. If a backup has several, one of proven origin is preferred."""
-    drilled: dict[str, Manifest] = field(default_factory=dict)
-    """The backups that passed their drill and count, by name."""
+    """The one manifest by which each backup is judged, by name: the best of all stores."""
     proven_names: set[str] = field(default_factory=set)
     """The names of the proven backups, drilled or not."""
     silent: dict[str, Problem] = field(default_factory=dict)
     """The stores that did not respond."""
-    untried: dict[str, str] = field(default_factory=dict)
-    """Files that may be backups, and why they do not count."""
-    ahead: dict[str, str] = field(default_factory=dict)
-    """Backups dated in the future. They still count: the local clock may be behind."""
+    unknown: dict[str, str] = field(default_factory=dict)
+    """Files that may be backups, and why a store has no usable manifest of them."""
+
+    def add(self, manifest: Manifest, *, proven: bool) -> None:
+        """Judge a backup by this manifest, unless another store has one that is at least as good."""
+        name = manifest.name
+        if _rank(manifest, proven=proven) > _rank(self.manifests.get(name), proven=name in self.proven_names):
+            self.manifests[name] = manifest
+            if proven:
+                self.proven_names.add(name)
+
+    @cached_property
+    def drilled(self) -> dict[str, Manifest]:
+        """The backups that passed their drill and count, by name."""
+        return {name: manifest for name, manifest in self.manifests.items() if manifest.counts}
+
+    @property
+    def untried(self) -> dict[str, str]:
+        """Files that may be backups, and why they do not count."""
+        reasons = self.unknown | {
+            name: _why_not_counted(manifest) for name, manifest in self.manifests.items()
+        }
+        return {name: why for name, why in reasons.items() if name not in self.drilled}
+
+    @cached_property
+    def ahead(self) -> dict[str, str]:
+        """Backups dated in the future. They still count: the local clock may be behind."""
+        return {name: why for name, manifest in self.manifests.items() if (why := manifest.ahead(self.now))}
 
     @property
     def newest(self) -> str:
@@ -173,31 +200,22 @@ class Catalog:
 def _read_catalog(
     stores: Sequence[BackupStore], cluster: str, now: datetime, provenance: Provenance
 ) -> Catalog:
-    catalog = Catalog(provenance.journal_order)
+    catalog = Catalog(now, provenance.journal_order)
     for store in stores:
         try:
             listing = read_listing(store, cluster, provenance)
         except Problem as problem:
             catalog.silent[store.url] = problem
             continue
-        catalog.untried |= listing.unknown
+        catalog.unknown |= listing.unknown
         for backup in listing.manifests:
-            if why := backup.ahead(now):
-                catalog.ahead[backup.name] = why
-            if backup.name not in listing.doubts:
-                catalog.proven_names.add(backup.name)
-                catalog.manifests[backup.name] = backup
-            catalog.manifests.setdefault(backup.name, backup)
-            if backup.counts:
-                catalog.drilled[backup.name] = backup
-            else:
-                catalog.untried[backup.name] = _why_not_counted(backup)
+            catalog.add(backup, proven=backup.name not in listing.doubts)
     for store in stores:
         if store.url in catalog.silent:
             continue
         for hidden in hidden_backups(store, cluster)[:1]:
             if hidden.name not in catalog.manifests:
-                catalog.untried[hidden.name] = f"its copy in {store.url} {MARKED}; {hidden.advice}"
+                catalog.unknown[hidden.name] = f"its copy in {store.url} {MARKED}; {hidden.advice}"
     return catalog
 
 
@@ -222,7 +240,7 @@ def find_latest(stores: Sequence[BackupStore], cluster: str, now: datetime, prov
         raise _dated_in_future(catalog)
     copies = find_named([store for store in stores if store.url not in catalog.silent], newest, provenance)
     # A store may answer differently the second time.
-    if newest in catalog.proven_names and copies.best_first[0].doubt:
+    if copies.best_first[0].rank < _rank(catalog.manifests[newest], proven=newest in catalog.proven_names):
         raise Refused(
             f"{newest} changed while it was being read; {NOTHING_WAS_CHANGED}",
             "run `backup.list`, and check what else writes to that backup location",

@@ -238,3 +238,21 @@ def test_future_dated_backup_is_latest_only_if_the_journal_records_it(
     assert found.manifest == made[-1]
     (said,) = found.notes
     assert said.startswith(f"{made[-1].name}: it is dated")
+
+
+@pytest.mark.parametrize("order", [1, -1], ids=["signed first", "signed last"])
+@pytest.mark.parametrize("flaw", [{"drills": ()}, {"fell_from": 900}], ids=["undrilled", "fallen"])
+def test_an_unsigned_manifest_does_not_make_a_signed_backup_count(cluster, signer, stores, order, flaw):
+    good = ours(stores[0], manifest(NOW - HOUR), signer)
+    bad = ours(stores[0], replace(manifest(), **flaw), signer)
+    put_backup(stores[1], manifest())
+    found = take(cluster, *stores[::order])
+    assert found.manifest == good
+    assert [note.partition(":")[0] for note in found.notes] == [f"{bad.name} is newer, but was skipped"]
+
+
+@pytest.mark.parametrize("order", [1, -1], ids=["counting first", "counting last"])
+def test_latest_is_fetched_with_the_manifest_that_made_it_count(cluster, stores, order):
+    counting = put_backup(stores[0], manifest())
+    put_backup(stores[1], replace(manifest(), fell_from=900))
+    assert take(cluster, *stores[::order]).manifest == counting
