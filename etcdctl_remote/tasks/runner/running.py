@@ -153,6 +153,7 @@ def change(
 
     out = screen(flags.output)
     path = choose_inventory(flags.inventory)
+    shown_notes: set[str] = set()
     with progress(out) as listen, canary_listener(out) as canary:
         numbers = StageNumbers(listen)
         ui = replace(user_interface(out, broadcast(numbers, canary)), canary=flags.canary)
@@ -161,7 +162,9 @@ def change(
         duties = replace(duties, mode="read") if flags.dry_run else duties
         arguments = {**flags.for_journal, **(journal_flags or {})}
         with open_session(path, duties, ui=ui, arguments=arguments, needs=[operation, _perform]) as session:
-            followers = [numbers.follow, session.journal.plan] if session.journal else [numbers.follow]
+            followers = [numbers.follow, lambda shown: shown_notes.update(shown.notes)]
+            if session.journal:
+                followers.append(session.journal.plan)
             consent = replace(
                 consent_on(out, yes=flags.yes, dry_run=flags.dry_run, followers=followers, diffs=flags.diff),
                 cluster=session.cluster.name,
@@ -179,7 +182,7 @@ def change(
     if flags.dry_run:
         show_dry_run(out, plan, flags)
     else:
-        finish(out, plan, on_success, canary.report, canary.stopped)
+        finish(out, plan, on_success, canary.report, canary.stopped, shown_notes=shown_notes)
 
 
 class CanaryListener:
@@ -220,13 +223,18 @@ def finish(
     on_success: str,
     report: CanaryReport | None = None,
     stopped: Collection[str] = (),
+    *,
+    shown_notes: Collection[str] = (),
 ) -> None:
-    """Show the result and the canary's report. Exit 1 if the plan was incomplete or the canary saw harm."""
+    """Show the result and the canary's report. Exit 1 if the plan was incomplete or the canary saw harm.
+
+    The `shown_notes` are not repeated: they describe the cluster before the run.
+    """
     from ...console.run import canary
     from ...console.run.plans import document
 
     if plan.left_out or not plan:
-        tell_notes(out, plan.notes)
+        tell_notes(out, (note for note in plan.notes if note not in shown_notes))
     outcome = on_success if plan else "nothing to do"
     if plan.left_out:
         outcome = f"{on_success if plan else 'nothing was started'}; left out: {' '.join(plan.left_out)}"

@@ -66,3 +66,10 @@ def test_informational_note_is_not_shown_as_a_warning(capsys: pytest.CaptureFixt
 def test_empty_plan_prints_nothing_to_do(capsys: pytest.CaptureFixture[str]) -> None:
     finish(Output("text"), Plan("start demo"), "all serve")
     assert capsys.readouterr().out == "start demo: nothing to do\n"
+
+
+def test_notes_that_the_plan_has_shown_are_not_repeated_after_the_run(capsys) -> None:
+    before = "n1 is down: it was killed"
+    finish(Output("json"), Plan("start demo", (), (before, NOTE), ("n2",)), "all serve", shown_notes={before})
+    said = capsys.readouterr()
+    assert (said.err, json.loads(said.out)["notes"]) == (f"warning: {NOTE}\n", [before, NOTE])
