@@ -56,6 +56,8 @@ def test_accounts_are_created_narrowed_and_removed(programs, tmp_path, version):
                     return False
             return True
 
+        with closing(admin.connect_http_as_node(session, "n1")) as gateway:
+            assert not accounts.auth_is_on(gateway)
         assert etcd.etcdctl("user", "add", "theirs:x")
         wanted = [*ADMINS, app(READWRITE, "/a/", "/ü/")]
         apply([*plan_grants(wanted, read()), ENABLE])

@@ -6,7 +6,7 @@ import base64
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
 
-from ...etcd_api.gateway import AUTHENTICATE, Denied, MemberApi, decoded
+from ...etcd_api.gateway import AUTHENTICATE, Denied, Disabled, MemberApi, decoded
 from ...values.secret import Login
 
 MARK = "etcdctl-remote"
@@ -69,7 +69,7 @@ def read(etcd: MemberApi, logins: Collection[Login] = ()) -> Accounts:
         name: _permissions(etcd, name) if name.startswith(ROLE_PREFIX) else frozenset()
         for name in etcd.ask("/v3/auth/role/list", {}).get("roles", ())
     }
-    enabled = _enabled(etcd)
+    enabled = auth_is_on(etcd)
     working = frozenset(login for login in logins if enabled and login.user in users and _works(etcd, login))
     return Accounts(enabled, users, roles, working)
 
@@ -82,9 +82,12 @@ def _permissions(etcd: MemberApi, role: str) -> frozenset[Permission]:
     )
 
 
-def _enabled(etcd: MemberApi) -> bool:
+def auth_is_on(etcd: MemberApi) -> bool:
+    """Ask whether etcd's auth is on; raises `gateway.ERRORS`."""
     try:
         return etcd.ask("/v3/auth/status", {}).get("enabled") is True
+    except Disabled:
+        pass  # the gateway of etcd 3.4 does not know the path
     except ConnectionError as error:
         if "unknown method" not in str(error):
             raise

@@ -14,6 +14,7 @@ from ...engine.rollout.checks.host_setup import unguarded
 from ...engine.rollout.checks.member_list import misnamed
 from ...engine.rollout.stability import SHORT_SETTLE, observe_stable
 from ...engine.rollout.trials.connection_faults import connection_faults
+from ...engine.session.first_member import ask_first_member
 from ...engine.session.session import Session
 from ...errors import NotOurs
 from ...local.background import start_in_background
@@ -22,6 +23,7 @@ from ...observed.certificates.leaf_checks import parse_bundle
 from ...observed.certificates.on_node import NodeCertificates
 from ...observed.certificates.report_model import Survey
 from ...observed.certificates.unloadable_files import with_unusable
+from ...observed.clients.accounts import auth_is_on
 from ...observed.data.copies import CopyRanking
 from ...observed.diagnosis.best_copy import DataDoubt, advise_rebuild
 from ...observed.diagnosis.data_loss import never_deployed
@@ -44,12 +46,19 @@ from ..deploy.past_destroys import destroyed_note
 from ..team import inventory_check, store_check
 from ..unfinished.in_etcd import has_our_pause
 from ..unfinished.traces import has_traces, trace_paths
+from .during_restore import advise_during_restore
 from .former_addresses import address_faults
 from .stop_signals import MINUTE, find_told_to_stop, read_recent_logs
 from .write_trial import write_faults
 
 SLOW_EVENTS = 10
 """So many slow events in a minute are worth a note. A few are normal, for example after a start."""
+
+AUTH_OFF = Coded(
+    "auth-off",
+    "etcd's auth is off although the inventory has `auth: true`, so every client can read and change all keys: "
+    "run `deploy`",
+)
 
 
 def status(session: Session) -> Status:
@@ -61,6 +70,7 @@ def status(session: Session) -> Status:
     dials = tuple(session.fleet.hosts) if generation or session.access.ignored else ()
     reading_certificates = start_in_background(session.observer.certificates)
     reading_pause = start_in_background(has_our_pause, session)
+    asking_auth = start_in_background(_auth_is_missing, session)
     reading_baselines = start_in_background(local_baselines, cluster)
     trying_ports = start_in_background(client_port.find_suspect_ports, cluster, session.fleet)
     state = session.observer.examine(observe_stable(session, paths, dials, within=SHORT_SETTLE))
@@ -95,9 +105,9 @@ def status(session: Session) -> Status:
     causes = (*network.advice, *dict.fromkeys(pending.values()))
     unfinished = _list_unfinished(session, state, paused=state.has_quorum and reading_pause.result())
     urgent = _urgent_changes(state, unfinished)
-    restoring = any(change.code == "restore-unfinished" for change in urgent)
-    # During a restore, the usual advice would start members with mixed data.
-    advice = () if restoring else result.advice
+    advice = (*result.advice, AUTH_OFF) if state.has_quorum and asking_auth.result() else result.advice
+    if any(change.code == "restore-unfinished" for change in urgent):
+        advice = advise_during_restore(cluster, state, advice)
     if not (state.has_quorum or state.denied):  # members that answer show mixed versions themselves
         advice += tuple(change for change in unfinished if change.code == "mixed-versions")
     result = replace(result, last_change=session.records.last)
@@ -136,6 +146,11 @@ def _judge_data(session: Session, state: ClusterState, *, revision_fell: bool) -
     from .doubtful_data import judge_data  # noqa: PLC0415 (a healthy cluster needs none of this)
 
     return judge_data(session, state, revision_fell=revision_fell)
+
+
+def _auth_is_missing(session: Session) -> bool:
+    """Whether a member says that auth is off, although the inventory wants it on."""
+    return bool(session.cluster.auth) and ask_first_member(session, lambda etcd: not auth_is_on(etcd))
 
 
 def _with_broken_links(result: Status, state: ClusterState, failing_nodes: Iterable[str]) -> Status:

@@ -36,7 +36,7 @@ command-failed, compacted, connection-lost, failed, host-key, interrupted, inven
 no-terminal, not-ours, nothing-to-salvage, overdue, refused, sudo, timed-out, unreachable, usage
 """
 SENTENCES = """
-adoption-unfinished, alarm, already-voter, apiserver, auth-denied, backup-damaged, backup-differs,
+adoption-unfinished, alarm, already-voter, apiserver, auth-denied, auth-off, backup-damaged, backup-differs,
 backup-not-stored, backup-unconfirmed, backup-untested, backups-exist, behind, ca-keys-lost, ca-replacement-unfinished,
 certificate-expired, certificate-expiring, client-port-closed,
 cloned-host, corrupt, data-differs,

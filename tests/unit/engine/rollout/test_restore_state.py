@@ -188,6 +188,7 @@ def test_start_ends_a_half_swapped_restore_if_a_majority_serves(
     advice = status(fake_session(*map(CannedHost, now.hosts), spec=deployment.cluster)).advice
     assert "has not finished: run `start` to end it" in advice[0]
     assert not any("replace-node" in line for line in advice)
+    assert "n3 has other data than the running cluster" in advice
 
 
 def test_start_says_whether_the_data_is_from_the_backup_or_from_before(deployment: Deployment) -> None:

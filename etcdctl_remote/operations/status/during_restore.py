@@ -1,0 +1,47 @@
+"""What `status` advises besides finishing a restore, a recovery or an undo. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import cast
+
+from ...desired.inventory.model import ClusterSpec
+from ...engine.rollout.restore_state import mixed
+from ...observed.diagnosis.faults import diagnose
+from ...observed.diagnosis.start_obstacles import obstacles
+from ...observed.host.disk import hidden_data
+from ...observed.state import ClusterState
+from ...values.codes import Coded, quoting
+
+
+def advise_during_restore(
+    cluster: ClusterSpec, state: ClusterState, usual: tuple[Coded, ...]
+) -> tuple[Coded, ...]:
+    """Report every fault that the unfinished run does not explain.
+
+    It explains stopped members, and missing or mixed data. The `usual` advice for those would start members with the
+    wrong data, so it applies only once the members serve as one cluster. Until then, only the hosts are judged.
+    """
+    cluster_ids = mixed(cluster, state)
+    if state.has_quorum and not cluster_ids:
+        return tuple(map(_postponed, usual))
+    in_use = {cluster_ids.get(name) for name in state.serving}
+    outside = [name for name, id in cluster_ids.items() if state.has_quorum and id not in in_use]
+    return (
+        *(Coded("wrong-data", f"{name} has other data than the running cluster") for name in outside),
+        *_host_faults(cluster, state),
+    )
+
+
+def _postponed(advice: Coded) -> Coded:
+    """Tasks that repair are refused until the run has ended."""
+    return cast(Coded, quoting(advice, f"after that: {advice}"))
+
+
+def _host_faults(cluster: ClusterSpec, state: ClusterState) -> Iterator[Coded]:
+    yield from (fault.advice for fault in diagnose(cluster, state) if fault.advice.code == "unreachable")
+    for name, host in state.hosts.items():
+        if fix := hidden_data(host):
+            yield Coded("disk-unmounted", f"{name}: {fix}")
+        elif in_the_way := obstacles(host):
+            yield Coded("needs-repair", f"{name} would not start: {in_the_way[0]}")

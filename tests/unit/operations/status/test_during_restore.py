@@ -1,0 +1,48 @@
+"""An unfinished restore hides only the faults that it explains."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import pytest
+
+from etcdctl_remote.engine.session.session import Session
+from etcdctl_remote.observed.host.file_state import PathState
+from etcdctl_remote.observed.state import Data
+from etcdctl_remote.operations.status.status import status
+from tests.simulation.deployment import new_deployment
+from tests.simulation.fake_hosts import CannedHost, fake_session
+
+
+@pytest.fixture
+def restoring(tmp_path):
+    deployment = new_deployment(tmp_path)
+    for machine in deployment.world.machines.values():
+        machine.paths[deployment.cluster.paths.restore_note] = PathState("file", text="20261121T050000\n")
+    return deployment
+
+
+def advice(deployment, monkeypatch, **faults):
+    """Return the advice about members, by code. `faults` has the changed fields of each host."""
+    state = deployment.world.observe(
+        dict.fromkeys(deployment.world.machines, (deployment.cluster.paths.restore_note,))
+    )
+    faulty = {name: replace(state.hosts[name], **fields) for name, fields in faults.items()}
+    state = replace(state, hosts={**state.hosts, **faulty})
+    monkeypatch.setattr(Session, "observe", lambda self, *asked: state)
+    first, *others = status(fake_session(*map(CannedHost, state.hosts), spec=deployment.cluster)).advice
+    assert first.code == "restore-unfinished"
+    return {line.code: line for line in others}
+
+
+def test_a_member_of_the_serving_cluster_gets_its_usual_advice(restoring, monkeypatch):
+    restoring.world.machines["n3"].running = False
+    found = advice(restoring, monkeypatch, n3={"data": Data.ABSENT})
+    assert found["data-lost"].startswith("after that: n3 has no data")
+
+
+def test_stopped_members_get_advice_only_for_faults_of_their_hosts(restoring, monkeypatch):
+    restoring.world.stop_all()
+    found = advice(restoring, monkeypatch, n2={"data": Data.ABSENT}, n3={"missing": ("/usr/local/bin/etcd",)})
+    assert list(found) == ["needs-repair"]
+    assert found["needs-repair"].startswith("n3 would not start: /usr/local/bin/etcd is missing")
