@@ -47,7 +47,7 @@ def count(node: str) -> None:
     listen(SshHost, "hold", command)
     listen(Session, "observe", lambda *_: calls.update(observed=1))
     listen(execute.Executor, "_pause", lambda *_: calls.update(repeated=1))
-    listen(stability, "_may_still_change", lambda moves, *_: calls.update(repeated=int(moves)))
+    listen(stability, "_why_unstable", lambda why, *_: calls.update(repeated=int(bool(why))))
 
 
 if __name__ == "__main__":

@@ -8,13 +8,17 @@ from collections.abc import Callable
 from contextlib import AbstractContextManager, nullcontext
 from datetime import UTC, datetime
 
-from ...plan.events import Event, Listener, Said, StageStarted, StepDone, StepFailed, Waiting
+from ...local.background import start_thread
+from ...plan.events import Event, Listener, Said, StageStarted, StepDone, StepFailed, StepStarted, Waiting
 from ...values.quantities import seconds
 from ..terminal.clean import one_line
 from ..terminal.output import Output
 
 MIN_GAP = 1.0
 """Minimum seconds between two "waiting" lines. It grows to a tenth of the wait so far."""
+
+LONG_STEP = 3.0
+"""Seconds after which a step that still runs is named. Many steps wait on their host, as for a boot or a reload."""
 
 
 def progress(output: Output) -> AbstractContextManager[Listener]:
@@ -27,7 +31,7 @@ def progress(output: Output) -> AbstractContextManager[Listener]:
 
 
 class Lines:
-    """One line for each stage, each finished step, and each new reason to wait."""
+    """One line for each stage, each long or finished step, and each new reason to wait."""
 
     def __init__(
         self,
@@ -42,6 +46,7 @@ class Lines:
         self._reason = ""
         self._began = monotonic()
         self._last_waiting_at = float("-inf")
+        self._step_ends: dict[str, threading.Event] = {}
 
     def __call__(self, event: Event) -> None:
         """Write the line of an event, if it has one."""
@@ -53,15 +58,32 @@ class Lines:
                 count = f" {number} of {total}" if total else ""
                 where = f" ({' '.join(hosts)})" if hosts else ""
                 self._line(f"stage{count}: {title}{where}")
+            case StepStarted(host, step):
+                self._end_step(host)
+                self._step_ends[host] = ended = threading.Event()
+                start_thread("long step", self._name_if_long, host, step, ended)
             case StepDone(host, step, took):
+                self._end_step(host)
                 self._line(f"{host} | {step} … done ({seconds(took)})")
             case Said(host, text):
                 self._line(f"{host} | {text}")
             case StepFailed(host, step, error):
+                self._end_step(host)
                 self._line(f"{host} | {step} … failed: {error}")
             case Waiting(reason):
                 if self._is_due(reason):
                     self._line(f"waiting: {reason}")
+
+    def _name_if_long(self, host: str, step: str, ended: threading.Event) -> None:
+        ended.wait(LONG_STEP)
+        with self._lock:
+            if not ended.is_set():
+                self._line(f"waiting for {host}: {step}")
+
+    def _end_step(self, host: str) -> None:
+        with self._lock:
+            if ended := self._step_ends.pop(host, None):
+                ended.set()
 
     def _is_due(self, reason: str) -> bool:
         """Whether the reason has changed, and the last "waiting" line is old enough."""

@@ -10,9 +10,7 @@ import time
 from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import TypeVar
 
-from ...errors import TimedOut
 from ...observed.state import ClusterState, Data, HostState, quorum
-from ...plan.step import Gate
 from ..session.session import Session
 
 SETTLE = 10.0
@@ -28,16 +26,27 @@ INTERVAL = 0.3
 T = TypeVar("T")
 
 
-def look_again(look: Callable[[], T], doubtful: Callable[[T], object], within: float | None = None) -> T:
-    """Return the first answer that is not `doubtful`, or the last one after `within` seconds (default: `SETTLE`).
+def look_again(
+    look: Callable[[], T],
+    doubt: Callable[[T], str | None],
+    tell: Callable[[str], None],
+    within: float | None = None,
+) -> T:
+    """Return the first answer without a `doubt`, or the last one after `within` seconds (default: `SETTLE`).
 
-    A doubtful answer always gets a second look, even if it took all that time.
+    A doubtful answer always gets a second look, even if it took all that time. If the doubt remains, a wait begins, and
+    the operator is told its reason.
     """
-    end = time.monotonic() + (SETTLE if within is None else within)
+    seconds = SETTLE if within is None else within
+    end = time.monotonic() + seconds
     answer = look()
-    while doubtful(answer):
+    looks = 1
+    while reason := doubt(answer):
+        if looks == 2:
+            tell(f"waiting up to {seconds:g} s: {reason}")
         time.sleep(INTERVAL)
         answer = look()
+        looks += 1
         if time.monotonic() > end:
             break
     return answer
@@ -53,36 +62,32 @@ def observe_stable(
     """Like `Session.observe`, but look again while the state may still change by itself."""
     node_count = len(session.cluster.nodes)
     return look_again(
-        lambda: session.observe(paths, dials), lambda state: _may_still_change(state, node_count), within
+        lambda: session.observe(paths, dials),
+        lambda state: _why_unstable(state, node_count),
+        session.ui.tell,
+        within,
     )
 
 
-def wait_for_gate(look: Callable[[], ClusterState], gate: Gate, deadline: float, what: str) -> ClusterState:
-    """Observe until a gate holds. After `deadline` seconds, raise TimedOut with `what` and the gate's reason."""
-    state = look_again(look, gate, deadline)
-    if reason := gate(state):
-        raise TimedOut(
-            f"{what}, but after {deadline:g} s: {reason}",
-            "check with `health` that the members can reach each other, then run the task again to continue",
-            rerun=True,
-        )
-    return state
-
-
-def _may_still_change(state: ClusterState, node_count: int) -> bool:
-    """Whether a leader, a log, an answer or a new process may appear at any moment.
+def _why_unstable(state: ClusterState, node_count: int) -> str:
+    """Say which leader, log, answer or new process may appear at any moment; empty if none.
 
     A member that lacks files is not waited for. Right after the others fail, the last member may still report its old
     leader.
     """
-    if any(_is_in_first_start(host) or host.unit.ending for host in state.hosts.values()):
-        return True
+    if changing := [name for name, host in state.hosts.items() if _starts_or_stops(host, state)]:
+        return f"etcd is starting or stopping on {', '.join(changing)}"
     running = sum(host.unit.running and not host.missing for host in state.hosts.values())
     awaited = [name for name in state.stalled if not state.hosts[name].missing]
-    if state.has_quorum:
-        return bool(awaited) or any(map(_tries_again, state.hosts.values()))
-    doubtful = {name for name in state.uncertain if name in awaited and state.hosts[name].marker}
-    return running >= quorum(node_count) or bool(doubtful)
+    if not state.has_quorum:
+        if running >= quorum(node_count):
+            return "enough members run, but they have no quorum yet"
+        awaited = [name for name in awaited if name in state.uncertain and state.hosts[name].marker]
+    return f"etcd runs on {', '.join(awaited)}, but does not serve yet" if awaited else ""
+
+
+def _starts_or_stops(host: HostState, state: ClusterState) -> bool:
+    return _is_in_first_start(host) or host.unit.ending or (state.has_quorum and _tries_again(host))
 
 
 def _is_in_first_start(host: HostState) -> bool:

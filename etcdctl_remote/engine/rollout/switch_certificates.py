@@ -6,7 +6,7 @@ only a new connection proves it.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterator, Mapping
 from dataclasses import replace
 
 from ...desired.host.build_host_spec import REVOCATION_LISTS
@@ -109,6 +109,11 @@ def shows(desired: DesiredState, node: str) -> Gate:
 def not_shown(desired: DesiredState, state: ClusterState, node: str) -> str:
     """Say why a member does not serve the desired certificates; empty if it does."""
     return conditions.not_shown(state, node, *_fingerprints(desired, node))
+
+
+def describe_not_shown(reasons: Mapping[str, str]) -> str:
+    """Join the results of `not_shown` for several members; empty if there are none."""
+    return "; ".join(f"{name}: {why}" for name, why in reasons.items())
 
 
 def _fingerprints(desired: DesiredState, node: str) -> tuple[str, str]:

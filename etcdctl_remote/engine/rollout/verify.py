@@ -43,7 +43,7 @@ def verify_converged(desired: DesiredState, session: Session) -> ClusterState:
     work, so it is left to the next run.
     """
     desired = replace(desired, generation=session.certs.prepare())
-    state, remaining = look_again(lambda: _observe_and_plan(desired, session), _has_steps)
+    state, remaining = look_again(lambda: _observe_and_plan(desired, session), _what_differs, session.ui.tell)
     if remaining:
         raise Failed(
             Coded("not-in-plan", "the plan ran, but some hosts still differ from the inventory"),
@@ -64,9 +64,9 @@ def refuse_stalled(session: Session, state: ClusterState) -> None:
         )
 
 
-def _has_steps(outcome: tuple[ClusterState, Plan]) -> bool:
+def _what_differs(outcome: tuple[ClusterState, Plan]) -> str:
     _, remaining = outcome
-    return bool(remaining)
+    return f"the inventory is not yet in effect on {', '.join(remaining.hosts)}" if remaining else ""
 
 
 def _observe_and_plan(desired: DesiredState, session: Session) -> tuple[ClusterState, Plan]:

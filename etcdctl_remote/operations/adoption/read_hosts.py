@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass
 
@@ -29,12 +29,14 @@ class HostSurvey:
     """For each other host, why it has no etcd that could be examined."""
 
 
-def survey(fleet: Fleet, names: Collection[str], password: Passphrase) -> HostSurvey:
+def survey(
+    fleet: Fleet, names: Collection[str], password: Passphrase, tell: Callable[[str], None]
+) -> HostSurvey:
     """Look at these hosts. If etcd's auth is on, get root's `password`, and look again with it."""
-    surveyed = _survey(fleet, names, None)
+    surveyed = _survey(fleet, names, None, tell)
     if not any(etcd.auth for etcd in surveyed.running.values()):
         return surveyed
-    surveyed = _survey(fleet, names, root_login(password))
+    surveyed = _survey(fleet, names, root_login(password), tell)
     if any(etcd.member.denied for etcd in surveyed.running.values()):
         raise UsageError(
             "etcd does not accept that password of its root user; nothing was changed",
@@ -43,9 +45,14 @@ def survey(fleet: Fleet, names: Collection[str], password: Passphrase) -> HostSu
     return surveyed
 
 
-def _survey(fleet: Fleet, names: Collection[str], root: Login | None) -> HostSurvey:
+def _survey(
+    fleet: Fleet, names: Collection[str], root: Login | None, tell: Callable[[str], None]
+) -> HostSurvey:
     def ask(host: Host) -> RunningEtcd:
-        return look_again(lambda: read_running_etcd(host, root), lambda found: found.member.health.stalled)
+        def doubt(found: RunningEtcd) -> str:
+            return f"etcd runs on {host.name}, but does not serve yet" if found.member.health.stalled else ""
+
+        return look_again(lambda: read_running_etcd(host, root), doubt, tell)
 
     answers = fleet.spread({name: fleet.hosts[name] for name in names}, ask)
     failures = {name: answer for name, answer in answers.items() if isinstance(answer, Exception)}

@@ -108,7 +108,7 @@ def _look_at(named: ClusterSpec, request: LookRequest, ui: UserInterface) -> Fou
     path = named.source
     fleet, _ = Fleet.connect(named, read_only=True, password=ui.password, tell=ui.tell)
     with closing(fleet):
-        surveyed = survey(fleet, hosts, request.root_password)
+        surveyed = survey(fleet, hosts, request.root_password, ui.tell)
         running = surveyed.running
         state = ClusterState(
             {host: member_etcd.member for host, member_etcd in running.items() if not member_etcd.unasked}

@@ -252,7 +252,7 @@ def _verify(session: Session, desired: DesiredState) -> None:
             name: why for name in state.hosts if (why := switch_certificates.not_shown(desired, state, name))
         }
 
-    if wrong := look_again(not_shown, bool):
+    if wrong := look_again(not_shown, switch_certificates.describe_not_shown, session.ui.tell):
         raise Failed(
             "some members do not serve the expected certificates",
             "check `certs`, then run the task again",

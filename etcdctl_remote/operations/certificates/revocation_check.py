@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from datetime import UTC, datetime
+from functools import partial
 
 from ...engine.rollout.stability import look_again
 from ...engine.session.session import Session
@@ -68,8 +69,12 @@ def _test_port(
     failures = []
     for protocol in PROTOCOLS[port]:
         where = f"port {port_number} ({_PROTOCOL_NAMES[protocol]})"
-        with_revoked = _probe_until_sure(host, node.bind, port_number, revoked, protocol)
-        with_valid = _probe_until_sure(host, node.bind, port_number, valid, protocol)
+        with_revoked = _probe_until_sure(
+            session, host, partial(probe, host, node.bind, port_number, revoked, protocol)
+        )
+        with_valid = _probe_until_sure(
+            session, host, partial(probe, host, node.bind, port_number, valid, protocol)
+        )
         if with_revoked.accepted is not False:
             failures.append(f"{where} {_describe_acceptance(with_revoked)}")
         if with_valid.accepted is not True:
@@ -77,13 +82,13 @@ def _test_port(
     return failures
 
 
-def _probe_until_sure(
-    host: Host, address: str, port: int, credential: Credential, protocol: Protocol
-) -> Acceptance:
+def _probe_until_sure(session: Session, host: Host, connect: Callable[[], Acceptance]) -> Acceptance:
     """Connect until the result is conclusive: the member may be busy."""
-    return look_again(
-        lambda: probe(host, address, port, credential, protocol), lambda answer: answer.accepted is None
-    )
+
+    def doubt(answer: Acceptance) -> str:
+        return f"{host.name} gives no clear answer: {answer.detail}" if answer.accepted is None else ""
+
+    return look_again(connect, doubt, session.ui.tell)
 
 
 def _describe_acceptance(with_revoked: Acceptance) -> str:

@@ -263,7 +263,9 @@ def verify(session: Session, desired: DesiredState, now: datetime) -> None:
         return {name: why for name in running if (why := switch_certificates.not_shown(desired, state, name))}
 
     state = look_again(
-        lambda: observe_stable(session, paths_to_observe(desired), tuple(session.fleet.hosts)), not_shown
+        lambda: observe_stable(session, paths_to_observe(desired), tuple(session.fleet.hosts)),
+        lambda state: switch_certificates.describe_not_shown(not_shown(state)),
+        session.ui.tell,
     )
     remaining = plan(replace(desired, generation=session.certs.prepare()), state, now)
     wrong = not_shown(state)

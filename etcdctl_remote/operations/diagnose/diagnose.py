@@ -86,6 +86,7 @@ def diagnose(session: Session, since: int) -> Findings:
     observing: Future[ClusterState | None] = start_in_background(
         lambda: session.observer.examine(observe_stable(session, within=SHORT_SETTLE))
     )
+    session.ui.tell(f"measuring for {APART} s")
     placement = session.observer.placement
     counters = start("the host's counters", lambda host: _sample_hosts(session, host))
     metric_samples = start("etcd's metrics", lambda host: _sample_metrics(session, host))

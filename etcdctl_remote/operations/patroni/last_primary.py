@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 
 from ...observed.clients.patroni import LEADER, STATUS, SYNC, PatroniScope, document, position
@@ -105,19 +105,36 @@ def describe(scope: PatroniScope, record: PauseRecord) -> str:
             f"the last primary, {name}, does not lead, so PostgreSQL takes no writes. Run `start`, which promotes it and "
             f"ends the pause; or `patronictl failover --candidate {name}`, then `patronictl resume`"
         )
-    advice = [f"{choice.doubt}, so no member is promoted", _last_known(scope, record)]
-    if len(scope.primaries) > 1:
-        advice.append("Each of them takes writes: first stop PostgreSQL on all but one")
+    advice = [
+        f"{choice.doubt}, so no member is promoted",
+        _last_known(scope, record),
+        *_remedies(scope, choice),
+    ]
     if choice.awaits_member:
-        advice.append(
-            "Once `patronictl list` shows every member running (`patronictl restart SCOPE MEMBER` starts one), run "
-            "`start`, which ends the pause"
-        )
+        advice.append("Once `patronictl list` shows every member running, run `start`, which ends the pause")
     advice.append(
         "To choose the primary yourself, and lose any commits that it lacks, run "
         "`patronictl failover --candidate MEMBER`, then `patronictl resume`"
     )
     return ". ".join(advice)
+
+
+def describe_wait(scope: PatroniScope, record: PauseRecord) -> str:
+    """Say what the end of the pause waits for, and what the operator can do meanwhile."""
+    if scope.led:
+        leader = untrusted.key(scope.value(LEADER))
+        return f"{leader} has not renewed its lease yet. If Patroni is stopped there, start it"
+    choice = candidate(scope, record)
+    if choice.name:
+        return f"{untrusted.key(choice.name)} is not promoted yet"
+    return ". ".join((choice.doubt, *_remedies(scope, choice)))
+
+
+def _remedies(scope: PatroniScope, choice: Promotion) -> Iterator[str]:
+    if len(scope.primaries) > 1:
+        yield "Each of them takes writes: first stop PostgreSQL on all but one"
+    if choice.awaits_member:
+        yield "If Patroni is stopped there, start it; `patronictl restart SCOPE MEMBER` starts a stopped PostgreSQL"
 
 
 def _last_known(scope: PatroniScope, record: PauseRecord) -> str:

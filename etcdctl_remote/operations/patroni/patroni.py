@@ -59,7 +59,10 @@ def ask(session: Session, question: Callable[[MemberApi], Answer], *, again: boo
                 errors[node] = in_full(node, error)
         return []
 
-    answers = look_again(first_answer, lambda answers: again and errors and not answers, SHORT_SETTLE)
+    def doubt(answers: list[Answer]) -> str:
+        return "no member shows Patroni's keys" if again and errors and not answers else ""
+
+    answers = look_again(first_answer, doubt, session.ui.tell, SHORT_SETTLE)
     if answers:
         return answers[0]
     raise Failed("etcd's keys cannot be read to look for Patroni", "see `health`", errors)

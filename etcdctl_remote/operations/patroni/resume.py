@@ -31,7 +31,7 @@ from ...plan.step import Fact, Plan
 from ...plan.steps.keys import write_unchanged
 from ...values import untrusted
 from ...values.codes import Coded
-from .last_primary import candidate, describe
+from .last_primary import candidate, describe, describe_wait
 from .leader_lease import LeaderLeases
 from .patroni import ask
 from .record import PauseRecord, config_key, delete_record, paused_by_us, read_records
@@ -124,16 +124,18 @@ def _end_pauses(session: Session, records: Records, paused: Scopes) -> Scopes:
     """Resume each scope once its primary leads. Return the scopes that are still paused at the deadline."""
     if not paused:
         return {}
+    seconds = PROMOTION + 3 * max(scope.cycle for scope in paused.values())
+    title = f"wait up to {seconds:.0f} s for Patroni's primary, then end the pause"
     try:
-        with StageReporter(session, 1).stage("wait for Patroni's primary, then end the pause"):
-            return _wait(session, records, paused)
+        with StageReporter(session, 1).stage(title):
+            return _wait(session, records, paused, seconds)
     except KeyboardInterrupt as pressed:
         raise KeyboardInterrupt(f"etcd serves, but {MAY_BE_PAUSED}") from pressed
 
 
-def _wait(session: Session, records: Records, paused: Scopes) -> Scopes:
+def _wait(session: Session, records: Records, paused: Scopes, seconds: float) -> Scopes:
     began = time.monotonic()
-    deadline = began + PROMOTION + 3 * max(scope.cycle for scope in paused.values())
+    deadline = began + seconds
     leases = LeaderLeases()
 
     def advance(etcd: MemberApi) -> Scopes:
@@ -159,7 +161,7 @@ def _wait(session: Session, records: Records, paused: Scopes) -> Scopes:
         if not paused or time.monotonic() > deadline:
             return paused
         session.announce(
-            Waiting("; ".join(_awaited(scope, records[prefix]) for prefix, scope in paused.items()))
+            Waiting("; ".join(describe_wait(scope, records[prefix]) for prefix, scope in paused.items()))
         )
         time.sleep(INTERVAL)
 
@@ -173,10 +175,3 @@ def failover_request(scope: PatroniScope, record: PauseRecord, waited: float) ->
     if not name or waited <= scope.cycle or scope.keys.keys() & {LEADER, FAILOVER}:
         return None
     return KeyValue(scope.prefix + FAILOVER, json.dumps({"member": name.decode(errors="replace")}).encode())
-
-
-def _awaited(scope: PatroniScope, record: PauseRecord) -> str:
-    if scope.led:
-        return f"{untrusted.key(scope.value(LEADER))} has not renewed its lease yet"
-    choice = candidate(scope, record)
-    return choice.doubt or f"{untrusted.key(choice.name)} is not promoted yet"

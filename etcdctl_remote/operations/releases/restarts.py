@@ -9,10 +9,10 @@ from dataclasses import replace
 from ...desired.inventory.model import ClusterSpec, Version
 from ...engine.rollout import apply
 from ...engine.rollout.rolling import plan_rolling
-from ...engine.rollout.stability import wait_for_gate
+from ...engine.rollout.stability import look_again
 from ...engine.rollout.verify import refuse_stalled, verify_converged
 from ...engine.session.session import Session
-from ...errors import Failed, Interrupted, Locked, Problem, Refused, Unreachable, UsageError
+from ...errors import Failed, Interrupted, Locked, Problem, Refused, TimedOut, Unreachable, UsageError
 from ...observed.state import ClusterState
 from ...plan import conditions, version_conditions
 from ...plan.permit import limit_risks
@@ -75,7 +75,13 @@ def await_cluster_version(session: Session, change: ReleaseChange, version: Vers
     gate = conditions.all_gates(
         version_conditions.agreed_on(version.line, change.nodes), version_conditions.no_downgrade
     )
-    wait_for_gate(lambda: session.observe(dials=change.nodes), gate, AGREEMENT, f"all members run {version}")
+    state = look_again(lambda: session.observe(dials=change.nodes), gate, session.ui.tell, AGREEMENT)
+    if reason := gate(state):
+        raise TimedOut(
+            f"all members run {version}, but after {AGREEMENT:g} s: {reason}",
+            "check with `health` that the members can reach each other, then run the task again to continue",
+            rerun=True,
+        )
 
 
 def verify(session: Session, change: ReleaseChange, version: Version) -> None:

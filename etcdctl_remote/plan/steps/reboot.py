@@ -91,6 +91,7 @@ class Reboot:
         before = read_boot(host)
         with suppress(ConnectionLost):  # sshd may be gone before it answers
             host.run(Command(scripts.load("reboot/reboot"), about="reboot"))
+        progress(0, 0, f"waiting up to {self.within:g} s for the host to come back")
         end = time.monotonic() + self.within
         while why := self._try_reconnect(host, before.id):
             if time.monotonic() > end:

@@ -121,7 +121,9 @@ class AttachedInstallation(Installation):
         for name, member in self.members.items():
             refuse_owners_restart(name, member)
         links = AllLinks(self.session.fleet.hosts)
-        state = look_again(lambda: observe_stable(self.session, dials=links), _awaits_kubelet, BACK_OFF)
+        state = look_again(
+            lambda: observe_stable(self.session, dials=links), _awaited_pods, self.session.ui.tell, BACK_OFF
+        )
         return self, self.observer.examine(state)
 
     def refuse_unrestartable(self, state: ClusterState, nodes: Collection[str]) -> None:
@@ -242,9 +244,10 @@ class AttachedInstallation(Installation):
         }
 
 
-def _awaits_kubelet(state: ClusterState) -> bool:
-    runners = (require_runner(host) for host in state.hosts.values() if not host.unit.running)
-    return any(isinstance(runner, StaticPod) and not runner.stopped for runner in runners)
+def _awaited_pods(state: ClusterState) -> str:
+    runners = {name: require_runner(host) for name, host in state.hosts.items() if not host.unit.running}
+    names = [name for name, runner in runners.items() if isinstance(runner, StaticPod) and not runner.stopped]
+    return f"kubelet has not started etcd on {', '.join(names)} yet" if names else ""
 
 
 def _listed_peer_urls(state: ClusterState) -> dict[str, tuple[str, ...]]:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import threading
 from datetime import UTC, datetime
 
+from etcdctl_remote.console.run import progress as display
 from etcdctl_remote.console.run.progress import Lines, progress
 from etcdctl_remote.plan.events import (
     Said,
@@ -16,6 +17,7 @@ from etcdctl_remote.plan.events import (
     Waiting,
 )
 from tests.unit.console.streams import files
+from tests.waiting import until
 
 AT = "2026-11-21T05:12:33Z"
 
@@ -100,3 +102,12 @@ def test_five_threads_write_whole_lines() -> None:
     assert sorted(lines) == sorted(
         f"n{host} | step {step} … done (0.0 s)" for host in range(5) for step in range(50)
     )
+
+
+def test_a_long_step_is_named_while_it_runs(monkeypatch) -> None:
+    output, _, err = files()
+    tell = Lines(output, lambda: datetime(2026, 11, 21, 5, 12, 33, tzinfo=UTC))
+    monkeypatch.setattr(display, "LONG_STEP", 0.0)
+    tell(StepStarted("n2", "reboot"))
+    until(err.getvalue)
+    assert err.getvalue() == f"{AT} waiting for n2: reboot\n"

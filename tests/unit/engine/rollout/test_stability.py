@@ -109,3 +109,15 @@ def test_answer_that_took_all_the_time_gets_a_second_look(now, monkeypatch):
 def test_member_that_is_frozen_for_a_moment_is_awaited(now):
     frozen = changed(silent(now, "n3"), "n3", unit=replace(now.hosts["n3"].unit, frozen="signal"))
     assert looks(frozen, now, now) == (now, 1)
+
+
+def test_a_wait_says_its_reason_once_and_a_single_late_answer_says_nothing(now):
+    def told(*states):
+        lines: list[str] = []
+        ui = UserInterface(tell=lines.append)
+        stability.observe_stable(ReplaySession(cluster_spec(), Fleet({}), None, ui, states=iter(states)))
+        return lines
+
+    late = silent(now, "n3")
+    assert told(late, now) == []
+    assert told(late, late, late, now) == ["waiting up to 10 s: etcd runs on n3, but does not serve yet"]

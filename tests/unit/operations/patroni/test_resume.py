@@ -6,7 +6,7 @@ import json
 
 import pytest
 
-from etcdctl_remote.operations.patroni.last_primary import describe
+from etcdctl_remote.operations.patroni.last_primary import describe, describe_wait
 from etcdctl_remote.operations.patroni.record import PauseRecord
 from etcdctl_remote.operations.patroni.resume import failover_request
 from tests.unit.operations.patroni.patroni_keys import PREFIX, member, scopes
@@ -97,3 +97,15 @@ def test_the_advice_gives_the_reason_and_the_last_primary(members, reason, prima
     advice = describe(scopes(members)[PREFIX], B_LED)
     first_step = "stop PostgreSQL on all but one" if "primaries" in reason else "`start`"
     assert [words for words in (reason, primary, first_step) if words not in advice] == []
+
+
+@pytest.mark.parametrize(
+    ("members", "remedy"),
+    [
+        ({"a": member()}, "If Patroni is stopped there, start it"),
+        ({"a": member(), "b": member(wal=None)}, "starts a stopped PostgreSQL"),
+        ({"a": member("primary"), "b": member("primary")}, "stop PostgreSQL on all but one"),
+    ],
+)
+def test_the_wait_names_what_the_operator_can_do_meanwhile(members, remedy):
+    assert remedy in describe_wait(scopes(members)[PREFIX], B_LED)
