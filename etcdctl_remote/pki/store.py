@@ -82,7 +82,20 @@ class Store:
         replacing: bool = False,
         moving: bool = False,
     ) -> Generation:
-        """Work out the next state in memory: what is fine stays, what is missing or due is issued.
+        """Work out the next state in memory: that of `prepare_leaves`, with the secrets that `auth` needs."""
+        prepared = self.prepare_leaves(cluster, now, due, replacing=replacing, moving=moving)
+        return prepared.with_shared(*shared_secrets.needed(cluster, prepared.leaves))
+
+    def prepare_leaves(
+        self,
+        cluster: ClusterSpec,
+        now: datetime,
+        due: Due = EXPIRED,
+        *,
+        replacing: bool = False,
+        moving: bool = False,
+    ) -> Generation:
+        """Work out the next certificates in memory: what is fine stays, what is missing or due is issued.
 
         CAs are created only for an empty store. All addresses must be known by now
         (`ClusterSpec.with_addresses`). CAs that differ from the inventory's are refused, unless the caller is
@@ -95,8 +108,7 @@ class Store:
             )
         if not replacing:
             refuse_other_signer(current, cluster)
-        prepared = renew_leaves(current, cluster, now, due, moving=moving)
-        return prepared.with_shared(*shared_secrets.needed(cluster, prepared.leaves))
+        return renew_leaves(current, cluster, now, due, moving=moving)
 
     def require_former(self) -> Generation:
         """Return the previous state, to be saved as the next one; Refused if this cluster has none."""

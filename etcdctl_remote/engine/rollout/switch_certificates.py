@@ -149,6 +149,18 @@ def damaged(desired: DesiredState, spec: HostSpec, host: HostState) -> Iterator[
                     yield f"{name} has the wrong mode or owner ({rights})"
 
 
+def with_deployed_auth(desired: DesiredState, state: ClusterState) -> DesiredState:
+    """Ignore an edit of `auth` that is not deployed, for a plan that writes only certificates.
+
+    `auth` decides who may read etcdctl's key. That must change together with etcd's users and the backup's unit.
+    """
+    path = f"{desired.cluster.paths.certificates}/etcdctl.key"
+    modes = {host.paths[path].mode for host in state.hosts.values() if path in host.paths}
+    if modes not in ({0o600}, {0o640}):
+        return desired
+    return replace(desired, cluster=replace(desired.cluster, auth=modes == {0o600}))
+
+
 def other_bundle(desired: DesiredState, node: str, host: HostState) -> bool:
     """Whether the CA bundles in use on a host are known and differ from the desired ones."""
     current = desired.cluster.paths.certificates
@@ -297,9 +309,10 @@ def list_path(desired: DesiredState, file: str) -> str:
 
 
 def bundle_paths(desired: DesiredState) -> tuple[str, ...]:
-    """Name the paths that `other_bundle` and `refuse_other_secrets` need in an observation."""
+    """Name the paths that `other_bundle`, `with_deployed_auth` and `refuse_other_secrets` need in an observation."""
     return tuple(
-        f"{desired.cluster.paths.certificates}/{name}" for name in (*BUNDLES, *shared_secrets.TITLES)
+        f"{desired.cluster.paths.certificates}/{name}"
+        for name in (*BUNDLES, "etcdctl.key", *shared_secrets.TITLES)
     )
 
 

@@ -66,6 +66,10 @@ class LocalCertificates:
         moving = moving or self.access.proven
         return self.store().prepare(self.cluster, now, due or EXPIRED, replacing=replacing, moving=moving)
 
+    def prepare_leaves(self, due: Due = EXPIRED) -> Generation:
+        """Like `prepare`, but without new secrets for `auth`. Only a plan that also writes the units can use those."""
+        return self.store().prepare_leaves(self.cluster, datetime.now(UTC), due, moving=self.access.proven)
+
     def sign(self, generation: Generation) -> Generation:
         """Replace placeholders with signed certificates. Raise Refused while requests wait in a folder."""
         self._refuse_undated(generation)

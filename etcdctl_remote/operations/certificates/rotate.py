@@ -55,7 +55,7 @@ def rotate(session: Session, consent: Consent, due: Due) -> Plan:
     stored = require_certificates(session)
     if rotation.expired(stored.authorities, now):
         return expired_ca.replace_expired_ca(session, consent, stored)
-    desired = DesiredState(cluster, session.certs.prepare(due))
+    desired = DesiredState(cluster, session.certs.prepare_leaves(due))
     state = apply.observe(session, desired)
     refuse_wrong_clock(state)
     if expired_ca.interrupted(desired, state):
@@ -89,6 +89,7 @@ def rotate(session: Session, consent: Consent, due: Due) -> Plan:
 
 def plan(desired: DesiredState, state: ClusterState, now: datetime) -> Plan:
     """Plan which members get which certificates, in which order; or refuse and say what was seen."""
+    desired = switch_certificates.with_deployed_auth(desired, state)
     refuse_non_members(desired, state)
     switch_certificates.refuse_lost_revocations(desired, state)
     if with_other_cas := switch_certificates.running_with_other_cas(desired, state):
@@ -267,7 +268,7 @@ def verify(session: Session, desired: DesiredState, now: datetime) -> None:
         lambda state: switch_certificates.describe_not_shown(not_shown(state)),
         session.ui.tell,
     )
-    remaining = plan(replace(desired, generation=session.certs.prepare()), state, now)
+    remaining = plan(replace(desired, generation=session.certs.prepare_leaves()), state, now)
     wrong = not_shown(state)
     if remaining or wrong:
         raise Failed(

@@ -322,3 +322,24 @@ def test_rotate_fails_if_the_final_check_finds_differences(make_deployment: Depl
     with pytest.raises(Failed, match="the final check found differences") as caught:
         deployment.rotate(FORCED)
     assert set(caught.value.hosts) == {"n2"}
+
+
+def test_auth_that_is_not_deployed_yet_is_left_to_deploy(make_deployment: DeploymentFactory) -> None:
+    deployment = make_deployment()
+    deployment.cluster = replace(deployment.cluster, auth=True)
+    assert not deployment.rotate()
+    assert deployment.rotate(FORCED)
+    assert deployment.held.shared == {}
+
+
+@pytest.mark.parametrize("deployed", [True, False])
+def test_an_edit_of_auth_does_not_change_who_reads_the_root_key(make_deployment, deployed) -> None:
+    deployment = make_deployment()
+    for auth in (True, deployed):
+        deployment.cluster = replace(deployment.cluster, auth=auth)
+        deployment.deploy()
+    deployment.cluster = replace(deployment.cluster, auth=not deployed)
+    assert not deployment.rotate()
+    deployment.rotate(FORCED)
+    deployment.cluster = replace(deployment.cluster, auth=deployed)
+    deployment.assert_converged()
