@@ -44,4 +44,5 @@ def _host_faults(cluster: ClusterSpec, state: ClusterState) -> Iterator[Coded]:
         if fix := hidden_data(host):
             yield Coded("disk-unmounted", f"{name}: {fix}")
         elif in_the_way := obstacles(host):
-            yield Coded("needs-repair", f"{name} would not start: {in_the_way[0]}")
+            advice = Coded("needs-repair", f"{name} would not start: {in_the_way[0]}")
+            yield _postponed(advice) if in_the_way[0].by_deploy else advice

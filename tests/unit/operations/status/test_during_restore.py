@@ -45,4 +45,4 @@ def test_stopped_members_get_advice_only_for_faults_of_their_hosts(restoring, mo
     restoring.world.stop_all()
     found = advice(restoring, monkeypatch, n2={"data": Data.ABSENT}, n3={"missing": ("/usr/local/bin/etcd",)})
     assert list(found) == ["needs-repair"]
-    assert found["needs-repair"].startswith("n3 would not start: /usr/local/bin/etcd is missing")
+    assert found["needs-repair"].startswith("after that: n3 would not start: /usr/local/bin/etcd is missing")

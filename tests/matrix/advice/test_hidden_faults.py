@@ -1,0 +1,46 @@
+"""One fault hides no other, and a result says nothing that the run has made untrue."""
+
+from __future__ import annotations
+
+import pytest
+
+from etcdctl_remote.lab.hosts import execute
+from tests.cluster import drive, saved_cluster
+from tests.cluster.attached import kill_after
+from tests.lab import faults
+
+pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
+
+KEY = f"{drive.PKI}/peer.key"
+
+
+def codes(lab):
+    return drive.document(lab, "status")["advice_codes"]
+
+
+def test_status_reports_auth_that_is_off_until_deploy_turns_it_on(lab3):
+    saved_cluster.restore(lab3)
+    drive.edit(lab3, auth="true")
+    cron = drive.must(lab3, "rotate-certs", "--if-needed", "-y")
+    assert (cron.out + cron.err, codes(lab3)) == ("", ["auth-off"])
+    drive.deploy(lab3)
+    assert codes(lab3) == []
+
+
+def test_a_member_fails_during_a_killed_restore_and_is_started_while_a_host_is_off(lab3):
+    saved_cluster.restore(lab3)
+    n1, _, n3 = lab3.nodes
+    drive.must(lab3, "backup")
+    kill_after(lab3, "start etcd", f"restore --from latest --confirm {lab3.name}")
+    execute(
+        n1,
+        'systemctl start etcd; systemctl stop etcd; chmod 0 "$1"; systemctl start etcd; systemctl stop etcd',
+        KEY,
+    )
+    assert codes(lab3) == ["restore-unfinished", "needs-repair"]
+
+    execute(n1, 'chmod 640 "$1"', KEY)
+    faults.power_off(n3)
+    drive.shorten_connect_timeout(lab3)
+    started = drive.must(lab3, "start", "-y")
+    assert [line.partition(":")[0] for line in drive.lines_with(started.err, "n1 is down")] == ["note"]
