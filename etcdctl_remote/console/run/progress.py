@@ -71,6 +71,8 @@ class Lines:
                 self._end_step(host)
                 self._line(f"{host} | {step} … failed: {error}")
             case Waiting(reason):
+                for host in tuple(self._step_ends):  # the reason says more than the step's name
+                    self._end_step(host)
                 if self._is_due(reason):
                     self._line(f"waiting: {reason}")
 
