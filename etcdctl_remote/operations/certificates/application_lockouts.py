@@ -31,6 +31,10 @@ READS = {
 }
 """How each kind of application picks up replaced files."""
 OTHERS = "restart applications that read their files only at startup"
+NOT_FOR_COLLEAGUE = (
+    "if a certificate belongs to the former colleague, or nobody knows its owner, give it no new files: "
+    "revoke it with `certs.revoke --name NAME`"
+)
 
 
 @dataclass(frozen=True)
@@ -82,6 +86,8 @@ class Applications:
     now: datetime
     overruled: bool
     """Whether `--confirm` was given: then no application is waited for."""
+    colleague_left: bool = False
+    """Whether the replacement is to lock out someone who had the store. Any certificate in it may be theirs."""
     accepted: tuple[str, ...] = ()
     """The applications of a `Lockout` that the plan shows. They are not waited for either."""
 
@@ -134,7 +140,10 @@ class Applications:
             ]
         if not affected:
             return None
-        return Lockout(tuple(lines), _advice(affected, state))
+        return Lockout(tuple(lines), self._except_colleague(_advice(affected, state)))
+
+    def _except_colleague(self, advice: str) -> str:
+        return f"{NOT_FOR_COLLEAGUE}. For the others, {advice}" if self.colleague_left else advice
 
     def refuse_lockout(self, current: Generation) -> None:
         """Refuse to leave the state `current` while that would cut off an application, unless that is accepted."""
@@ -171,7 +180,9 @@ class Applications:
             if old.signed(entry.leaf.certificate, entry.leaf.carried)
         )
         if concerned:
-            yield f"after state 2 and before the last state, issue new certificates for: {', '.join(concerned)}"
+            renewal = "after state 2 and before the last state, issue new certificates for"
+            caveat = f". But {NOT_FOR_COLLEAGUE}" if self.colleague_left else ""
+            yield f"{renewal}: {', '.join(concerned)}{caveat}"
 
     def _unregistered(self, current: Generation) -> Lockout:
         """Describe the lockout when the register is lost: what every application needs."""

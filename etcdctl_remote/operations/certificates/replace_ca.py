@@ -29,6 +29,7 @@ from ...engine.rollout.lost_certificates import refuse_lacking, require_certific
 from ...engine.rollout.plan_notes import with_unsigned
 from ...engine.rollout.stability import look_again
 from ...engine.session.consent import Consent
+from ...engine.session.exposed_cas import removed_recipient_has_access
 from ...engine.session.laptop_clock import refuse_wrong_clock
 from ...engine.session.session import Session, require_addresses
 from ...errors import Failed, Refused, UsageError
@@ -84,7 +85,12 @@ def replace_ca(session: Session, consent: Consent, task: CaRequest) -> Plan:
         return expired_ca.replace_expired_ca(session, consent, stored)
     _refuse_unready(desired, state)
 
-    applications = Applications(session.certs.store().root, now, overruled=bool(consent.confirm))
+    applications = Applications(
+        session.certs.store().root,
+        now,
+        overruled=bool(consent.confirm),
+        colleague_left=task.fresh or removed_recipient_has_access(session),
+    )
     requested = _cut_at_pause(task.pause, _remaining_states(desired, task.which, now))
     first = requested[0]
     new_login = first.login != stored.login

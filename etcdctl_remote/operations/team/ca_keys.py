@@ -2,14 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
-
 from ...engine.session.duties import Duties
+from ...engine.session.exposed_cas import removed_recipient_has_access, trusted, trusts_exposed_ca
 from ...engine.session.session import Session
 from ...errors import Refused, split_answers
 from ...observed.host.change_record import Record
-from ...pki import history
-from ...pki.authority import Authority
 from ...pki.from_nodes import BUNDLES
 from ...pki.generation import Generation
 from ...plan.step import Plan
@@ -21,19 +18,6 @@ NOT_LOCKED_OUT = Coded(
     "a recipient who was removed from `pki.shared` keeps access, because members trust a CA from before the removal: "
     "run `rotate-certs --ca`",
 )
-
-
-def trusted(generation: Generation) -> list[Authority]:
-    """List the CAs that hosts trust with these certificates."""
-    authorities = [*generation.authorities.distinct.values()]
-    if generation.rotation:
-        authorities += generation.rotation.other.distinct.values()
-    return [ca for ca in authorities if ca.trust in generation.ca_bundle + generation.peer_ca_bundle]
-
-
-def hashes(authorities: Iterable[Authority]) -> tuple[str, ...]:
-    """Return the hashes by which the hosts' record names these CAs."""
-    return tuple(sorted({history.digest([ca.trust]) for ca in authorities}))
 
 
 def has_new_key(session: Session, duties: Duties, generation: Generation, record: Record) -> bool:
@@ -59,18 +43,9 @@ def unshared_refusal(duties: Duties, reason: str) -> Refused:
     )
 
 
-def trusts_exposed_ca(generation: Generation, record: Record) -> bool:
-    """Whether members trust a CA that a removed recipient of the shared store has."""
-    return not set(record.exposed).isdisjoint(hashes(trusted(generation)))
-
-
 def pending_lockout(session: Session) -> list[Coded]:
-    """Report a removed recipient who still has access. An outdated store does not show which CAs are trusted."""
-    generation = session.certs.readable()
-    record = session.records.last
-    if generation and record and not session.access.behind and trusts_exposed_ca(generation, record):
-        return [NOT_LOCKED_OUT]
-    return []
+    """Report a removed recipient who still has access."""
+    return [NOT_LOCKED_OUT] if removed_recipient_has_access(session) else []
 
 
 def exposed_by_replacement(before: Generation | None, after: Generation | None, record: Record) -> Plan:

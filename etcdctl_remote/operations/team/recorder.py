@@ -15,6 +15,7 @@ from ... import scripts
 from ...desired.inventory import reader
 from ...desired.inventory.summary import RECIPIENT, summary
 from ...desired.layout import Layout
+from ...engine.session import exposed_cas
 from ...engine.session.duties import Duties
 from ...engine.session.session import Session
 from ...errors import Failed, Problem, UsageError, split_answers, unchanged
@@ -98,7 +99,7 @@ class Recorder:
             )
         generation = self._session.certs.readable()
         newly_exposed = last is not None and last.exposed != self._record.exposed
-        if newly_exposed and generation and ca_keys.trusts_exposed_ca(generation, self._record):
+        if newly_exposed and generation and exposed_cas.trusts_exposed_ca(generation, self._record):
             self._session.ui.warn(ca_keys.NOT_LOCKED_OUT)
         for part in (
             self._report_unshared(),
@@ -112,7 +113,7 @@ class Recorder:
         generation = self._session.certs.readable()
         if generation is None or is_shared(self._session, self._record):
             return
-        authorities = ca_keys.hashes(ca_keys.trusted(generation))
+        authorities = exposed_cas.hashes(exposed_cas.trusted(generation))
         if authorities != self._checked_cas and ca_keys.has_new_key(
             self._session, self._duties, generation, self._record
         ):
@@ -146,7 +147,7 @@ class Recorder:
         if self._first_generation and former_recipients - self._record.recipients:
             # A recipient was removed, and still has the CAs from before this run.
             self._record = replace(
-                self._record, exposed=ca_keys.hashes(ca_keys.trusted(self._first_generation))
+                self._record, exposed=exposed_cas.hashes(exposed_cas.trusted(self._first_generation))
             )
         if not (self._duties.installs and (self._started or self._shares)):
             return

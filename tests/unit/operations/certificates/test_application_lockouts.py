@@ -321,3 +321,14 @@ def test_repeated_export_is_recorded_once_and_a_damaged_record_is_named(
     with pytest.raises(UsageError, match=r"given\.json cannot be read") as caught:
         deployment.replace_ca()
     assert f"move {note.parent} aside" in caught.value.hint
+
+
+def test_locking_a_colleague_out_advises_a_revocation_before_any_new_files(make_deployment, tmp_path) -> None:
+    deployment = make_deployment()
+    issuing(deployment, tmp_path / "bob", name="bob")
+    assert waits(deployment, fresh=True) == [
+        "certs.revoke --name NAME",
+        f"certs.export --name bob --out {tmp_path / 'bob'}",
+    ]
+    (note,) = (note for note in deployment.shown[-1].notes if "issue new certificates for: bob" in note)
+    assert "`certs.revoke --name NAME`" in note

@@ -1,0 +1,36 @@
+"""Whether members still trust a CA whose key a removed recipient of the shared store has."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from ...observed.host.change_record import Record
+from ...pki import history
+from ...pki.authority import Authority
+from ...pki.generation import Generation
+from .session import Session
+
+
+def trusted(generation: Generation) -> list[Authority]:
+    """List the CAs that hosts trust with these certificates."""
+    authorities = [*generation.authorities.distinct.values()]
+    if generation.rotation:
+        authorities += generation.rotation.other.distinct.values()
+    return [ca for ca in authorities if ca.trust in generation.ca_bundle + generation.peer_ca_bundle]
+
+
+def hashes(authorities: Iterable[Authority]) -> tuple[str, ...]:
+    """Return the hashes by which the hosts' record names these CAs."""
+    return tuple(sorted({history.digest([ca.trust]) for ca in authorities}))
+
+
+def trusts_exposed_ca(generation: Generation, record: Record) -> bool:
+    """Whether members trust a CA that a removed recipient of the shared store has."""
+    return not set(record.exposed).isdisjoint(hashes(trusted(generation)))
+
+
+def removed_recipient_has_access(session: Session) -> bool:
+    """Judge by the hosts' record. An outdated store does not show which CAs are trusted."""
+    generation = session.certs.readable()
+    record = session.records.last
+    return bool(generation and record and not session.access.behind and trusts_exposed_ca(generation, record))
