@@ -42,7 +42,7 @@ def test_an_undo_reaches_back_before_a_restore_that_failed_on_one_host(lab3, etc
     run(lab3, restore)
     run(lab3, undo)
     assert etcdctl("get", "precious") == "later"
-    assert advice == ["restore-unfinished"]
+    assert advice == ["restore-unfinished", "unhealthy"]
 
 
 def test_a_setting_that_etcd_would_reject_stops_no_member(lab3, etcdctl, restore):
