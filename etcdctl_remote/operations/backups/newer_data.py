@@ -20,6 +20,7 @@ from ...observed.diagnosis.best_copy import advise_rebuild
 from ...observed.state import ClusterState, Data
 from ...plan.step import Plan
 from ...plan.steps.data import MoveAside
+from ...plan.steps.membership import RemoveMember
 from ...plan.unsafe_starts import starting
 from ...values.codes import Coded
 from .copy_survey import CopySurvey
@@ -30,16 +31,17 @@ CODE = "newer-data"
 
 @dataclass(eq=False)
 class NewerDataPart(Part):
-    """Refuse a plan that moves such a member's data aside, or starts it. It has no steps."""
+    """Refuse a plan that removes such a member, moves its data aside, or starts it. It has no steps."""
 
     session: Session
 
     def forecast(self, plan: Plan) -> Plan:
         state = self.session.observer.last_seen
         replaced = {step.host for step in plan.steps if isinstance(step, MoveAside)}
+        removed = {step.target for step in plan.steps if isinstance(step, RemoveMember)}
         # An ordinary start should not wait for a log to be read.
         started = starting(plan.steps) & _listed_as_never_started(state)
-        if logs := logs_ahead(self.session, state, replaced | started):
+        if logs := logs_ahead(self.session, state, replaced | removed | started):
             ranking = rank_against_serving(self.session, state, logs)
             raise unchanged(Refused(describe_ahead(logs), advise(ranking)))
         return Plan("")

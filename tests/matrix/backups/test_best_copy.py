@@ -61,7 +61,7 @@ def test_plain_recover_salvages_damaged_members_instead_of_taking_a_stale_one(la
         execute(node, f"systemctl stop etcd; {power_damage.ZEROED_ROOT}")
     for node in (n2, n3):
         execute(node, "systemctl start --no-block etcd")
-    power_damage.advised_command(lab3, "member/snap/db")
+    until(lambda: drive.run(lab3, "status").out.count("member/snap/db") == 2, "both failed starts", pause=1.0)
 
     status, command = advised(lab3)
     revisions = {copy["name"]: copy["revision"] for copy in status["copies"]}
@@ -107,7 +107,7 @@ def test_the_advice_names_the_timers_backup_if_it_is_the_newest(lab_factory):
     execute(node, "systemctl stop etcd; rm -r /var/lib/etcd/member")
 
     assert f"`restore --from {newest}`" in drive.run(lab, "start", "-y").err
-    drive.assert_line(drive.must(lab, "restore", "--from", "latest", "-n"), f"{newest} (revision", "is newer")
+    assert f"{newest} (revision 11) is newer" in drive.must(lab, "restore", "--from", "latest", "-n").out
     status, command = advised(lab)
     assert (best(status), command) == (newest, f"restore --from {newest}")
     assert answered(lab, *command.split()).code == 0
@@ -129,7 +129,7 @@ def test_a_stopped_member_outranks_a_majority_that_has_started_empty(lab3, tmp_p
 
         for words in (("replace-node", "--name", "n3"), ("remove-node", "--name", "n3"), ("start",)):
             refused = drive.run(lab3, *words, "--confirm", lab3.name, "-o", "json")
-            assert (refused.code, refused.json()["error_code"]) == (4, "newer-data"), refused
+            assert (refused.code, refused.json().get("error_code")) == (4, "newer-data"), refused
             assert "`recover --node n3`" in refused.json()["hint"]
         status, command = advised(lab3)
         assert (status["state"], command) == ("degraded", "recover --node n3")
