@@ -24,7 +24,8 @@ def advise_during_restore(
     """
     cluster_ids = mixed(cluster, state)
     if state.has_quorum and not cluster_ids:
-        return tuple(map(_postponed, usual))
+        # Every rebuilt member is listed before its first start, so that is no failed join.
+        return tuple(_postponed(advice) for advice in usual if advice.code != "never-started")
     in_use = {cluster_ids.get(name) for name in state.serving}
     outside = [name for name, id in cluster_ids.items() if state.has_quorum and id not in in_use]
     return (

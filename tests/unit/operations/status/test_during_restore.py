@@ -9,7 +9,9 @@ import pytest
 from etcdctl_remote.engine.session.session import Session
 from etcdctl_remote.observed.host.file_state import PathState
 from etcdctl_remote.observed.state import Data
+from etcdctl_remote.operations.status.during_restore import advise_during_restore
 from etcdctl_remote.operations.status.status import status
+from etcdctl_remote.values.codes import Coded
 from tests.simulation.deployment import new_deployment
 from tests.simulation.fake_hosts import CannedHost, fake_session
 
@@ -46,3 +48,12 @@ def test_stopped_members_get_advice_only_for_faults_of_their_hosts(restoring, mo
     found = advice(restoring, monkeypatch, n2={"data": Data.ABSENT}, n3={"missing": ("/usr/local/bin/etcd",)})
     assert list(found) == ["needs-repair"]
     assert found["needs-repair"].startswith("after that: n3 would not start: /usr/local/bin/etcd is missing")
+
+
+def test_a_rebuilt_member_that_has_not_started_is_no_failed_join(restoring):
+    usual = (
+        Coded("unhealthy", "n3 keeps crashing"),
+        Coded("never-started", "n3 was added but never started"),
+    )
+    found = advise_during_restore(restoring.cluster, restoring.world.observe(), usual)
+    assert found == ("after that: n3 keeps crashing",)
