@@ -41,16 +41,14 @@ def notes(cluster: ClusterSpec, first: Generation) -> Plan:
 
 
 def deliver_for_ca_state(session: Session, reached: Generation) -> None:
-    """Give the clients the files of the state that was reached, unless it is the last one.
+    """Give the clients the files of the state that was reached, so that the replacement is not closed without them.
 
-    Failed if a client does not have them afterwards, because the next state would lock it out.
+    Failed if a client does not have them afterwards, and a next state would lock it out.
     """
     if not session.cluster.clients or "client" not in rotation.ports_being_replaced(reached):
         return
-    session = allow_announced(session, *STEPS)
-    if rotation.require_rotation(reached).state is State.TRUST_NEW:
-        return
-    if behind := deliver(session, Job()):
+    behind = deliver(allow_announced(session, *STEPS), Job())
+    if behind and rotation.require_rotation(reached).state is not State.TRUST_NEW:
         raise Failed(
             f"paused after {rotation.ca_state_title(reached)}; the cluster keeps working. "
             "The next state would lock out clients",
