@@ -11,6 +11,8 @@ from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from typing import get_args
 
+from ...desired.etcd.settings import at_release
+from ...desired.etcd.versions import parse_known
 from ...desired.inventory.model import ClientTls, Version
 from ...desired.inventory.summary import HASHED, RECIPIENT, summary
 from ...engine.session.duties import Duties
@@ -73,6 +75,25 @@ def applies(duties: Duties, key: str) -> bool:
 
 
 def unseen_changes(session: Session) -> list[Revert]:
+    """List what this inventory would revert, without the default settings that came with another version."""
+    reverts = unseen_keys(session)
+    applied = {revert.key: revert.applied for revert in reverts}
+    try:
+        values = summary(at_release(session.cluster, parse_known(applied["version"])))
+    except (KeyError, ValueError):
+        return reverts
+    return [
+        revert
+        for revert in reverts
+        if not revert.key.startswith("settings.") or revert.applied != values.get(revert.key, "")
+    ]
+
+
+def version_was_changed_elsewhere(session: Session) -> bool:
+    return any(revert.key == "version" for revert in unseen_keys(session))
+
+
+def unseen_keys(session: Session) -> list[Revert]:
     """List all keys in which this inventory differs from a change that it never saw, or names a removed recipient."""
     our_values = summary(session.cluster)
     last = session.records.last

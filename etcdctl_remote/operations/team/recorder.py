@@ -52,7 +52,7 @@ class Recorder:
         self._checked_cas: tuple[str, ...] = ()
         self._started = False
         self._summary = summary(session.cluster)
-        self._unseen_keys = {revert.key for revert in inventory_check.unseen_changes(session)}
+        self._unseen_keys = {revert.key for revert in inventory_check.unseen_keys(session)}
         generation = session.certs.readable()
         root = session.certs.store().root
         self._first_parts = history.parts(root, generation) if generation and duties.installs else {}
