@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import functools
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from invoke.context import Context
@@ -16,6 +17,10 @@ if TYPE_CHECKING:
     from ..engine.session.consent import Consent
     from ..engine.session.session import Session
     from ..plan.step import Plan
+
+
+def _member_change(task: str, leaving: str = "") -> Duties:
+    return Duties(task, needs_all_hosts=False, changes_members=True, clients=Job(leaving=leaving))
 
 
 @command
@@ -75,7 +80,7 @@ def add_node(
     arguments.refuse_unknown_names(choose_inventory(flags.inventory), *name)
     run = functools.partial(operation, named=tuple(dict.fromkeys(name)))
     on_success = "every new member is a healthy voter, confirmed by a majority. Next: `members`"
-    change(Duties("add-node", needs_all_hosts=False), run, flags, on_success, journal_flags={"name": name})
+    change(_member_change("add-node"), run, flags, on_success, journal_flags={"name": name})
 
 
 @changing
@@ -94,7 +99,7 @@ def promote(context: Context, flags: ChangeFlags, name: str = "") -> None:
 
     arguments.refuse_unknown_names(choose_inventory(flags.inventory), name)
     run = functools.partial(operation, name=name)
-    duties = Duties("promote", needs_all_hosts=False, writes_units=False)
+    duties = replace(_member_change("promote"), writes_units=False)
     change(duties, run, flags, "the member is a voter", journal_flags={"name": name})
 
 
@@ -117,7 +122,7 @@ def remove_node(context: Context, flags: ChangeFlags, name: str = "") -> None:
     run = functools.partial(operation, name=name)
     journal_flags = {"name": name}
     on_success = "the member is removed from the cluster, confirmed by a majority"
-    duties = Duties("remove-node", needs_all_hosts=False, writes_units=False, clients=Job(leaving=name))
+    duties = replace(_member_change("remove-node", leaving=name), writes_units=False)
     change(duties, run, flags, on_success, journal_flags=journal_flags)
 
 
@@ -144,9 +149,7 @@ def replace_node(context: Context, flags: ChangeFlags, name: str = "", with_: st
     journal_flags = {"name": name, "with": with_}
     on_success = "the new member is a healthy voter, confirmed by a majority"
     leaving = name if with_ not in ("", name) else ""
-    duties = Duties(
-        "replace-node", needs_all_hosts=False, clients=Job(leaving=leaving), during_adoption=not leaving
-    )
+    duties = replace(_member_change("replace-node", leaving=leaving), during_adoption=not leaving)
     change(duties, run, flags, on_success, journal_flags=journal_flags)
 
 

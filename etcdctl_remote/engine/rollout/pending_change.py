@@ -1,31 +1,38 @@
-"""The note on a host that records an unfinished removal or replacement of a member.
+"""The notes on the hosts that record an unfinished addition, removal or replacement of a member.
 
 The member list shows what was done, but not what was asked for. A node that is not in it may be half removed or half
 replaced, and a voter may be the old member or its successor. The note settles that for a run from any computer.
-Writing it is the first step of the plan, and it is deleted once the result is verified.
+
+A note is written before the first change, and deleted after the clients and the backup schedule are up to date
+(`members/ending.py`). Until then it stays, unless the operator asks for another change of the same node. A host's file
+has one line for each note, because a member may need a repair while another change is unfinished.
 """
 
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass
 from enum import StrEnum
 
 from ...desired.host.spec import DirSpec, FileSpec
 from ...desired.inventory.model import ClusterSpec
 from ...desired.layout import Layout
+from ...observed.member.member_state import Member
 from ...observed.state import ClusterState
-from ...plan.step import Stage, ignore_progress
+from ...plan.step import Stage, Step, ignore_progress
 from ...plan.steps.node import Remove, WriteFiles
 from ...values import untrusted
 from ...values.codes import Coded
 from ..session.session import Session
 
+CODE = "member-change-unfinished"
+
 
 class Task(StrEnum):
-    """The tasks that write the note."""
+    """The tasks that write a note."""
 
+    ADD = "add-node"
     REMOVE = "remove-node"
     REPLACE = "replace-node"
 
@@ -38,79 +45,146 @@ class PendingChange:
     """What one note says."""
 
     host: str
-    """The host with the note: the new node of a replacement, or a remaining voter for a removal."""
+    """The host with the note: the node that joins, or a remaining voter for a removal."""
     task: Task
     name: str
     """The task's `--name`."""
-    member_id: int
+    member_id: int = 0
     """The member that is removed; 0 if it was not in the member list."""
+
+    @property
+    def joining(self) -> str:
+        """The node that gets a new member, if any."""
+        return "" if self.task is Task.REMOVE else self.host
+
+    @property
+    def leaving(self) -> str:
+        """The node that leaves the inventory, if any."""
+        return "" if self.name == self.joining else self.name
 
     @property
     def names(self) -> frozenset[str]:
         """The nodes that the change concerns."""
-        return frozenset({self.name, self.host} if self.task is Task.REPLACE else {self.name})
+        return frozenset({self.joining, self.leaving} - {""})
 
     @property
     def command(self) -> str:
         """The command that finishes the change."""
-        successor = f" --with {self.host}" if len(self.names) > 1 else ""
+        successor = f" --with {self.joining}" if self.joining and self.leaving else ""
         return f"{self.task} --name {self.name}{successor}"
 
+    def overrules(self, older: PendingChange) -> bool:
+        """Whether this change decides anew about the node of an older one, or takes its new node away."""
+        return older.name in self.names or self.leaving in older.names
 
-def recording(change: PendingChange, state: ClusterState) -> Stage:
-    """Plan to write the note, and to delete older ones about its nodes: their advice would undo this change.
+    def is_open(self, state: ClusterState) -> bool:
+        """Whether the change has begun, and its command would remove no voter but the one that the note names.
 
-    The host that leaves may be broken, so its note is deleted only when that host is cleared.
-    """
-    path = Layout.PENDING_CHANGE
-    folder = DirSpec(Layout.OWN, 0o700)
-    note = FileSpec(path, f"{change.task} {change.name} {change.member_id:x}\n".encode(), 0o600)
-    step = WriteFiles(change.host, f"write {path}, until the task is done", (note,), (folder,))
-    delete_older = (
-        deleting(host)
-        for host in _hosts_with_note(state, change.names)
-        if host not in (change.host, change.name)
-    )
-    return Stage(f"Record on {change.host} that {change.command} has started", (step, *delete_older))
+        A stale note must not lead to the removal of a working member.
+        """
+        voter = _started_voter(state, self.name)
+        if voter is None:
+            return bool(state.voters)
+        if self.leaving:
+            return bool(self.joining) and voter.id == self.member_id
+        return voter.id != self.member_id
 
-
-def deleting(host: str) -> Remove:
-    """Return the step that deletes a host's note."""
-    return Remove(host, f"remove {Layout.PENDING_CHANGE}", (Layout.PENDING_CHANGE,), parents=(Layout.OWN,))
+    def has_result(self, cluster: ClusterSpec, state: ClusterState) -> bool:
+        """Whether the member list and the inventory are as the change wants them."""
+        old_member_is_listed = any(member.id == self.member_id for member in state.members)
+        old_node_is_listed = any(node.name == self.leaving for node in cluster.nodes)
+        has_joined = not self.joining or _started_voter(state, self.joining) is not None
+        return state.has_quorum and has_joined and not (old_member_is_listed or old_node_is_listed)
 
 
-def _hosts_with_note(state: ClusterState, names: Collection[str]) -> list[str]:
-    """Name the hosts that have a note about any of these nodes."""
-    return [change.host for change in read(state) if not change.names.isdisjoint(names)]
+def _started_voter(state: ClusterState, name: str) -> Member | None:
+    """Find a node's voter. In an attached cluster, it may have another name than its node."""
+    running_id = state.hosts[name].member_id if name in state.hosts else None
+    voters = (voter for voter in state.voters if voter.started)
+    return next((voter for voter in voters if voter.name == name or voter.id == running_id), None)
 
 
 def read(state: ClusterState) -> Iterator[PendingChange]:
     """Read the notes of all hosts, ignoring invalid files. Their path must have been observed."""
     for node, host in sorted(state.hosts.items()):
         file = host.paths.get(Layout.PENDING_CHANGE)
-        if file and (note := _NOTE.fullmatch(file.text or "")):
-            yield PendingChange(node, Task(note[1]), name=note[2], member_id=int(note[3], 16))
+        lines = (file.text or "").splitlines(keepends=True) if file else []
+        notes = [note for line in lines if (note := _NOTE.fullmatch(line))]
+        if len(notes) == len(lines):
+            yield from (PendingChange(node, Task(note[1]), note[2], int(note[3], 16)) for note in notes)
+
+
+def recording(change: PendingChange, state: ClusterState) -> Stage:
+    """Plan to write the note, and to delete those that it overrules: their advice would undo this change.
+
+    The host that leaves may be broken, so its notes are deleted only when that host is cleared.
+    """
+    overruled = [note for note in read(state) if change.overrules(note)]
+    other_hosts = sorted({note.host for note in overruled} - {change.host, change.name})
+    steps = (
+        _writing(change.host, [*_remaining(state, change.host, overruled), change]),
+        *(_writing(host, _remaining(state, host, overruled)) for host in other_hosts),
+    )
+    return Stage(f"Record on {change.host} that {change.command} has started", steps)
+
+
+def records(stage: Stage) -> bool:
+    """Whether a stage writes a note."""
+    writes = (step for step in stage.steps if isinstance(step, WriteFiles))
+    return any(file.path == Layout.PENDING_CHANGE for step in writes for file in step.files)
+
+
+def delete(session: Session, state: ClusterState, notes: Collection[PendingChange]) -> None:
+    """Delete these notes. This is not a step of the plan, because it follows the verification of the result."""
+    for host in sorted({note.host for note in notes}):
+        _writing(host, _remaining(state, host, notes)).run(session.fleet.hosts[host], ignore_progress)
+
+
+def deleting(host: str) -> Remove:
+    """Return the step that deletes all notes of a host."""
+    return Remove(host, f"remove {Layout.PENDING_CHANGE}", (Layout.PENDING_CHANGE,), parents=(Layout.OWN,))
+
+
+def _remaining(state: ClusterState, host: str, deleted: Collection[PendingChange]) -> list[PendingChange]:
+    return [note for note in read(state) if note.host == host and note not in deleted]
+
+
+def _writing(host: str, notes: Sequence[PendingChange]) -> Step:
+    """Return the step that leaves exactly these notes on a host."""
+    if not notes:
+        return deleting(host)
+    path = Layout.PENDING_CHANGE
+    text = "".join(f"{note.task} {note.name} {note.member_id:x}\n" for note in notes)
+    file = FileSpec(path, text.encode(), 0o600)
+    return WriteFiles(host, f"write {path}, until the task is done", (file,), (DirSpec(Layout.OWN, 0o700),))
 
 
 def advice(cluster: ClusterSpec, state: ClusterState) -> dict[str, Coded]:
-    """Name, by node, the unfinished command to run again. Other advice about that node could undo the change.
+    """Name the command to run again for each node that is no voter. Other advice about it could undo the change.
 
-    A started voter gets no such advice: a stale or forged note must not make a working member look unfinished.
+    An addition needs none: the usual advice for its node is the same command.
     """
-    voters = {voter.name for voter in state.voters if voter.started}
-    non_voters = {node.name for node in cluster.nodes} - voters if voters else set()
-    again = "has not finished: run it again before you do anything else to"
+    non_voters = {node.name for node in cluster.nodes if not _started_voter(state, node.name)}
     return {
-        name: Coded("member-change-unfinished", f"`{change.command}` {again} {name}")
-        for change in read(state)
-        for name in sorted(change.names & non_voters)
+        name: Coded(CODE, f"{_run_again(note)} before you do anything else to {name}")
+        for note in read(state)
+        if note.is_open(state) and note.task is not Task.ADD
+        for name in sorted(note.names & non_voters)
     }
 
 
-def clear(session: Session, state: ClusterState, names: Collection[str]) -> None:
-    """Delete the notes about these nodes, once a task has verified what became of them.
+def unfinished(cluster: ClusterSpec, state: ClusterState) -> list[Coded]:
+    """Name the command of every open change, also if all of its nodes are voters or gone."""
+    by_node = advice(cluster, state)
+    others = (note for note in read(state) if note.is_open(state) and note.names.isdisjoint(by_node))
+    return [*by_node.values(), *(Coded(CODE, _run_again(note)) for note in others)]
 
-    This is not a step of the plan: if a run dies before it has verified its result, the note must still be there.
-    """
-    for host in _hosts_with_note(state, names):
-        deleting(host).run(session.fleet.hosts[host], ignore_progress)
+
+def command_to_join(state: ClusterState, node: str) -> str:
+    """Name the command that makes a node a voter, and finishes the change that has added it."""
+    notes = (note for note in read(state) if note.joining == node and note.is_open(state))
+    return next(notes, PendingChange(node, Task.ADD, node)).command
+
+
+def _run_again(note: PendingChange) -> str:
+    return f"`{note.command}` has not finished: run it again"

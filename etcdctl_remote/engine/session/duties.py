@@ -86,6 +86,8 @@ class Duties:
     """What the task does for the clients; None if it leaves them alone."""
     keeps_schedule: bool = True
     """Whether the task brings the nodes' backup schedule up to date, if they have one."""
+    changes_members: bool = False
+    """Whether the task brings the units' member lists up to date too, so that it can end any member change."""
     sets_recipients: bool = False
     """Whether the task may revert another folder's change of `pki.shared.recipients`."""
     needs_users: bool = True

@@ -14,6 +14,7 @@ from dataclasses import replace
 from ...desired.inventory.model import ClusterSpec
 from ...engine import tokens
 from ...engine.carry_out import allow_announced, carry_out
+from ...engine.rollout.pending_change import records
 from ...engine.rollout.stability import SHORT_SETTLE, observe_stable
 from ...engine.session.consent import Consent
 from ...engine.session.session import Session
@@ -55,8 +56,10 @@ def plan_missing(
 def with_missing_users(
     session: Session, state: ClusterState, generation: Generation, nodes: Collection[str], plan: Plan
 ) -> Plan:
-    """Put a stage that creates the missing users of `nodes` before the stages of `plan`."""
-    return replace(plan, stages=(*plan_missing(session, state, generation, nodes).stages, *plan.stages))
+    """Put a stage that creates the missing users of `nodes` into `plan`, right after the change is recorded."""
+    users = plan_missing(session, state, generation, nodes).stages
+    place = max((number for number, stage in enumerate(plan.stages, 1) if records(stage)), default=0)
+    return replace(plan, stages=(*plan.stages[:place], *users, *plan.stages[place:]))
 
 
 def create_before_task(session: Session, consent: Consent) -> None:

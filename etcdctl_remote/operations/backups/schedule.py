@@ -26,6 +26,7 @@ from ...engine.session.consent import Consent
 from ...engine.session.ownership import may_change, refuse_other_store
 from ...engine.session.session import Session
 from ...errors import Failed, Refused, UsageError, message_without_host, split_answers
+from ...observed.member.matching import member_of
 from ...observed.state import ClusterState, HostState
 from ...pki.store import Store
 from ...plan.reconcile import differing, timer_step, writing
@@ -176,7 +177,10 @@ def plan(cluster: ClusterSpec, observed: ScheduleState, request: ScheduleRequest
 
 
 def _has_member(cluster: ClusterSpec, host: HostState, observed: ScheduleState) -> bool:
-    return host.installed is not None and may_change(cluster, host, observed.token)
+    """Whether a host has our installation, and not only what an unfinished removal has left of it."""
+    state = observed.state
+    is_listed = not state.members or member_of(cluster, state, cluster.node(host.node)) is not None
+    return is_listed and host.installed is not None and may_change(cluster, host, observed.token)
 
 
 def _refuse_undeployed(cluster: ClusterSpec, member_hosts: Mapping[str, HostState]) -> None:

@@ -18,6 +18,7 @@ from ..backups.newer_data import NewerDataPart
 from ..backups.schedule_part import SchedulePart
 from ..clients.endpoint_change import EndpointChange
 from ..clients.part import ClientsPart
+from ..members.ending import MemberNotesPart
 from ..patroni.part import PatroniPart
 from ..recovery.ending import ClosingPart, ClusterIdPart, VerificationPart
 from ..team import inventory_check
@@ -54,6 +55,8 @@ def perform(session: Session, consent: Consent, duties: Duties, operation: Opera
         if duties.ends_rebuild:
             has_clients = bool(cluster.clients) or cluster.auth is not None
             yield ClosingPart(session, unfinished, is_outdated=managed and has_clients and not duties.clients)
+        if duties.changes_members:
+            yield MemberNotesPart()
 
     change = Change(session, consent, list(parts()))
     if managed and duties.needs_users and not session.access.behind:

@@ -6,7 +6,8 @@ Dangers, and what is done about them:
   once it has caught up.
 - A new member copies the leader's data, which may be wrong. No node is added while the members' data differs.
 - The data directory may hold something. It must be proven empty, or hold only this node's interrupted start.
-- The run may be killed. The next one finds the learner in the member list, and continues with it.
+- The run may be killed. The next one finds the learner in the member list, and continues with it. A note on the host
+  shows that the clients or the backup schedule may still lack a promoted member.
 - A restart of the members would disturb clients. The new member list is written into their units, without a restart.
 """
 
@@ -20,6 +21,7 @@ from ...engine.carry_out import carry_out
 from ...engine.rollout import apply, membership, pending_change
 from ...engine.rollout.checks.member_list import refuse_misplaced
 from ...engine.rollout.desired_state import DesiredState
+from ...engine.rollout.pending_change import PendingChange, Task
 from ...engine.rollout.plan_notes import with_unsigned
 from ...engine.session.consent import Consent
 from ...engine.session.session import Session
@@ -38,8 +40,7 @@ from .join import Joiner, join, why_not_addable
 def add_node(session: Session, consent: Consent, named: Sequence[str]) -> Plan:
     """Add the named nodes; without names, all nodes of the inventory that are not voters yet."""
     new_hosts.refuse_unreachable(session, named)
-    desired = new_hosts.prepare_desired(session, named)
-    state = apply.observe(session, desired, links=True)
+    desired, state = new_hosts.observe_for_join(session, named)
     names = named or missing(desired, state)
 
     membership.refuse_no_quorum(desired.cluster, state)
@@ -50,20 +51,23 @@ def add_node(session: Session, consent: Consent, named: Sequence[str]) -> Plan:
     desired = apply.with_archives(
         session, desired, new_hosts.with_only_hosts(state, names), dry_run=consent.dry_run
     )
-    task_plan = with_unsigned(plan(desired, state, names), desired)
+    task_plan = with_unsigned(_recorded(plan(desired, state, names), state, names), desired)
     task_plan = with_package_warnings(task_plan, desired.cluster, session.fleet, names)
     if not named:
         task_plan = with_unreachable(task_plan, session.cluster, state)
     if task_plan:
         refuse_different(session, state, dry_run=consent.dry_run)
         task_plan = node_users.with_missing_users(session, state, desired.generation, names, task_plan)
-    if not task_plan or consent.dry_run:
+    if consent.dry_run:
+        return task_plan
+    if not task_plan:
+        _keep(session, state, names)
         return task_plan
 
     def run(session: Session) -> None:
         nonlocal desired
         desired = new_hosts.issue_certificates(session, desired)
-        signed_plan = plan(desired, state, names)
+        signed_plan = _recorded(plan(desired, state, names), state, names)
         session.execute(node_users.with_missing_users(session, state, desired.generation, names, signed_plan))
 
     new_hosts.run_preflight(session, desired, state, task_plan, new_hosts.Turnover(names))
@@ -71,8 +75,23 @@ def add_node(session: Session, consent: Consent, named: Sequence[str]) -> Plan:
 
     state = apply.observe(session, desired)
     membership.verify_done(plan(desired, state, names), "not every node has become a member")
-    pending_change.clear(session, state, names)
+    _keep(session, state, names)
     return task_plan
+
+
+def _recorded(task_plan: Plan, state: ClusterState, names: Sequence[str]) -> Plan:
+    """Begin the plan with a note on each node that is no voter, unless a note already says that it joins."""
+    needless = [note.joining for note in pending_change.read(state)] + [voter.name for voter in state.voters]
+    notes = (PendingChange(name, Task.ADD, name) for name in names if name not in needless)
+    stages = (pending_change.recording(note, state) for note in notes)
+    return replace(task_plan, stages=(*stages, *task_plan.stages))
+
+
+def _keep(session: Session, state: ClusterState, names: Sequence[str]) -> None:
+    """Give up the changes that would take these voters away: the operator has asked for them by name."""
+    pending_change.delete(
+        session, state, [note for note in pending_change.read(state) if note.leaving in names]
+    )
 
 
 def missing(desired: DesiredState, state: ClusterState) -> list[str]:

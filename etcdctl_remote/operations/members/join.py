@@ -11,12 +11,14 @@ from dataclasses import dataclass, field, replace
 
 from ...desired.host.identity import Identity
 from ...desired.host.spec import FileSpec, HostSpec
+from ...desired.inventory.abilities import allows
 from ...desired.inventory.model import ClusterSpec, NodeSpec, Version
-from ...engine.rollout import membership
+from ...engine.rollout import membership, pending_change
 from ...engine.rollout.desired_state import DesiredState, as_paths
 from ...engine.rollout.first_start import failing, set_aside_stages, started_without_log
 from ...engine.rollout.install import installing
 from ...engine.rollout.trials.new_settings import first_trial_start
+from ...observed.diagnosis.remedies import Remedy, wording_of
 from ...observed.health import LAG
 from ...observed.member.matching import member_at_url, own_peer_url
 from ...observed.member.member_state import Member
@@ -205,8 +207,8 @@ def why_not_addable(
         blocker_name = blocker.name or f"{blocker.id:x}"
         if blocker.learner:
             return (
-                f"{blocker_name} is a learner: `promote` it, or run `remove-node --name {blocker_name}`, "
-                f"before you add {node.name}"
+                f"{blocker_name} is a learner, and etcd has only one at a time: "
+                f"run {_ways_to_end_join(cluster, state, blocker)} before you add {node.name}"
             )
         return (
             f"{blocker_name} has an unusable peer URL in the member list, and a new member needs all peer URLs: "
@@ -216,6 +218,16 @@ def why_not_addable(
         return None
     reason = _why_too_few(state)
     return reason + advice if reason else None
+
+
+def _ways_to_end_join(cluster: ClusterSpec, state: ClusterState, learner: Member) -> str:
+    """Name the command that finishes the change which has added a learner, and the one that gives it up."""
+    node = membership.nodes_by_id(cluster, state).get(learner.id)
+    if node is None:
+        return f"`remove-node --name {learner.name or f'{learner.id:x}'}`"
+    if not allows(cluster, "add-node"):
+        return wording_of(cluster, state).say(Remedy.REPLACE, node.name)
+    return f"`{pending_change.command_to_join(state, node.name)}` (or `remove-node --name {node.name}`)"
 
 
 def _why_too_few(state: ClusterState) -> str | None:

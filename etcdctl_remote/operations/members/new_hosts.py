@@ -6,9 +6,11 @@ from collections.abc import Collection, Sequence
 from dataclasses import dataclass, replace
 from datetime import timedelta
 
-from ...desired.inventory.model import NodeSpec
-from ...engine.rollout import membership
+from ...desired.etcd import settings
+from ...desired.inventory.model import ClusterSpec, NodeSpec
+from ...engine.rollout import apply, membership
 from ...engine.rollout.checks.misplaced_data import in_place
+from ...engine.rollout.checks.release import version_to_join
 from ...engine.rollout.checks.safety import refuse_unfit_hosts
 from ...engine.rollout.desired_state import DesiredState
 from ...engine.rollout.switch_certificates import refuse_other_secrets
@@ -18,9 +20,11 @@ from ...errors import HostKeyRefused, Refused, Unreachable, message_without_host
 from ...observed.member.matching import advise_peer_url, member_at_url, member_of
 from ...observed.state import ClusterState, Data
 from ...pki.generation import Due
+from ...pki.profiles import Kind
 from ...plan.step import Plan
 from ...plan.steps.membership import JoinAsLearner
 from ...preflight import checks, unit
+from ..team.inventory_check import version_was_changed_elsewhere
 
 
 @dataclass(frozen=True)
@@ -46,14 +50,38 @@ def refuse_unreachable(session: Session, names: Collection[str]) -> None:
         )
 
 
-def prepare_desired(session: Session, names: Sequence[str]) -> DesiredState:
+def observe_for_join(
+    session: Session, names: Sequence[str], leaving: str = ""
+) -> tuple[DesiredState, ClusterState]:
+    """Return the desired state for these new members, at a version that the others accept, and observe the hosts."""
+    desired = _prepare_desired(session, names)
+    state = apply.observe(session, desired, links=True, leaving=leaving)
+    _refuse_uncertified_members(session.cluster, desired, state)
+    version = version_to_join(desired.cluster, state, names)
+    if version == desired.cluster.version or version_was_changed_elsewhere(session):
+        return desired, state
+    session.ui.tell(f"a change of etcd's version is unfinished, so new members get etcd {version}")
+    desired = replace(desired, cluster=settings.at_release(desired.cluster, version))
+    return desired, apply.observe(session, desired, links=True, leaving=leaving)
+
+
+def _prepare_desired(session: Session, names: Sequence[str]) -> DesiredState:
     """Return the desired state, with certificates prepared for these nodes, or for all if none is named.
 
-    It leaves out nodes whose address is unknown: a dead host cannot report the address of its interface.
+    It leaves out nodes whose address is unknown: a dead host cannot report the address of its interface. It also leaves
+    out new nodes that are not named, and so have no certificates.
     """
-    nodes = tuple(node for node in session.cluster.nodes if node.address or node.advertise)
     generation = session.certs.prepare(Due(timedelta(0), only=names or None))
+    certified = {name for name, _ in generation.credentials}
+    with_address = (node for node in session.cluster.nodes if node.address or node.advertise)
+    nodes = tuple(node for node in with_address if node.name in certified)
     return DesiredState(replace(session.cluster, nodes=nodes), generation)
+
+
+def _refuse_uncertified_members(cluster: ClusterSpec, desired: DesiredState, state: ClusterState) -> None:
+    for node in cluster.nodes:
+        if node.name in state.hosts and member_of(cluster, state, node):
+            desired.generation.credential(node.name, Kind.SERVER)
 
 
 def refuse_unfit_nodes(desired: DesiredState, state: ClusterState, names: Sequence[str]) -> None:
@@ -101,11 +129,15 @@ def run_preflight(
 ) -> None:
     """Check the hosts, the network between them and the members, and the settings.
 
-    A fault of a node that leaves is no reason to refuse: it may be why the node leaves. A replacement also tolerates
-    healthy members whose data is not in the inventory's directories: such members are moved by replacing them in turn.
+    A fault of a node that leaves is no reason to refuse: it may be why the node leaves. Neither is that of a member that
+    is down: the safety check counts it as down, and its repair may have to wait for this task.
+    A replacement also tolerates healthy members whose data is not in the inventory's directories: such members are moved
+    by replacing them in turn.
     """
     # During an adoption, a member under its old unit would look like a foreign process on our ports.
-    fleet = session.among([name for name, host in state.hosts.items() if not host.old_unit]).fleet
+    checked = {name for name, host in state.hosts.items() if not host.old_unit}
+    fleet = session.among(checked & {node.name for node in desired.cluster.nodes}).fleet
+    down = state.hosts.keys() - state.serving.keys()
     cluster = replace(
         desired.cluster, nodes=tuple(node for node in desired.cluster.nodes if node.name in fleet.hosts)
     )
@@ -121,7 +153,7 @@ def run_preflight(
             fleet,
             checks.Scope(units=unit.customised(cluster, turnover.joining), joining=download_sizes),
             cleared=(*turnover.leaving, *with_misplaced_data) if turnover.leaving else (),
-            leaving=set(turnover.leaving) - set(turnover.joining),
+            leaving={*turnover.leaving, *down} - set(turnover.joining),
         )
     refuse_unstartable(session, desired, state, turnover.joining)
 

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from ...desired.inventory.model import ClusterSpec
 from ...engine.carry_out import carry_out
-from ...engine.rollout import membership
+from ...engine.rollout import membership, pending_change
 from ...engine.rollout.lost_certificates import require_certificates
 from ...engine.rollout.observe_members import observe_members
 from ...engine.session.consent import Consent
@@ -83,7 +83,7 @@ def _refuse_unstarted(state: ClusterState, name: str, member: Member) -> None:
     if not member.started and not (host and host.unit.running):
         raise Refused(
             f"{name} was added and never started; nothing was changed",
-            f"run `add-node --name {name}` to start and promote it",
+            f"run `{pending_change.command_to_join(state, name)}` to start and promote it",
         )
 
 

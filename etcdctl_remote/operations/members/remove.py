@@ -52,11 +52,9 @@ def remove_node(session: Session, consent: Consent, name: str) -> Plan:
     cluster = session.cluster
     generation = require_certificates(session)
     state = observe_members(session, generation)
-    if is_unknown(cluster, state, name) and was_node(session.certs.store().root, name):
-        already_removed = _report_removed(cluster, generation, name)
-        if not consent.dry_run:
-            pending_change.clear(session, state, [name])
-        return already_removed
+    is_noted = any(note.leaving == name for note in pending_change.read(state))
+    if is_unknown(cluster, state, name) and (is_noted or was_node(session.certs.store().root, name)):
+        return _report_removed(cluster, generation, name)
 
     leaver = Leaver(cluster, generation, find(cluster, state, name), datetime.now(UTC))
     editing.refuse_uneditable(editing.drop_node, cluster.source, name)
@@ -73,7 +71,6 @@ def remove_node(session: Session, consent: Consent, name: str) -> Plan:
         remains = replace(leaver, target=Target(name, node, member_of(cluster, state, node)))
         membership.verify_done(plan(remains, state), "the member is not completely removed")
         leave.remove_from_inventory(session, state, node)
-        pending_change.clear(session, state, [name])
     return task_plan
 
 

@@ -10,7 +10,7 @@ Dangers, and what is done about them:
   differs from the majority is replaced, and it is removed first.
 - etcd may refuse the new member after the old one is removed. etcd's conditions are checked beforehand.
 - A second run could replace the member that the first has added. A note on the new host names the old member
-  until the result is verified. After that, replacing a healthy voter must be confirmed with the cluster's name.
+  until the change has ended. After that, replacing a healthy voter must be confirmed with the cluster's name.
 """
 
 from __future__ import annotations
@@ -20,7 +20,6 @@ from dataclasses import replace
 from datetime import UTC, datetime
 
 from ...desired.inventory.model import ClusterSpec
-from ...desired.layout import Layout
 from ...engine.carry_out import carry_out
 from ...engine.rollout import membership, pending_change
 from ...engine.rollout.pending_change import PendingChange, Task
@@ -32,6 +31,7 @@ from ...errors import Failed, Refused
 from ...observed.data.location import other_data_dir
 from ...observed.diagnosis.data_loss import advise_start, rescue_commands, runs_without_data
 from ...observed.health import MemberView
+from ...observed.member.matching import member_of
 from ...observed.state import ClusterState, Data
 from ...plan.permit import Permit, permit, planned_permit, without_recent_boots
 from ...plan.quorum_gate import Act, judge
@@ -69,25 +69,34 @@ def replace_node(session: Session, consent: Consent, old: str, new: str) -> Plan
 
     if task_plan and not consent.dry_run:
         hosts.preflight(session, state, task_plan, new_hosts.Turnover([new], [old]))
+    leaving_node = None if change.same_host else leaver.target.node
     if task_plan and carry_out(session, consent, task_plan, state, run):
-        state = observe_stable(session, dict.fromkeys(session.fleet.hosts, (Layout.PENDING_CHANGE,)))
+        state = observe_stable(session)
+    elif leaving_node:
+        consent.obtain(task_plan)  # a part that asked later would find the inventory edited
     if consent.dry_run:
         return task_plan
 
     _verify(change, state)
     if any(status.alarms for status in state.endpoints.values()):
         session.ui.tell("an alarm is still active, so the cluster accepts no writes: run `alarms.resolve`")
-    if leaver.target.node and not change.same_host:
-        leave.remove_from_inventory(session, state, leaver.target.node)
-    pending_change.clear(session, state, [old, new])
+    if leaving_node:
+        leave.remove_from_inventory(session, state, leaving_node)
     return task_plan
 
 
 def _joins_first(change: Replacement, state: ClusterState) -> bool:
-    """Whether the new member can join before the old one is removed: on another host, while all voters are healthy."""
-    if change.member_to_remove is None or change.same_host or change.odd:
+    """Whether the new member joins before the old one is removed: on another host, while all voters are healthy.
+
+    Once etcd has added it, only the old member must be healthy. The repair of another has to wait for the promotion,
+    because etcd has one learner at a time.
+    """
+    old = change.member_to_remove
+    if old is None or change.same_host or change.odd:
         return False
-    return not membership.silent_voters(state)
+    silent = membership.silent_voters(state)
+    is_added = member_of(change.old.cluster, state, change.new) is not None
+    return old.name not in silent if is_added else not silent
 
 
 # -- refusals ----------------------------------------------------------------------------------

@@ -44,7 +44,7 @@ class Replacement:
     @property
     def same_host(self) -> bool:
         """Whether the new member runs where the old one did."""
-        return self.old.target.node == self.new
+        return self.old.target.node is not None and self.old.target.node.name == self.new.name
 
 
 def find_old(session: Session, state: ClusterState, old: str, new: str) -> Target:

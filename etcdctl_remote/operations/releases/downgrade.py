@@ -22,6 +22,7 @@ from ...desired.inventory.model import Version
 from ...engine.carry_out import carry_out
 from ...engine.rollout import apply
 from ...engine.rollout.apply import acquire_all_archives
+from ...engine.rollout.checks.release import is_installed
 from ...engine.rollout.rolling import plan_rolling
 from ...engine.rollout.switch_certificates import refuse_lost_revocations
 from ...engine.session.consent import Consent
@@ -42,7 +43,7 @@ from .upgrade import UpgradeRequest, upgrade
 
 
 def downgrade(session: Session, consent: Consent, newest: Version, *, exact: bool = False) -> Plan:
-    """Downgrade to the minor version of `newest`. Without `exact`, a patch that some members still run is preferred."""
+    """Downgrade to the minor version of `newest`. Without `exact`, prefer the patch from before an upgrade."""
     cluster = require_addresses(session.cluster)
     change = ReleaseChange(cluster, release_change.require_current_certificates(session))
     desired = change.desired(newest)
@@ -55,7 +56,8 @@ def downgrade(session: Session, consent: Consent, newest: Version, *, exact: boo
     running = release_change.require_running_releases(cluster, state)
     if exact and max(running.values()).line == newest.line:
         return upgrade(session, consent, UpgradeRequest(newest, older_patch=True))
-    target = newest if exact else upgrade_path.downgrade_patch(running, newest)
+    former = {"inventory": cluster.version} if is_installed(cluster.version, state) else {}
+    target = newest if exact else upgrade_path.downgrade_patch(former | running, newest)
     if not upgrade_path.check_downgrade(running, newest):
         # A run may have been killed after the last restart, before it wrote the inventory.
         if cluster.version.line != target.line and not consent.dry_run:

@@ -45,12 +45,14 @@ from ..deploy.former_backups import backups_note
 from ..deploy.past_destroys import destroyed_note
 from ..team import inventory_check, store_check
 from ..unfinished.in_etcd import has_our_pause
-from ..unfinished.traces import has_traces, trace_paths
+from ..unfinished.traces import has_left_inventory_version, has_traces, trace_paths
 from .during_restore import advise_during_restore
 from .former_addresses import address_faults
 from .stop_signals import MINUTE, find_told_to_stop, read_recent_logs
 from .write_trial import write_faults
 
+IN_PASSING = ("even-voters", "schedule-incomplete")
+"""The codes of faults that a member change has on its way, and mends at its end."""
 SLOW_EVENTS = 10
 """So many slow events in a minute are worth a note. A few are normal, for example after a start."""
 
@@ -102,13 +104,15 @@ def status(session: Session) -> Status:
         "client-port-closed",
         client_port.check_client_ports(cluster, session.fleet, state, trying_ports.result()),
     )
-    causes = (*network.advice, *dict.fromkeys(pending.values()))
+    member_changes = pending_change.unfinished(cluster, state)
+    causes = (*network.advice, *member_changes)
     unfinished = _list_unfinished(session, state, paused=state.has_quorum and reading_pause.result())
     urgent = _urgent_changes(state, unfinished)
     advice = (*result.advice, AUTH_OFF) if state.has_quorum and asking_auth.result() else result.advice
     if any(change.code == "restore-unfinished" for change in urgent):
         advice = advise_during_restore(cluster, state, advice)
-    if not (state.has_quorum or state.denied):  # members that answer show mixed versions themselves
+    if not (state.has_quorum or state.denied) or has_left_inventory_version(cluster, state):
+        # Otherwise the members that answer show mixed versions themselves.
         advice += tuple(change for change in unfinished if change.code == "mixed-versions")
     result = replace(result, last_change=session.records.last)
     if has_store(cluster):
@@ -128,6 +132,8 @@ def status(session: Session) -> Status:
             ),
         )
         result = _put_first(result, (), [fault.node for fault in former_addresses if fault.failing_url])
+    if member_changes:
+        result = replace(result, advice=tuple(line for line in result.advice if line.code not in IN_PASSING))
     result = _put_first(result, urgent)
     result = _with_stops_and_write_faults(
         result, state, find_told_to_stop(session, state, reading_logs.result()), trying_writes.result()

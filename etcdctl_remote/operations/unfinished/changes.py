@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from ...desired.inventory import reader
 from ...desired.inventory.abilities import allows, has_store
 from ...engine.installation.attached.record import read_restores
 from ...engine.rollout import pending_change, restore_state
@@ -19,8 +20,9 @@ from ...observed.state import ClusterState
 from ...values.codes import Coded, coded
 from ..patroni.resume import still_paused
 from ..team.ca_keys import pending_lockout
+from ..team.inventory_check import version_was_changed_elsewhere
 from .in_store import ca_replacement
-from .traces import versions_on_hosts
+from .traces import has_left_inventory_version, versions_on_hosts
 
 
 def unfinished_changes(session: Session, state: ClusterState) -> list[Coded]:
@@ -52,13 +54,13 @@ def _adoption(state: ClusterState) -> Iterator[Coded]:
 
 
 def _member_changes(session: Session, state: ClusterState) -> Iterator[Coded]:
-    """List the open member changes. A removal and a replacement leave a note, and an addition leaves a learner."""
+    """List the open member changes. A task leaves a note, and an addition by hand leaves only a learner."""
     cluster = session.cluster
-    advice_from_notes = pending_change.advice(cluster, state)
-    yield from advice_from_notes.values()
+    yield from pending_change.unfinished(cluster, state)
+    noted = {note.joining for note in pending_change.read(state) if note.is_open(state)}
     for node in cluster.nodes:
         member = member_of(cluster, state, node)
-        if member and member.learner and node.name not in advice_from_notes:
+        if member and member.learner and node.name not in noted:
             advice = wording_of(cluster, state).say(Remedy.PROMOTE, node.name)
             yield Coded("learner", f"{node.name} is still joining: {advice}")
 
@@ -67,15 +69,24 @@ def _version_change(session: Session, state: ClusterState) -> Iterator[Coded]:
     cluster = session.cluster
     if not allows(cluster, "upgrade"):
         return
-    versions = versions_on_hosts(cluster, state)
+    versions = {f"on {node}": version for node, version in sorted(versions_on_hosts(cluster, state).items())}
+    if _inventory_lags(session, state):
+        versions[f"in {cluster.source.name}"] = cluster.version
     if downgrades := list(downgrade_notes(state)):
         yield from coded("downgrade-unfinished", downgrades)
     elif len(set(versions.values())) > 1:
-        by_node = ", ".join(f"{version} on {node}" for node, version in sorted(versions.items()))
+        by_node = ", ".join(f"{version} {place}" for place, version in versions.items())
         advice = advise_one_version(versions.values(), cluster.version)
         yield Coded(
             "mixed-versions", f"a change of etcd's version ({by_node}): {_precondition(state)}{advice}"
         )
+
+
+def _inventory_lags(session: Session, state: ClusterState) -> bool:
+    """Whether a change of the version has only the inventory left to write. This run may have just written it."""
+    if not has_left_inventory_version(session.cluster, state) or version_was_changed_elsewhere(session):
+        return False
+    return reader.load(session.cluster.source).version == session.cluster.version
 
 
 def _precondition(state: ClusterState) -> str:

@@ -58,17 +58,44 @@ def other_minor(names: Collection[str], desired: DesiredState, state: ClusterSta
 
     That holds even during an upgrade: it is the cluster's version, and etcd rejects members below it.
     """
-    link = desired.cluster.paths.etcd
-    others = [host for name, host in state.serving.items() if name not in names]
-    versions_in_use = sorted({version for host in others if (version := version_of(link, host))})
+    versions_in_use = _versions_of_others(desired.cluster, state, names)
     oldest_minor = [version for version in versions_in_use if version.line == versions_in_use[0].line]
-    if not oldest_minor or desired.cluster.version in oldest_minor:
+    downgrade_line = version_conditions.line_of(version_conditions.downgrade_target(state))
+    wanted = desired.cluster.version
+    if not oldest_minor or wanted in oldest_minor or wanted.line == downgrade_line != oldest_minor[0].line:
         return {}
     reason = (
         f"members run etcd {' and '.join(map(str, versions_in_use))}, but the inventory asks for {desired.cluster.version}. "
         f"Set version {oldest_minor[-1]} in the inventory so that the node can join, then run the task again"
     )
     return dict.fromkeys(names, reason)
+
+
+def version_to_join(cluster: ClusterSpec, state: ClusterState, names: Collection[str]) -> Version:
+    """Return the version for new members: the inventory's, unless an unfinished change has left that behind.
+
+    During a downgrade, a member that has its data is not replaced with the older version, which may be what fails there.
+    """
+    in_use = _versions_of_others(cluster, state, names)
+    if not (in_use and is_installed(cluster.version, state)):
+        return cluster.version
+    target = version_conditions.line_of(version_conditions.downgrade_target(state))
+    if target and member_versions(cluster, state).keys() & names:
+        return cluster.version
+    line = target or in_use[0].line
+    installed = {Version.parse(release) for host in state.hosts.values() for release in host.releases}
+    fitting = [version for version in in_use if version.line == line]
+    fitting = fitting or [version for version in installed if version.line == line]
+    return cluster.version if cluster.version in fitting else max(fitting, default=cluster.version)
+
+
+def is_installed(version: Version, state: ClusterState) -> bool:
+    return any(str(version) in host.releases for host in state.hosts.values())
+
+
+def _versions_of_others(cluster: ClusterSpec, state: ClusterState, names: Collection[str]) -> list[Version]:
+    others = [host for name, host in state.serving.items() if name not in names]
+    return sorted({version for host in others if (version := version_of(cluster.paths.etcd, host))})
 
 
 @reports("downgrade-unfinished")

@@ -41,8 +41,7 @@ def observe(session: Session, old: str, new: str) -> tuple[OurHosts, ClusterStat
     generation = require_certificates(session)
     if old != new:
         editing.refuse_uneditable(editing.drop_node, session.cluster.source, old)
-    desired = new_hosts.prepare_desired(session, [new])
-    state = apply.observe(session, desired, links=True, leaving="" if old == new else old)
+    desired, state = new_hosts.observe_for_join(session, [new], leaving="" if old == new else old)
     return OurHosts(desired, generation), state
 
 

@@ -33,7 +33,7 @@ from tests.simulation.fake_hosts import CannedHost, fake_session
 from tests.simulation.machine import Machine
 from tests.simulation.membership import MembershipWorld, lose_data, membership_world
 from tests.unit.operations.members.inventories import THREE_NODES
-from tests.unit.operations.members.replacement_plans import plan_replacement
+from tests.unit.operations.members.replacement_plans import plan_replacement, with_ending
 
 REMOVAL = "`remove-node --name n3` has not finished: run it again before you do anything else to n3"
 
@@ -60,7 +60,7 @@ def opened(want: DesiredState, world: MembershipWorld) -> SimulatedSession:
 
 
 def remove(want: DesiredState, world: MembershipWorld, name: str) -> Plan:
-    return remove_node(opened(want, world), unattended_consent([], confirm="demo"), name)
+    return with_ending(remove_node, opened(want, world), unattended_consent([], confirm="demo"), name)
 
 
 def half_removed(want: DesiredState) -> MembershipWorld:
@@ -192,7 +192,9 @@ def test_a_replacement_that_did_all_its_steps_only_deletes_its_note(want: Desire
     run(plan_replacement(want, world.observe(), "n2", ""), world)
     new = world.who["n2"]
     assert commands(world) == ["replace-node --name n2"]
-    assert not replace_node(opened(want, world), unattended_consent([], confirm="demo"), "n2", "n2")
+    assert not with_ending(
+        replace_node, opened(want, world), unattended_consent([], confirm="demo"), "n2", "n2"
+    )
     assert (world.who["n2"], commands(world)) == (new, [])
 
 
@@ -225,6 +227,14 @@ def test_a_note_that_is_stale_or_damaged_gives_no_advice(want: DesiredState, tex
     world = half_removed(want)
     world.write_files("n1", [FileSpec(Layout.PENDING_CHANGE, text.encode())])
     assert pending_change.advice(want.cluster, world.observe()) == {}
+
+
+def test_a_repair_of_the_host_with_a_removals_note_keeps_that_note(tmp_path: Path) -> None:
+    five = desired_cluster(tmp_path, 5)
+    world = membership_world(five)
+    world.write_files("n1", [FileSpec(Layout.PENDING_CHANGE, b"remove-node n5 77\n")])
+    run(plan_replacement(five, world.observe(), "n1", ""), world)
+    assert commands(world) == ["remove-node --name n5", "replace-node --name n1"]
 
 
 def test_destroy_deletes_the_pending_change_note(want: DesiredState) -> None:

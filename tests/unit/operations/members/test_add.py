@@ -153,7 +153,7 @@ def test_add_is_refused_while_another_learner_exists(tmp_path: Path) -> None:
     """etcd has one at a time."""
     want, world = growing_cluster(tmp_path, 3, 4)
     world.roster[0x99] = MemberEntry(0x99, "", "https://10.9.9.9:2380", learner=True, started=False)
-    with pytest.raises(Refused, match="99 is a learner: `promote` it, or run `remove-node --name 99`"):
+    with pytest.raises(Refused, match=r"99 is a learner, .*: run `remove-node --name 99` before you add n4"):
         add(want, world)
     assert len(world.roster) == 4
 

@@ -25,6 +25,8 @@ from tests.simulation.consent import unattended_consent
 from tests.simulation.deployment import HashingHost
 from tests.simulation.membership import lose_data, membership_world
 from tests.simulation.rejoining import RejoinWorld
+from tests.unit.operations.members.inventories import THREE_NODES
+from tests.unit.operations.members.replacement_plans import with_ending
 
 
 class RejoinHost(AttachedHost):
@@ -39,6 +41,7 @@ class RejoinHost(AttachedHost):
 @pytest.fixture
 def desired(tmp_path, monkeypatch):
     desired = desired_cluster(tmp_path)
+    desired.cluster.source.write_text(THREE_NODES)
     monkeypatch.setattr(
         AttachedInstallation, "with_release", lambda self, *_, **__: replace(self, archives=desired.archives)
     )
@@ -53,7 +56,7 @@ def world(desired):
 def rejoin(desired, world, by="n1", confirm="demo"):
     fleet = Fleet({name: RejoinHost(name, world) for name in world.machines})
     session = replace(attached_session(desired.cluster, world), fleet=fleet)
-    return replace_node(session, unattended_consent([], confirm=confirm), "n1", by)
+    return with_ending(replace_node, session, unattended_consent([], confirm=confirm), "n1", by)
 
 
 def damaged(world):

@@ -102,8 +102,8 @@ def test_replace_is_refused_before_removal_if_another_learner_exists(tmp_path: P
     with pytest.raises(Refused) as caught:
         plan_replacement(want, world.observe(), "n3", "")
     assert (
-        "would not add n3 once the old member n3 is removed: n4 is a learner: `promote` it"
-        in caught.value.message
+        "would not add n3 once the old member n3 is removed: n4 is a learner, and etcd has only one at a time: "
+        "run `add-node --name n4` (or `remove-node --name n4`)" in caught.value.message
     )
     assert len(world.roster) == 4
     run(growth(want, world.observe(), ["n4"]), world)

@@ -63,7 +63,7 @@ def test_a_paused_upgrade_is_listed_until_it_is_finished(deploy_release):
     deployment.world.start("n1")
     upgrade(deployment, NEW)
     assert not listed(deployment)
-    assert not has_traces(deployment.cluster, deployment.world.observe())
+    assert not has_traces(reload_inventory(deployment).cluster, deployment.world.observe())
 
 
 def test_a_killed_downgrade_is_listed_as_one(deploy_release):

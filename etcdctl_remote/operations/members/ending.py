@@ -1,0 +1,30 @@
+"""The last part of a member change: delete its note, once the clients and the backup schedule know the new members."""
+
+from __future__ import annotations
+
+from ...desired.inventory import reader
+from ...desired.layout import Layout
+from ...engine.change import Change, Part
+from ...engine.rollout import pending_change
+from ...engine.rollout.stability import SHORT_SETTLE, observe_stable
+from ...engine.session.session import Session
+from ...plan.step import Plan
+
+
+class MemberNotesPart(Part):
+    """Closes every member change that has reached its result, whichever task began it.
+
+    A client or a schedule that was left out does not keep it open: that part has named the command which helps.
+    """
+
+    def finish(self, change: Change, plan: Plan) -> Plan:
+        close_notes(change.session)
+        return Plan("")
+
+
+def close_notes(session: Session) -> None:
+    paths = dict.fromkeys(session.fleet.hosts, (Layout.PENDING_CHANGE,))
+    state = observe_stable(session, paths, within=SHORT_SETTLE)
+    cluster = reader.load(session.cluster.source)  # the task may have removed a node
+    done = [note for note in pending_change.read(state) if note.has_result(cluster, state)]
+    pending_change.delete(session, state, done)

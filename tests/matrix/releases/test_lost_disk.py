@@ -1,0 +1,36 @@
+"""A member loses its disk while the inventory's version is no longer one that could join."""
+
+from __future__ import annotations
+
+import pytest
+
+from etcdctl_remote.lab.hosts import execute
+from tests.cluster import drive, follow_advice, invariants
+from tests.cluster.killing import CUT, KILLED
+
+pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
+
+WIPE = "systemctl stop etcd; rm -rf /var/lib/etcd"
+
+
+def test_the_advised_replacement_works_during_an_upgrade_and_a_downgrade(lab_factory, release):
+    release("3.6.18")
+    lab = lab_factory(3, version="3.5.37")
+    drive.deploy(lab)
+    drive.put(lab.node("n1"), "precious", "kept")
+    for _ in range(2):
+        drive.must(lab, "upgrade", "--to", "3.6.18", "--pause", "-y")
+    (last,) = (name for name, version in invariants.running_releases(lab).items() if version == "3.5.37")
+    execute(lab.node(last), WIPE)
+    assert follow_advice.follow(lab) == [f"replace-node --name {last}", "upgrade --to 3.6.18"]
+    assert set(invariants.running_releases(lab).values()) == {"3.6.18"}
+
+    down = ("downgrade", "--to", "3.5", "-y")
+    killed = drive.run(lab, "all", "enable the downgrade to 3.5", "after", *down, program=CUT)
+    assert killed.code == KILLED, killed
+    execute(lab.node("n2"), WIPE)
+    drive.must(lab, "replace-node", "--name", "n2", "-y")
+    assert invariants.running_releases(lab)["n2"] == "3.5.37"
+    drive.must(lab, *down)
+    assert {drive.get(node, "precious") for node in lab.nodes} == {"kept"}
+    drive.assert_converged(lab)
