@@ -88,6 +88,10 @@ class ClusterWorld:
     def members(self) -> list[Machine]:
         return [machine for machine in self.machines.values() if machine.running and machine.log is not None]
 
+    def listed(self) -> set[str]:
+        """Name the entries of the member list."""
+        return set(self.machines)
+
     def has_quorum(self) -> bool:
         return bool(self._electable())
 

@@ -59,8 +59,20 @@ class MembershipWorld(ClusterWorld):
 
     # -- who there is --------------------------------------------------------------------------
 
+    def list_founders(self) -> None:
+        """Begin the member list with the machines that a first deploy has started."""
+        for machine in self.members():
+            id = member_id([machine.peer], machine.flag("initial-cluster-token"))
+            self.roster[id] = MemberEntry(id, machine.name, machine.peer)
+            self.who[machine.name] = id
+            self.lived.add(id)
+        self.cluster = cluster_id(list(self.roster))
+
     def entry(self, name: str) -> MemberEntry | None:
         return self.roster.get(self.who.get(name, 0))
+
+    def listed(self) -> set[str]:
+        return {entry.name for entry in self.roster.values()} or super().listed()
 
     def votes(self, name: str) -> bool:
         found = self.entry(name)
@@ -228,7 +240,8 @@ class MembershipWorld(ClusterWorld):
             return seen
         seen = replace(seen, halting=machine.halting)
         if seen.written_by:  # a new peer URL changes no ID in a log
-            seen = replace(seen, written_by=(self.cluster, seen.written_by[1]))
+            member = self.who.get(machine.name, seen.written_by[1])
+            seen = replace(seen, written_by=(self.cluster, member))
         leader = self.entry(self.leader) if self.leader else None
         if seen.endpoint and mine:
             led = leader.id if leader and seen.endpoint.leader else 0
@@ -255,14 +268,7 @@ def membership_world(want: DesiredState, extra: Sequence[DesiredState] = ()) -> 
         {node.name: Machine(node.name, want.cluster.peer_url(node)) for node in want.cluster.nodes}
     )
     run(deploy_plan(want, world.observe()), world)
-    token = want.generation.token
-    for node in want.cluster.nodes:
-        url = want.cluster.peer_url(node)
-        id = member_id([url], token)
-        world.roster[id] = MemberEntry(id, node.name, url)
-        world.who[node.name] = id
-        world.lived.add(id)
-    world.cluster = cluster_id(list(world.roster))
+    world.list_founders()
     for wider in extra:
         for node in wider.cluster.nodes:
             world.machines.setdefault(node.name, Machine(node.name, wider.cluster.peer_url(node)))

@@ -54,9 +54,9 @@ class ReleaseWorld(ClusterWorld):
     runs: dict[str, Version] = field(default_factory=dict)
     """What each member was started with last."""
     agreed: str = ""
-    slow: int = 0
-    """How often the members are looked at before they agree on a higher line: etcd takes some seconds."""
     """The line of the cluster version."""
+    looks_to_agree: int = 0
+    """How often the members are looked at before they agree on a higher line: etcd takes some seconds."""
     downgrade: str = ""
     unread: set[str] = field(default_factory=set)
     """Members with entries of 3.5 or older in the log since their last snapshot: 3.7.0 to 3.7.3 cannot read them."""
@@ -124,15 +124,15 @@ class ReleaseWorld(ClusterWorld):
     def settle(self) -> None:
         super().settle()
         alive = {machine.name for machine in self.members() if machine.ready}
-        if alive != set(self.machines) or not self.agreed:
+        if alive != self.listed() or not self.agreed:
             return
-        low = min(self.runs.values()).line
-        high = max(self.runs.values()).line
+        low = min(self.runs[name] for name in alive).line
+        high = max(self.runs[name] for name in alive).line
         if self.downgrade == high:
             self.downgrade = ""
         if not self.downgrade and low > self.agreed:
-            self.slow -= 1
-            self.agreed = low if self.slow < 0 else self.agreed
+            self.looks_to_agree -= 1
+            self.agreed = low if self.looks_to_agree < 0 else self.agreed
 
     def _do(self, step: Step) -> None:
         if isinstance(step, ASKING):

@@ -108,7 +108,7 @@ def test_rerun_waits_for_members_to_agree_on_the_cluster_version(
     deployment = deploy_release(start)
     there = release_world(deployment)
     there.agreed = agreed
-    there.slow = 4
+    there.looks_to_agree = 4
     upgrade(deployment)
     assert there.ends == []
     assert_runs_release(deployment, NEWEST)

@@ -1,0 +1,234 @@
+"""Follow every command that the program advises after a kill, and judge where that ends."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection, Iterable, Sequence
+from dataclasses import dataclass, field
+from pathlib import Path
+
+import pytest
+
+from etcdctl_remote.desired.inventory import reader
+from etcdctl_remote.desired.layout import Layout
+from etcdctl_remote.observed.member import auth
+from etcdctl_remote.values.secret import Login, Secret
+from tests.cluster.follow_advice import LOOKING, TASKS
+from tests.simulation.accounts import accounts_in, keys_in
+from tests.simulation.machine import Machine, is_trusted
+from tests.simulation.site import ClientHost, SiteWorld, common_name, has_timer
+from tests.simulation.terminal import Moment, Terminal, open_terminal
+
+INVENTORY = """\
+cluster: demo
+version: "{version}"
+auth: {auth}
+clients:
+  pg: {{kind: patroni, hosts: [db1], reload: systemctl reload patroni}}
+  billing: {{prefix: /billing/, hosts: [app1]}}
+nodes:
+"""
+MOST_COMMANDS = 5
+MOST_FAILURES = 4
+MEANWHILE = "written after the kill"
+
+
+def deployed_site(kind, folder: Path, monkeypatch, *, size=3, version="3.6.14", with_auth=True) -> Terminal:
+    """Deploy a cluster with two clients and a backup schedule. One more host is blank."""
+    names = [f"n{number}" for number in range(1, size + 2)]
+    *founders, spare = (Machine(name, f"https://10.0.0.{name[1:]}:2380") for name in names)
+    world = kind(
+        {machine.name: machine for machine in founders}, clients={"db1": ClientHost(), "app1": ClientHost()}
+    )
+    terminal = open_terminal(world, folder / "work", monkeypatch)
+    nodes = "".join(node_line(name) for name in names[:-1])
+    text = INVENTORY.format(version=version, auth=str(with_auth).lower())
+    (terminal.folder / "inventory.yaml").write_text(text + nodes)
+    terminal.must("deploy")
+    terminal.must("backup.schedule")
+    world.write("first")
+    if hasattr(world, "list_founders"):
+        world.list_founders()
+        world.machines[spare.name] = spare
+    return terminal
+
+
+def node_line(name: str) -> str:
+    return f"  {name}: 10.0.0.{name[1:]}\n"
+
+
+def outcome(terminal: Terminal, first_ca: str) -> dict[str, object]:
+    """Describe a site without what differs between two good runs: IDs, secrets, dates, the leader."""
+    world = terminal.world
+    members = world.members()
+    accounts = accounts_in(world.acknowledged)
+    cluster = reader.load(terminal.folder / "inventory.yaml")
+    installed = [machine for machine in world.machines.values() if machine.unit or machine.log is not None]
+    future_users = {auth.user(node.name) for node in cluster.nodes if node.name not in world.listed()}
+    users = {name: user for name, user in accounts.users.items() if name not in future_users}
+    return {
+        "data": {machine.name: keys_in(machine.log) for machine in installed},
+        "members": sorted(world.listed()),
+        "serving": {name: host.endpoint.version for name, host in world.observe().serving.items()},
+        "units": {machine.name: machine.flag("initial-cluster") for machine in installed},
+        "inventory's version": str(cluster.version),
+        "CAs": {machine.name: _trusted(machine, first_ca) for machine in members},
+        "auth": accounts.enabled,
+        "users": sorted((_without_suffix(name), sorted(user.roles)) for name, user in users.items()),
+        "clients": {name: _access(client, world) for name, client in world.clients.items()},
+        "schedule": {machine.name: _script(machine) for machine in installed if has_timer(machine)},
+    }
+
+
+def _trusted(machine: Machine, first_ca: str) -> tuple[int, bool]:
+    bundle = machine.trusts["client"]
+    return bundle.count("BEGIN CERTIFICATE"), first_ca in bundle
+
+
+def _without_suffix(user: str) -> str:
+    return re.sub(r"\.[0-9a-f]+$", "", user)
+
+
+def _script(machine: Machine) -> str:
+    return machine.paths[Layout().backup_script].sha256
+
+
+def _access(client: ClientHost, world: SiteWorld) -> dict[str, object]:
+    """Say what a client can do with the files that it has loaded."""
+    files = {name: file.data.decode() for name, file in client.files("loaded").items()}
+    accounts = accounts_in(world.acknowledged)
+    if "password" in files:
+        has_user = accounts.accepts(Login(files["username"], Secret(files["password"].encode())))
+    else:
+        has_user = common_name(files["client.crt"]) in accounts.users
+    return {
+        "endpoints": files["endpoints"],
+        "CAs": files["ca.crt"].count("BEGIN CERTIFICATE"),
+        "trusts": all(
+            is_trusted(member.file("server.crt"), files["ca.crt"], None) for member in world.members()
+        ),
+        "is trusted": all(member.takes("client", files["client.crt"], None) for member in world.members()),
+        "has a user": has_user,
+    }
+
+
+def commands_in(lines: Iterable[str]) -> list[str]:
+    """List the tasks in backticks that change something, without the inventory's flag."""
+    quoted = (text for line in lines for text in re.findall(r"`([^`]+)`", line))
+    tasks = (text for text in quoted if text.split()[0] in TASKS - LOOKING)
+    changing = (text for text in tasks if {"-n", "--dry-run"}.isdisjoint(text.split()))
+    return list(dict.fromkeys(re.sub(r" -i \S+", "", text) for text in changing))
+
+
+def advice_of_status(terminal: Terminal) -> list[str]:
+    answer = terminal.must("status -o json")
+    last_lines = [line for line in answer.err.splitlines() if line.startswith("unfinished: ")]
+    advice = [*answer.json()["advice"], *last_lines]
+    terminal.transcript[-1] = "\n".join(["$ status", *advice])
+    return advice
+
+
+@dataclass
+class Change:
+    """One change, its kill points, and the two outcomes that it may have."""
+
+    terminal: Terminal
+    command: str
+    outcomes: list[dict] = field(default_factory=list)
+    """Before the change, and after an undisturbed run."""
+    usual_advice: set[str] = field(default_factory=set)
+    """What `status` says in these two states."""
+    written_to: tuple[str, ...] | None = None
+    """The keys that the cluster had when a client wrote after the kill; None if it took no writes."""
+
+    def __post_init__(self) -> None:
+        self.first_ca = next(iter(self.terminal.world.machines.values())).file("ca.crt")
+        self._note_outcome()
+        self.start = self.terminal.save()
+        self.kill_points = self.terminal.kill_points(self.command)
+        assert "unfinished: " not in self.terminal.transcript[-1]
+        self._note_outcome()
+        assert not any("unfinished" in line or "not finished" in line for line in self.usual_advice)
+
+    def write_meanwhile(self) -> None:
+        """Let a client write after the kill, if the cluster takes writes."""
+        world = self.terminal.world
+        self.written_to = keys_in(world.acknowledged) if world.has_quorum() else None
+        if self.written_to is not None:
+            world.write(MEANWHILE)
+
+    def may_lose_write(self, done: Sequence[str]) -> bool:
+        """Whether the commands that were `done` may discard the write that came after the kill."""
+        return False
+
+    def _note_outcome(self) -> None:
+        self.outcomes.append(outcome(self.terminal, self.first_ca))
+        self.usual_advice |= set(advice_of_status(self.terminal))
+
+    def assert_ends_well(self, moments: Iterable[Moment], mishap=lambda terminal: None) -> None:
+        """Try the killed command again, as an interrupted run advises, and each command that `status` advises."""
+        failures = []
+        for moment in moments:
+            self.terminal.return_to(moment)
+            self.terminal.transcript = []
+            mishap(self.terminal)
+            self.write_meanwhile()
+            try:
+                self._follow_status([], also=[self.command])
+            except AssertionError as failure:
+                failures.append(
+                    "\n".join([f"=== killed {moment.title}: {failure}", *self.terminal.transcript])
+                )
+            if len(failures) == MOST_FAILURES:
+                break
+        titles = [failure.partition("\n")[0] for failure in failures]
+        if failures:
+            pytest.fail("\n".join([*titles, "", failures[0]]), pytrace=False)
+
+    def _follow_status(self, done: list[str], also: Collection[str] = ()) -> None:
+        terminal = self.terminal
+        advice = [line for line in advice_of_status(terminal) if line not in self.usual_advice]
+        commands = commands_in(advice)
+        if not commands:
+            assert not advice, "the advice names no command"
+            self._judge(done)
+            for command in also:  # with nothing left to do, it may be refused
+                terminal.run(command)
+                self._follow_status([*done, command])
+            return
+        assert len(done) < MOST_COMMANDS, f"the advice does not end: {done}"
+        here = terminal.save()
+        transcript = terminal.transcript
+        for command in dict.fromkeys([*commands, *also]):
+            terminal.return_to(here)
+            terminal.transcript = list(transcript)
+            self._follow_status([*done, self._run_or_follow_refusal(command)])
+
+    def _run_or_follow_refusal(self, command: str) -> str:
+        """Run a command. If it is refused, run the first one that the refusal names. Return the one that ran."""
+        refused = []
+        while (answer := self.terminal.run(command)).code:
+            refused.append(command)
+            lines = answer.err[answer.err.rfind("error:") :].splitlines()
+            advised = commands_in(sorted(lines, key=lambda line: not line.lstrip().startswith("→")))
+            assert advised, f"`{command}` fails, and names no command"
+            command = advised[0]
+            assert command not in refused, f"the advice is a circle: {[*refused, command]}"
+        return command
+
+    def _judge(self, done: list[str]) -> None:
+        seen = outcome(self.terminal, self.first_ca)
+        lacking = [name for name, keys in seen["data"].items() if MEANWHILE not in keys]
+        if lacking and self.written_to is not None and not self.may_lose_write(done):
+            raise AssertionError(f"after {done}, {lacking} lack the write that came after the kill")
+        seen["data"] = {
+            name: tuple(key for key in keys if key != MEANWHILE) for name, keys in seen["data"].items()
+        }
+        before, after = (
+            {key: seen[key] for key in seen if seen[key] != other[key]} for other in self.outcomes
+        )
+        if seen not in self.outcomes:
+            differences = (
+                f"{list(before)} differ from before, and {list(after)} from after\n{before}\n{after}"
+            )
+            raise AssertionError(f"nothing is advised after {done}, but {differences}")

@@ -1,0 +1,186 @@
+"""A cluster with all that surrounds it: etcd's accounts, the hosts of clients, the backup timers, the hosts' records."""
+
+from __future__ import annotations
+
+import base64
+import json
+from dataclasses import dataclass, field, replace
+from datetime import UTC, datetime
+from functools import cache
+
+from cryptography import x509
+
+from etcdctl_remote import scripts
+from etcdctl_remote.desired.host.schedule import TIMER
+from etcdctl_remote.desired.host.spec import FileSpec
+from etcdctl_remote.desired.layout import Layout
+from etcdctl_remote.observed.host.file_state import PathState
+from etcdctl_remote.plan.steps.auth import ChangeAuth
+from etcdctl_remote.plan.steps.clients import Reload, WriteClientFiles
+from etcdctl_remote.plan.steps.timer import TakeBackup
+from etcdctl_remote.remote.host import Command
+from tests.simulation.accounts import accounts_in
+from tests.simulation.cluster import ClusterWorld
+from tests.simulation.execution import NamedHost
+from tests.simulation.fake_hosts import command_result
+from tests.simulation.machine import IDENTITY, MARKER, Machine
+
+SEND_AUTH_REQUESTS = ChangeAuth.run
+FIND_NOTHING = (
+    "preflight/packages",
+    "releases/read_v2",
+    "etcdctl/read",
+    "observe/connections",
+    "data/list_aside",
+)
+
+
+@dataclass
+class ClientHost:
+    """The sets of files of one client, by name."""
+
+    sets: dict[str, dict[str, FileSpec]] = field(default_factory=dict)
+    links: dict[str, str] = field(default_factory=dict)
+
+    def files(self, link: str) -> dict[str, FileSpec]:
+        return self.sets.get(self.links.get(link, ""), {})
+
+    def write(self, step: WriteClientFiles) -> None:
+        for file in step.files:
+            *_, folder, name = file.path.split("/")
+            self.sets.setdefault(folder, {})[name] = file
+        self.links |= {link.path.rpartition("/")[2]: link.target for link in step.links}
+
+
+@dataclass
+class SiteWorld(ClusterWorld):
+    """Combine it with the worlds that a change needs."""
+
+    clients: dict[str, ClientHost] = field(default_factory=dict)
+    backed_up: set[str] = field(default_factory=set)
+    """The nodes that have a scheduled backup."""
+
+    def _do(self, step) -> None:
+        match step:
+            case WriteClientFiles():
+                self.clients[step.host].write(step)
+            case Reload():
+                self.clients[step.host].links["loaded"] = step.files
+            case ChangeAuth():
+                SEND_AUTH_REQUESTS(step, None, None)
+            case TakeBackup():
+                self.backed_up.add(step.host)
+            case _:
+                super()._do(step)
+
+    def _host(self, machine, dialled):
+        seen = replace(super()._host(machine, dialled), scheduled=has_timer(machine))
+        accounts = accounts_in(machine.log)
+        if (
+            seen.endpoint
+            and accounts.enabled
+            and not accounts.is_root(common_name(machine.file("etcdctl.crt")))
+        ):
+            denial = "etcdserver: user name not found"
+            return replace(seen, endpoint=None, members=None, endpoint_error=denial, members_error=denial)
+        return seen
+
+
+def has_timer(machine: Machine) -> bool:
+    return any(path.endswith(TIMER) for path in machine.paths)
+
+
+@cache
+def common_name(certificate: str) -> str:
+    subject = x509.load_pem_x509_certificate(certificate.encode()).subject
+    return "".join(name.value for name in subject.get_attributes_for_oid(x509.NameOID.COMMON_NAME))
+
+
+@dataclass(frozen=True)
+class SiteHost(NamedHost):
+    """A host that answers the scripts which tasks run outside of their plans."""
+
+    world: SiteWorld
+
+    @property
+    def machine(self) -> Machine:
+        return self.world.machines[self.name]
+
+    def run(self, command: Command, stdin=b"", *, check=True):
+        answers = {
+            "observe/owner": self._owner,
+            "record/read": self._read_record,
+            "record/write": lambda *arguments: self._write_record(stdin, *arguments),
+            "clients/observe": self._client_files,
+            "clients/patroni": lambda: "patroni 4.1.3",
+            "backups/list": self._schedule,
+            "etcdctl/hash": lambda *_: '[{"HashKV": {"header": {"revision": 1}, "hash": 1}}]',
+            **dict.fromkeys(FIND_NOTHING, lambda *_: ""),
+        }
+        for name, answer in answers.items():
+            if command.script == scripts.load(name):
+                return command_result(answer(*command.args))
+        raise AssertionError(f"{self.name} knows no script to {command.about}")
+
+    def stream(self, command, stdin, out, err) -> int:
+        """It has no file of etcd to send."""
+        return 1
+
+    def _text(self, path: str) -> str:
+        return self.machine.paths.get(path, PathState("file")).text or ""
+
+    def _target(self, path: str) -> str:
+        return self.machine.paths.get(path, PathState("link")).target or ""
+
+    def _owner(self, *arguments) -> str:
+        *_, member_note, restore_note, release = arguments
+        other_release = not self._target(Layout().etcd).startswith(f"{release}/")
+        if other_release or self._text(member_note) or self._text(restore_note):
+            return ""
+        marker = self._text(IDENTITY) if MARKER in self.machine.paths else ""
+        return _sections(marker=marker, installed=f"token={self.machine.flag('initial-cluster-token')}")
+
+    def _read_record(self, certificates, note, record) -> str:
+        return _sections(
+            certificates=self._target(certificates), note=self._text(note), record=self._text(record)
+        )
+
+    def _write_record(self, text, certificates, path, size) -> str:
+        if in_use := self._target(certificates):
+            self.machine.paths[path] = PathState("file", text=f"{in_use}\n{text.decode()}\n")
+        return ""
+
+    def _client_files(self, folder, group) -> str:
+        client = self.world.clients[self.name]
+        files = client.files("current")
+        return _sections(
+            group="exists",
+            **client.links,
+            stat="\n".join(f"{name} {file.mode:o} {file.owner} {file.group}" for name, file in files.items()),
+            sums="\n".join(f"{file.sha256}  {name}" for name, file in files.items()),
+            **{name: base64.b64encode(file.data).decode() for name, file in files.items() if not file.secret},
+        )
+
+    def _schedule(self, timer, service, script, folder) -> str:
+        return _sections(
+            schedule=self._text(script),
+            timer="active\nenabled" if has_timer(self.machine) else "inactive",
+            backups=f"backup.json {_manifest(self.name)}" if self.name in self.world.backed_up else "",
+        )
+
+
+def _sections(**texts: str) -> str:
+    return "".join(f"@@{name}\n{text}\n" for name, text in texts.items()) + "@@end\n"
+
+
+def _manifest(node: str) -> str:
+    now = datetime.now(UTC)
+    names = {"name": f"demo-{now:%Y%m%dT%H%M%SZ}.db", "cluster": "demo", "node": node}
+    source = {
+        "cluster_id": "1",
+        "member_id": "1",
+        "version": "3.6.14",
+        "taken_at": f"{now:%Y-%m-%dT%H:%M:%SZ}",
+    }
+    file = {"size": 1, "sha256": "0" * 64, "stored_size": 1, "stored_sha256": "0" * 64}
+    return json.dumps({"format": 1, **names, **source, **file, "content": None, "drills": []})

@@ -1,0 +1,273 @@
+"""Type command lines into the real program, whose hosts are those of a `SiteWorld`.
+
+Parser, tasks, sessions, `perform`, the executor and the certificate store are real. The world stands in for SSH, the
+lock, the observation, what steps do, etcd's API, and the checks of hosts and network.
+"""
+
+from __future__ import annotations
+
+import inspect
+import io
+import json
+import pkgutil
+import re
+import shlex
+import shutil
+import tempfile
+from collections.abc import Callable
+from contextlib import nullcontext, redirect_stderr, redirect_stdout
+from copy import deepcopy
+from dataclasses import dataclass, field, replace
+from importlib import import_module
+from pathlib import Path
+
+import pytest
+from invoke.context import Context
+from invoke.exceptions import Exit
+from invoke.parser import Parser, ParserContext
+
+from etcdctl_remote.console.terminal.ask import TerminalAsker
+from etcdctl_remote.engine.rollout import apply, canary, stability
+from etcdctl_remote.engine.rollout.trials import new_certificates
+from etcdctl_remote.engine.session.observer import Observer
+from etcdctl_remote.errors import Problem
+from etcdctl_remote.observed.host.findings import Finding, Grade
+from etcdctl_remote.observed.member import log_events
+from etcdctl_remote.observed.member.answers import MemberConnections
+from etcdctl_remote.operations.auth import admin
+from etcdctl_remote.operations.connect import git_secrets, other_owners
+from etcdctl_remote.plan import execute, steps
+from etcdctl_remote.preflight import checks, client_port
+from etcdctl_remote.releases.acquire import Archive
+from etcdctl_remote.remote.fleet import Fleet
+from etcdctl_remote.tasks import all_tasks
+from etcdctl_remote.tasks.runner import checked_session
+from etcdctl_remote.tasks.runner.inventory_choice import ENVIRONMENT
+from tests.simulation.accounts import EtcdConnection, accounts_in
+from tests.simulation.cluster import SimulatedClock
+from tests.simulation.site import SiteHost, SiteWorld, common_name
+
+CONTEXT = Context()
+TYPED = "(typed the name of the cluster, for this risk:)"
+
+
+@dataclass(frozen=True)
+class Answer:
+    code: int
+    out: str
+    err: str
+
+    def json(self):
+        return json.loads(self.out)
+
+
+@dataclass(frozen=True)
+class Moment:
+    """The world and the operator's folder at one time."""
+
+    title: str
+    world: SiteWorld = field(repr=False)
+    folder: Path = field(repr=False)
+
+
+@dataclass
+class Terminal:
+    """An operator who answers every question with yes, or with the cluster's name."""
+
+    world: SiteWorld
+    folder: Path
+    transcript: list[str] = field(default_factory=list)
+    at_step: Callable[[str], None] = lambda title: None
+
+    def run(self, line: str) -> Answer:
+        out = io.StringIO()
+        err = io.StringIO()
+        code = 0
+        with redirect_stdout(out), redirect_stderr(err):
+            try:
+                _call(line)
+            except Exit as end:
+                code = end.code
+        shown = out.getvalue()
+        messages = "".join(
+            re.findall(r"^(?:error:(?s:.*)|warning: .*\n|unfinished: .*\n)", err.getvalue(), re.M)
+        )
+        self.transcript.append(f"$ {line}\n{shown}{messages}[exit {code}]")
+        if "Traceback" in err.getvalue():
+            raise AssertionError(f"`{line}` has crashed:\n{err.getvalue()[-1500:]}")
+        return Answer(code, out.getvalue(), err.getvalue())
+
+    def must(self, line: str) -> Answer:
+        answer = self.run(line)
+        assert answer.code == 0, self.transcript[-1]
+        return answer
+
+    def edit(self, old: str, new: str) -> None:
+        inventory = self.folder / "inventory.yaml"
+        assert old in inventory.read_text()
+        inventory.write_text(inventory.read_text().replace(old, new))
+
+    def save(self, title: str = "") -> Moment:
+        copy = Path(tempfile.mkdtemp(dir=self.folder.parent))
+        shutil.copytree(self.folder, copy, symlinks=True, dirs_exist_ok=True)
+        return Moment(title, deepcopy(self.world), copy)
+
+    def return_to(self, moment: Moment) -> None:
+        self.world = deepcopy(moment.world)
+        shutil.rmtree(self.folder)
+        shutil.copytree(moment.folder, self.folder, symlinks=True)
+
+    def kill_points(self, line: str) -> list[Moment]:
+        """Run a task to its end. Return what a kill would have left before and after each step, without repetitions."""
+        moments = []
+        seen = []
+
+        def save(title: str) -> None:
+            files = {path: path.read_bytes() for path in self.folder.rglob("*") if _is_state(path)}
+            if (state := (len(self.world.done), files)) not in seen:
+                seen.append(state)
+                moments.append(self.save(title))
+
+        self.at_step = save
+        self.must(line)
+        self.at_step = lambda title: None
+        return moments
+
+    def apply(self, step) -> None:
+        self.at_step(f"before {step.host}: {step}")
+        self.world.apply(step)
+        self.at_step(f"after {step.host}: {step}")
+
+
+def _is_state(path: Path) -> bool:
+    return path.is_file() and path.suffix != ".jsonl"
+
+
+def _call(line: str) -> None:
+    words = shlex.split(line)
+    task = all_tasks()[words[0]]
+    (parsed,) = Parser([ParserContext(words[0], args=task.get_arguments())]).parse_argv(words)
+    task(CONTEXT, **parsed.as_kwargs)
+
+
+class SimulatedTime:
+    """Nothing in the world changes while a task waits, so every wait is over after one more look."""
+
+    now = 0.0
+
+    def monotonic(self) -> float:
+        return self.now
+
+    def sleep(self, seconds: float) -> None:
+        self.now += 1000
+
+
+class SerialFleet(Fleet):
+    """Hosts take turns, so that every run has the same order of steps."""
+
+    def spread(self, items, do, workers=1, meanwhile=lambda: None):
+        results = {}
+        for name, item in items.items():
+            try:
+                results[name] = do(item)
+            except Problem as problem:
+                results[name] = problem
+        return results
+
+
+def open_terminal(world: SiteWorld, folder: Path, monkeypatch: pytest.MonkeyPatch) -> Terminal:
+    terminal = Terminal(world, folder)
+    folder.mkdir()
+    monkeypatch.setattr(stability, "time", SimulatedTime())
+    monkeypatch.setenv(ENVIRONMENT, str(folder / "inventory.yaml"))
+    monkeypatch.setenv("XDG_CACHE_HOME", str(folder.parent / "cache"))
+    for connect in (_connect_hosts, _connect_steps, _connect_etcd, _connect_checks, _answer_questions):
+        connect(terminal, monkeypatch.setattr)
+    return terminal
+
+
+def _connect_hosts(terminal: Terminal, patch) -> None:
+    def connect(cluster, **options):
+        return SerialFleet({node.name: SiteHost(node.name, terminal.world) for node in cluster.nodes}), {}
+
+    def observe(observer, paths=None, dials=()):
+        state = terminal.world.observe(paths or {}, dials)
+        hosts = {name: state.hosts[name] for name in observer.fleet.hosts}
+        observer.contact.listening.update(hosts)
+        return observer._with_markers(observer._cluster_state(hosts, {}, state.taken_at))
+
+    def observe_owners(session, timeout):
+        hosts = terminal.world.observe().hosts
+        return {name: hosts[name] for name in session.fleet.hosts}
+
+    patch(Fleet, "connect", connect)
+    patch(other_owners, "_observe_hosts", observe_owners)
+    patch(checked_session, "_hold_lock", lambda session, duties: nullcontext(session))
+    patch(Observer, "observe", observe)
+    patch(Observer, "examine", lambda observer, state: state)
+    patch(Observer, "certificates", lambda observer: {})
+    patch(apply, "acquire_for_hosts", lambda *given: Archive(Path("etcd.tar.gz"), "0" * 64, 1))
+
+
+def _connect_steps(terminal: Terminal, patch) -> None:
+    real_executor = execute.Executor
+
+    def executor(fleet, observe, *parts, **options):
+        clock = SimulatedClock()
+        timing = {"clock": clock, "sleep": lambda seconds: clock.sleep(1000), "refresh": lambda state: None}
+        return real_executor(
+            fleet, lambda dials: replace(observe(dials), taken_at=clock()), *parts, **options | timing
+        )
+
+    patch(execute, "Executor", executor)
+    for module in pkgutil.iter_modules(steps.__path__, f"{steps.__name__}."):
+        for _, kind in inspect.getmembers(import_module(module.name), inspect.isclass):
+            if kind.__module__ == module.name and "run" in vars(kind):
+                patch(kind, "run", lambda step, host, progress: terminal.apply(step))
+
+
+def _connect_etcd(terminal: Terminal, patch) -> None:
+    def connect(session, node, caller, **options):
+        certificate = caller.certificate.certificate_pem.decode()
+        if not terminal.world.machines[node].takes("client", certificate, None):
+            raise ConnectionError("tls alert bad certificate")
+        return EtcdConnection(terminal.world, node, common_name(certificate), caller.login)
+
+    def connect_as_host(connections, host, *place):
+        if not host.machine.ready:
+            raise ConnectionError("connection refused")
+        return EtcdConnection(terminal.world, host.name, common_name(host.machine.file("etcdctl.crt")))
+
+    def auth_seen(connections) -> bool:
+        return any(accounts_in(machine.log).enabled for machine in terminal.world.members())
+
+    def handshake(host, address, port, credential, path):
+        return terminal.world.dial(address, port, credential.certificate_pem.decode()), ""
+
+    patch(admin, "connect", connect)
+    patch(MemberConnections, "connect", connect_as_host)
+    patch(MemberConnections, "auth_seen", property(auth_seen))
+    patch(new_certificates, "request_port", handshake)
+
+
+def _connect_checks(terminal: Terminal, patch) -> None:
+    def check_data(cluster, generation, fleet, scope):
+        wiped = (host for host in fleet.hosts.values() if host.machine.marker and host.machine.log is None)
+        advice = "its data is lost: run `replace-node --name {}`"
+        return [Finding(host.name, "data", Grade.FAIL, advice.format(host.name)) for host in wiped]
+
+    patch(checks, "run", check_data)
+    patch(checks, "find_blocked_peers", lambda *given, **options: ())
+    patch(client_port, "find_suspect_ports", lambda *given: {})
+    patch(log_events, "read", lambda *given: log_events.parse(""))
+    patch(canary, "disturbs", lambda plan: False)
+    patch(git_secrets, "_tracked", lambda folder: [])
+
+
+def _answer_questions(terminal: Terminal, patch) -> None:
+    def typed(asker, cluster, cost) -> bool:
+        terminal.transcript.append(f"{TYPED} {cost}")
+        return True
+
+    patch(TerminalAsker, "confirm", lambda asker, question: True)
+    patch(TerminalAsker, "typed", typed)

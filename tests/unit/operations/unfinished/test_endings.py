@@ -1,0 +1,105 @@
+"""A killed change ends as after an undisturbed run, or as before it, whichever advised command the operator runs."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, replace
+
+import pytest
+
+from tests.simulation.endings import Change, advice_of_status, commands_in, deployed_site, node_line
+from tests.simulation.membership import MembershipWorld, lose_data
+from tests.simulation.releases import ReleaseWorld
+from tests.simulation.site import SiteWorld
+
+
+@dataclass
+class RollingWorld(SiteWorld, ReleaseWorld, MembershipWorld):
+    pass
+
+
+@dataclass(frozen=True)
+class Case:
+    command: str
+    size: int = 3
+    version: str = "3.6.14"
+    new_node: str = ""
+
+
+CASES = {
+    "add": Case("add-node --name n5", size=4, new_node="n5"),
+    "remove": Case("remove-node --name n4", size=4),
+    "replace": Case("replace-node --name n3", size=5),
+    "replace-with": Case("replace-node --name n3 --with n4", new_node="n4"),
+    "upgrade": Case("upgrade --to 3.6.18", version="3.5.33"),
+    "downgrade": Case("downgrade --to 3.5"),
+    "ca": Case("rotate-certs --ca"),
+}
+SLOW = ("add", "remove", "upgrade")
+"""The cases that `make check` has time for."""
+
+
+def begin(name, folder, monkeypatch):
+    case = CASES[name]
+    terminal = deployed_site(RollingWorld, folder, monkeypatch, size=case.size, version=case.version)
+    if case.new_node:
+        terminal.edit("nodes:\n", f"nodes:\n{node_line(case.new_node)}")
+    return Change(terminal, case.command)
+
+
+def lose_n1(terminal):
+    lose_data(terminal.world, "n1")
+
+
+def first(moments, title):
+    return next(moment for moment in moments if title in moment.title)
+
+
+def test_advice_ends_a_killed_replacement_whose_learner_is_in_the_way_of_a_repair(tmp_path, monkeypatch):
+    change = begin("replace-with", tmp_path, monkeypatch)
+    change.assert_ends_well([first(change.kill_points, "after n4: start etcd")], lose_n1)
+
+
+@pytest.mark.parametrize(
+    "name",
+    [pytest.param(name, marks=pytest.mark.slow if name in SLOW else pytest.mark.long) for name in CASES],
+)
+def test_every_advised_command_ends_a_killed_change(name, tmp_path, monkeypatch):
+    change = begin(name, tmp_path, monkeypatch)
+    change.assert_ends_well(change.kill_points)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("name", CASES)
+def test_advice_ends_a_killed_change_after_a_member_has_lost_its_data(name, tmp_path, monkeypatch):
+    change = begin(name, tmp_path, monkeypatch)
+    change.assert_ends_well(change.kill_points, lose_n1)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("command", ["promote", "add-node --name n4", "replace-node --name n4"])
+def test_a_replacement_is_not_forgotten_when_another_task_makes_its_voter(command, tmp_path, monkeypatch):
+    change = begin("replace-with", tmp_path, monkeypatch)
+    terminal = change.terminal
+    terminal.return_to(first(change.kill_points, "after n4: start etcd"))
+    terminal.must(command)
+    assert commands_in(advice_of_status(terminal)) == [change.command]
+    change.assert_ends_well([terminal.save(f"before {command}")])
+
+
+@pytest.mark.slow
+def test_adding_the_old_node_by_name_gives_up_its_replacement(tmp_path, monkeypatch):
+    change = begin("replace-with", tmp_path, monkeypatch)
+    terminal = change.terminal
+    terminal.return_to(first(change.kill_points, "promote n4 to a voter"))
+    terminal.must("add-node --name n3")
+    assert terminal.must("status -o json").json()["advice_codes"] == ["even-voters"]
+
+
+@pytest.mark.slow
+def test_a_colleague_hears_only_of_the_version_after_an_upgrade(tmp_path, monkeypatch):
+    """The default settings differ between the versions, but nobody has written them."""
+    change = begin("upgrade", tmp_path, monkeypatch)
+    terminal = change.terminal
+    terminal.return_to(replace(terminal.save(), folder=change.start.folder))
+    (line,) = advice_of_status(terminal)
+    assert line.startswith("`version` was set to 3.6.18 by ")
