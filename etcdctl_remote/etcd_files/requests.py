@@ -12,6 +12,7 @@ _FIRST_ABOUT_MEMBERS = 1300
 _WRITES = (4, 5)
 """The fields of a put and a deletion."""
 _TRANSACTION = 6
+_LEASE_REVOCATION = 9
 _BRANCHES = (2, 3)
 _WRITES_IN_TRANSACTION = (2, 3)
 _NESTED = 4
@@ -22,6 +23,12 @@ def changes_data(request: bytes) -> bool:
     """Whether a request is about keys, leases, alarms or auth, and not about members, versions or the v2 API."""
     numbers = {number for number, _ in protobuf.fields(request)}
     return bool(numbers) and _V2 not in numbers and max(numbers) < _FIRST_ABOUT_MEMBERS
+
+
+def may_raise_revision(request: bytes) -> bool:
+    """Whether a request may write keys, or ends a lease and so deletes its keys."""
+    ends_lease = any(number == _LEASE_REVOCATION for number, _ in _messages(request))
+    return ends_lease or any(True for _ in written_keys(request))
 
 
 def written_keys(request: bytes) -> Iterator[bytes]:

@@ -98,6 +98,14 @@ class MemberLog:
         place = bisect_left(self._indexes, index)
         return self._terms[place] if index in self._indexes[place : place + 1] else 0
 
+    def entry_at(self, index: int) -> bytes:
+        """Return an entry with its term and its request; empty if it cannot be read."""
+        if not self.term_at(index):
+            return b""
+        place = bisect_left(self._indexes, index)
+        with self.files[self._file_numbers[place]].open("rb") as file:
+            return read_data(file, self._offsets[place])
+
     def requests(self, after: int, last: int = _HIGHEST) -> Iterator[bytes]:
         """List the requests of the readable entries in this span that may change data."""
         places = range(bisect_left(self._indexes, after + 1), bisect_left(self._indexes, last + 1))
@@ -178,3 +186,4 @@ class MemberLog:
             place = bisect_left(self._indexes, index)
             for column in (self._indexes, self._terms, self._file_numbers, self._offsets):
                 del column[place:]
+            self.member_changes = {at: change for at, change in self.member_changes.items() if at < index}

@@ -10,7 +10,7 @@ from pathlib import Path
 from ..etcd_files.bbolt import Malformed, read_states
 from ..etcd_files.database_check import AppliedPosition, check_state
 from ..etcd_files.loose_pages import highest_revision
-from ..etcd_files.requests import written_keys
+from ..etcd_files.requests import may_raise_revision, written_keys
 from ..etcd_files.stored_cluster import stored_cluster
 from ..etcd_files.wal_entries import LogExtent, MemberLog
 from .files import MemberFiles
@@ -65,10 +65,10 @@ class Examination:
         return len(self.members()) == 1
 
     def highest_revision(self) -> int:
-        """Return the highest revision that a replay can reach. Each entry that writes keys adds at most one."""
+        """Return the highest revision that a replay can reach. An entry adds at most one."""
         method = self.method()
         requests = self.log.requests(after=method.base.applied.index, last=method.last)
-        return method.base.applied.revision + sum(any(True for _ in written_keys(each)) for each in requests)
+        return method.base.applied.revision + sum(map(may_raise_revision, requests))
 
     def damaged_parts(self) -> list[str]:
         """Name what keeps etcd from starting with all that these files hold."""

@@ -23,6 +23,7 @@ from ...engine.session.cache import cache_dir
 from ...engine.session.progress import LAPTOP, StageReporter
 from ...engine.session.session import Session
 from ...errors import Failed, Problem, Refused, unchanged
+from ...etcd_files.wal_entries import MemberLog
 from ...observed.state import ClusterState, quorum
 from ...remote.exchange import ErrorTail
 from ...remote.host import Command
@@ -89,21 +90,27 @@ def salvage_member(
 
 
 def has_every_write(chosen: Examination, examined: Mapping[str, Examination]) -> bool:
-    """Whether a majority of the members has whole logs, none of which goes further than the chosen one.
+    """Whether a majority of the members has whole logs, each of which is a beginning of the chosen one.
 
-    The members are those that the data lists: an inventory may have lost nodes. A log that has never had a leader was
-    begun anew, so it does not show what its member has acknowledged.
+    The members are those that the data lists: an inventory may have lost nodes.
     """
     members = chosen.members()
     witnesses = {
         findings.log.member_id
         for findings in examined.values()
         if findings.log.cluster_id == chosen.log.cluster_id
-        and findings.log.had_leader
+        and _shares_past(findings.log, chosen.log)
         and findings.method().outcome is Outcome.EVERYTHING
         and findings.rank <= chosen.rank
     }
     return len(witnesses & members) >= quorum(len(members))
+
+
+def _shares_past(log: MemberLog, chosen: MemberLog) -> bool:
+    """Whether a log was not begun anew. Such a log has the same IDs, but does not show what its member has acknowledged."""
+    index = min(log.committed, chosen.committed)
+    entry = log.entry_at(index)
+    return log.had_leader and (log is chosen or (bool(entry) and entry == chosen.entry_at(index)))
 
 
 def _stage(session: Session, title: str, size: int, where: str = LAPTOP) -> AbstractContextManager[Sent]:

@@ -1,0 +1,122 @@
+"""The database and the log of a simulated member, in etcd's formats. Each write puts one new key."""
+
+from __future__ import annotations
+
+import io
+import tarfile
+from dataclasses import dataclass
+from pathlib import Path
+from tempfile import TemporaryDirectory
+
+from etcdctl_remote.etcd_api.protobuf import message
+from etcdctl_remote.etcd_files import wal
+from etcdctl_remote.etcd_files.bbolt_writer import write_database
+from etcdctl_remote.etcd_files.requests import written_keys
+from etcdctl_remote.etcd_files.revisions import Revisions
+from etcdctl_remote.etcd_files.wal_entries import MemberLog
+from etcdctl_remote.salvage import replay
+from etcdctl_remote.salvage.files import MemberFiles
+
+LOG_NAME = "0000000000000000-0000000000000000.wal"
+TERM = 2
+ADD = 0
+REMOVE = 1
+REQUEST = 0
+MEMBER_CHANGE = 1
+
+
+def put(key):
+    return REQUEST, message({4: message({1: key.encode(), 2: b"v"})})
+
+
+def revoke_lease():
+    return REQUEST, message({9: message({1: 7})})
+
+
+def change_member(kind, member):
+    return MEMBER_CHANGE, message({2: kind, 3: member})
+
+
+def publish(request_id):
+    """The request with which a member tells its name, once there is a leader."""
+    return REQUEST, message({100: message({1: request_id}), 1301: b"name"})
+
+
+@dataclass(frozen=True)
+class MemberData:
+    """One member. Its database lacks the last key, as etcd writes that file late."""
+
+    keys: tuple[str, ...] = ()
+    member: int = 1
+    founders: tuple[int, ...] = (1, 2, 3)
+    cluster: int = 0xC1
+    birth: int = 1
+    """Tells apart the first leaders of clusters with equal IDs; 0 if there has been none."""
+    later: tuple[tuple[int, bytes], ...] = ()
+    """The entries after those of the keys."""
+    uncommitted: int = 0
+    lost: str = ""
+    """The file that is lost: the `database` is zeros, or the `log` is missing."""
+
+    @property
+    def entries(self):
+        """List the term, the type and the data of each entry."""
+        founding = [(1, *change_member(ADD, member)) for member in self.founders]
+        led = [publish(self.birth), *map(put, self.keys), *self.later] if self.birth else []
+        return founding + [(TERM, *entry) for entry in led]
+
+    def log(self):
+        records = [(wal.CRC, b""), (wal.METADATA, message({1: self.member, 2: self.cluster}))]
+        for index, (term, kind, data) in enumerate(self.entries, 1):
+            records.append((wal.ENTRY, message({1: kind, 2: term, 3: index, 4: data})))
+        records.append((wal.STATE, message({1: term, 3: index - self.uncommitted})))
+        content = b""
+        checksum = 0
+        for kind, data in records:
+            record, checksum = wal.encode_record(kind, data, checksum)
+            content += record
+        return content + bytes(512)
+
+    def database(self):
+        if self.lost == "database":
+            return bytes(4 * 4096)
+        applied = self.keys[:-1]
+        index = len(self.founders) + bool(self.birth) + len(applied)
+        buckets = {
+            b"key": [_revision(number, key) for number, key in enumerate(applied, 2)],
+            b"members": sorted((b"%x" % member, b"{}") for member in self.founders),
+            b"meta": [(b"consistent_index", index.to_bytes(8))],
+        }
+        with TemporaryDirectory() as folder:
+            write_database(Path(folder, "db"), buckets)
+            return Path(folder, "db").read_bytes()
+
+    def files(self):
+        return {"db": self.database()} | ({} if self.lost == "log" else {LOG_NAME: self.log()})
+
+    def archive(self):
+        buffer = io.BytesIO()
+        with tarfile.open(fileobj=buffer, mode="w") as tar:
+            for name, content in self.files().items():
+                entry = tarfile.TarInfo(name)
+                entry.size = len(content)
+                tar.addfile(entry, io.BytesIO(content))
+        return buffer.getvalue()
+
+    def write(self, folder):
+        folder.mkdir()
+        for name, content in self.files().items():
+            (folder / name).write_bytes(content)
+        return MemberFiles({path.name: path for path in folder.iterdir()})
+
+
+def replayed_keys(folder):
+    """Return the keys that etcd would have after the replay which is prepared in this folder."""
+    requests = MemberLog([folder / replay.LOG]).requests(after=0)
+    in_base = [revision.key for revision in Revisions(folder / replay.BASE)]
+    return [key.decode() for key in in_base + [key for request in requests for key in written_keys(request)]]
+
+
+def _revision(number, key):
+    value = message({1: key.encode(), 2: number, 3: number, 4: 1, 5: b"v"})
+    return number.to_bytes(8) + b"_" + bytes(8), value

@@ -1,0 +1,65 @@
+"""What a member's files say about its revision, its cluster's members, and the writes that it may lack."""
+
+from __future__ import annotations
+
+from itertools import count
+
+import pytest
+
+from etcdctl_remote.etcd_files.wal_entries import MemberLog
+from etcdctl_remote.operations.backups.damaged_members import has_every_write
+from etcdctl_remote.salvage.findings import examine
+from tests.simulation.member_files import ADD, REMOVE, MemberData, change_member, publish, revoke_lease
+from tests.unit.observed.wal_records import ENTRY, Log, message
+
+KEYS = ("a", "b", "c")
+
+
+@pytest.fixture
+def examined(tmp_path):
+    folders = (tmp_path / str(number) for number in count())
+    return lambda keys=KEYS, **fields: examine(
+        MemberData(keys, **fields).write(next(folders)), lambda size: None
+    )
+
+
+def test_the_end_of_a_lease_may_raise_the_revision(examined):
+    """If it were not counted, an older backup could pass for newer than the member."""
+    assert examined(later=(publish(9),)).highest_revision() == 4
+    assert examined(later=(revoke_lease(),)).highest_revision() == 5
+
+
+@pytest.mark.parametrize("lost", ["", "database"])
+@pytest.mark.parametrize(
+    ("change", "uncommitted", "members"),
+    [((ADD, 4), 1, {1, 2, 3, 4}), ((REMOVE, 3), 1, {1, 2, 3}), ((REMOVE, 3), 0, {1, 2})],
+)
+def test_a_member_counts_from_its_addition_until_its_removal_is_committed(
+    examined, lost, change, uncommitted, members
+):
+    assert examined(later=(change_member(*change),), uncommitted=uncommitted, lost=lost).members() == members
+
+
+def test_a_removal_that_a_later_leader_has_overwritten_does_not_count(tmp_path):
+    kind, removal = change_member(REMOVE, 2)
+    log = Log().add(ENTRY, message(kind, 2, 8, removal)).entry(3, 8).state(3, 0, 8)
+    (tmp_path / "0.wal").write_bytes(log.file)
+    assert MemberLog([tmp_path / "0.wal"]).members_after(7, frozenset({1, 2})) == {1, 2}
+
+
+@pytest.mark.parametrize(
+    ("other", "is_witness"),
+    [
+        ({"keys": KEYS[:1]}, True),
+        ({"keys": (*KEYS, "d")}, False),
+        ({"keys": (), "birth": 0}, False),
+        ({"keys": (), "birth": 2}, False),
+        ({"lost": "log"}, False),
+        ({"cluster": 0xC2}, False),
+        ({"member": 1}, False),
+    ],
+    ids=["behind", "ahead", "started empty", "elected anew", "no log", "another cluster", "a clone"],
+)
+def test_no_write_is_lost_only_if_a_second_member_has_a_beginning_of_the_log(examined, other, is_witness):
+    chosen = examined(lost="database")
+    assert has_every_write(chosen, {"n1": chosen, "n2": examined(**{"member": 2, **other})}) is is_witness
