@@ -10,6 +10,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 from enum import StrEnum
+from math import inf
 
 ANEW = "anew"
 """The `side` of members that serve although they have lost the cluster's history, and of backups taken from them."""
@@ -74,9 +75,7 @@ class CopyHistory:
     @property
     def usable_members(self) -> tuple[DataCopy, ...]:
         """The members' copies, the best first."""
-        return tuple(
-            sorted((c for c in self.copies if c.is_member and c.usable), key=_log_order, reverse=True)
-        )
+        return members_by_log(copy for copy in self.copies if copy.usable)
 
 
 @dataclass(frozen=True)
@@ -103,16 +102,32 @@ class CopyRanking:
 def rank(copies: Sequence[DataCopy], last_id: int = 0) -> CopyRanking:
     """Sort copies into histories, and rank those of each. `last_id` is the ID that the hosts last had; 0 if unknown.
 
-    A history with another ID than the members have is no candidate: a restore has ended it on purpose.
+    An earlier history with another ID is no candidate: a restore has ended it on purpose.
     """
     histories = [CopyHistory(_best_first(group)) for group in _group(_with_ended_sides(copies))]
     usable = [history for history in histories if history.best and history.best.side != _ENDED]
-    current_ids = {history.copies[0].cluster_id for history in usable if history.usable_members} or {last_id}
+    current_ids = _current_ids(usable, last_id)
     candidates = [history for history in usable if history.copies[0].cluster_id in current_ids] or usable
     if len({history.copies[0].cluster_id for history in candidates}) > 1:
         candidates.sort(key=_last_written, reverse=True)
     others = [history for history in histories if history not in candidates]
     return CopyRanking((*candidates, *sorted(others, key=_last_written, reverse=True)), tuple(candidates))
+
+
+def members_by_log(copies: Iterable[DataCopy]) -> tuple[DataCopy, ...]:
+    """Return the members' copies in the order in which raft would elect them."""
+    return tuple(sorted((copy for copy in copies if copy.is_member), key=_log_order, reverse=True))
+
+
+def _current_ids(histories: Sequence[CopyHistory], last_id: int) -> set[int]:
+    """Return the cluster IDs that no restore is known to have ended.
+
+    A host that has missed a restore keeps the old ID, so the members' IDs do not rule out a later one.
+    """
+    with_members = [history for history in histories if history.usable_members]
+    members_ended = max(map(_last_written, with_members), default=inf)
+    current = with_members + [history for history in histories if _last_written(history) > members_ended]
+    return {last_id, *(history.copies[0].cluster_id for history in current)}
 
 
 def is_provably_newer(copy: DataCopy, other: DataCopy) -> bool:

@@ -58,12 +58,14 @@ def evidence_for(survey: CopySurvey, member: DataCopy) -> Evidence:
 def newer_backup(ranking: CopyRanking, member: DataCopy, revision: int | None = None) -> DataCopy | None:
     """Return the best copy outside the members, if it has writes that `member` lacks. A salvage gives its `revision`."""
     exact = member if revision is None else replace(member, revision=revision)
-    others = (copy for copy in ranking.history_of(member) if copy.usable and not copy.is_member)
-    return next((copy for copy in others if is_provably_newer(copy, exact)), None)
+    return next((copy for copy in _backups_beside(ranking, member) if is_provably_newer(copy, exact)), None)
 
 
-def refuse_older(member: DataCopy, backup: DataCopy | None) -> None:
-    """Refuse to rebuild from a member that nobody has named, if a backup has newer data."""
+def refuse_older(ranking: CopyRanking, member: DataCopy, backup: DataCopy | None) -> None:
+    """Refuse to rebuild from a member that nobody has named, if a backup has newer data, or may have."""
+    if ranking.best is None:
+        message = f"{describe(member)} may be older than a backup of another history"
+        raise unchanged(Refused(message, advise_rebuild(ranking)))
     if backup:
         raise unchanged(
             Refused(
@@ -71,3 +73,21 @@ def refuse_older(member: DataCopy, backup: DataCopy | None) -> None:
                 f"run {command_for(backup)}. To use the older data anyway, run {command_for(member)}",
             )
         )
+    if member.revision is None and (later := _later_backup(ranking, member)):
+        raise unchanged(
+            Refused(
+                f"the revision of {member.name} is unknown, and {describe(later)} was taken after its last write",
+                f"run {command_for(later)}, or {command_for(member)} if you know that its data is not older",
+            )
+        )
+
+
+def _later_backup(ranking: CopyRanking, member: DataCopy) -> DataCopy | None:
+    for copy in _backups_beside(ranking, member):
+        if copy.written and member.written and copy.written > member.written:
+            return copy
+    return None
+
+
+def _backups_beside(ranking: CopyRanking, member: DataCopy) -> list[DataCopy]:
+    return [copy for copy in ranking.history_of(member) if copy.usable and not copy.is_member]

@@ -146,7 +146,7 @@ def _compare_with_backups(
     """Return the part of the plan that lists all copies. Refuse if a backup is newer, unless the member was `named`."""
     backup = newer_backup(ranking, member, revision)
     if not named:
-        refuse_older(member, backup)
+        refuse_older(ranking, member, backup)
     notes = (
         (LossNote(f"{describe(backup)} is newer: to use it, run {command_for(backup)}"),) if backup else ()
     )

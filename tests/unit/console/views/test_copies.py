@@ -1,0 +1,44 @@
+"""The table of the copies of the data, and its JSON."""
+
+from __future__ import annotations
+
+from etcdctl_remote.console.views.copies import copies_document, copies_table
+from etcdctl_remote.observed.data.copies import rank
+from tests.unit.observed.data_copies import backup, member, timers
+
+
+def rows(table):
+    """Leave out the age and the condition."""
+    return [(*row[:3], row[-1].text) for row in table.rows]
+
+
+def test_a_stale_member_is_shown_although_older_backups_are_not():
+    table = copies_table(rank([member("n1", 5), *(backup(f"b{n}", 10 * n, hour=n) for n in range(1, 6))]))
+    assert rows(table) == [
+        ("b5", "", "50", "best"),
+        ("b4", "", "40", ""),
+        ("b3", "", "30", ""),
+        ("n1", "", "5", ""),
+    ]
+    assert [cell.text for cell in table.after] == ["Not shown: 2 older backups."]
+
+
+def test_no_copy_is_the_best_of_two_histories():
+    ranking = rank([member("n1", 50, side="n1"), member("n2", 40, side="n2")])
+    assert rows(copies_table(ranking)) == [("n1", "A", "50", "best of A"), ("n2", "B", "40", "best of B")]
+    assert [(copy["history"], copy["best"]) for copy in copies_document(ranking)] == [(1, False), (2, False)]
+
+
+def test_the_json_of_a_copy():
+    assert copies_document(rank([timers("n3:b", 640, hour=5)])) == [
+        {
+            "name": "n3:b",
+            "kind": "timer",
+            "history": 1,
+            "revision": 640,
+            "written_at": "2026-01-01T05:00:00+00:00",
+            "condition": "sound",
+            "usable": True,
+            "best": True,
+        }
+    ]

@@ -1,0 +1,71 @@
+"""Copies are sorted into histories, and ranked only within one."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from etcdctl_remote.observed.data.copies import ANEW, rank
+from etcdctl_remote.observed.diagnosis.best_copy import advise_rebuild
+from tests.unit.observed.data_copies import NEW_ID, OLD_ID, backup, member, timers
+
+
+def names(ranking):
+    return [[copy.name for copy in history.copies] for history in ranking.histories]
+
+
+def test_a_member_beats_a_backup_of_its_own_revision_and_loses_to_a_higher_one():
+    """Its log may have changes of users and leases, which raise no revision."""
+    assert rank([backup("b", 50), member("n1", 50)]).best.name == "n1"
+    assert rank([backup("b", 51), member("n1", 50)]).best.name == "b"
+
+
+def test_the_later_term_beats_a_longer_log_that_was_never_committed():
+    cut_off = replace(member("n1", 50), position=(2, 90), revision=80)
+    assert names(rank([cut_off, member("n2", 55, term=3)])) == [["n2", "n1"]]
+
+
+def test_a_later_term_that_lacks_committed_entries_is_another_history():
+    ranking = rank([member("n1", 50), member("n2", 5, term=3)])
+    assert ranking.best is None
+    assert "`recover --node n1`" in advise_rebuild(ranking)
+    assert "`recover --node n2`" in advise_rebuild(ranking)
+
+
+def test_the_sides_of_a_split_are_not_ranked_against_each_other():
+    ranking = rank([member("n1", 50, side="n1"), member("n2", 40, side="n2")])
+    assert (names(ranking), ranking.best) == ([["n1"], ["n2"]], None)
+
+
+def test_a_backup_from_before_a_restore_is_listed_but_is_no_choice():
+    ranking = rank([backup("before", 900, hour=1), member("n1", 50, hour=2, cluster_id=NEW_ID)], NEW_ID)
+    assert (names(ranking), ranking.best.name) == ([["n1"], ["before"]], "n1")
+
+
+def test_without_members_the_id_that_the_hosts_last_had_decides():
+    copies = [backup("before", 900, hour=1), backup("after", 50, hour=2, cluster_id=NEW_ID)]
+    assert rank(copies, NEW_ID).best.name == "after"
+    assert rank(copies).best is None
+
+
+def test_a_host_that_has_missed_a_restore_does_not_hide_the_backups_since():
+    since = backup("since", 900, hour=2, cluster_id=NEW_ID)
+    for last_written, last_id in ((1, OLD_ID), (3, NEW_ID)):
+        ranking = rank([member("n3", 50, hour=last_written), since], last_id)
+        assert ranking.best is None
+        assert "`restore --from since`" in advise_rebuild(ranking)
+
+
+def test_an_accepted_fall_ends_the_backups_before_it():
+    ranking = rank(
+        [backup("before", 900, hour=1), timers("n1:before", 950, hour=2), backup("accepted", 9, hour=3)]
+    )
+    assert (names(ranking), ranking.best.name) == ([["accepted"], ["n1:before", "before"]], "accepted")
+
+
+def test_a_fall_that_nobody_has_accepted_ends_nothing():
+    fallen = backup("fallen", 9, hour=3, side=ANEW, usable=False)
+    assert rank([backup("before", 900, hour=1), fallen]).best.name == "before"
+
+
+def test_a_timers_backup_is_not_ended_because_its_hosts_clock_is_a_little_late():
+    assert rank([timers("n1:b", 51, hour=0.99), backup("b", 50, hour=1)]).best.name == "n1:b"

@@ -1,0 +1,36 @@
+"""The plan of a restore names the copies that may be better than its backup."""
+
+from __future__ import annotations
+
+import pytest
+
+from etcdctl_remote.observed.data.copies import rank
+from etcdctl_remote.operations.recovery.better_copies import compare_with
+from tests.unit.observed.data_copies import NEW_ID, backup, member, timers
+
+CHOSEN = backup("chosen", 50, hour=2, keys=10)
+
+
+def notes(*others):
+    return list(compare_with(CHOSEN, rank([CHOSEN, *others])))
+
+
+def test_only_the_best_of_the_newer_copies_is_named():
+    assert notes(timers("n1:b", 60, hour=3), member("n2", 70, hour=4)) == [
+        "the data of n2 (revision 70) is newer than chosen (revision 50): to use it, run `recover --node n2`"
+    ]
+
+
+@pytest.mark.parametrize("fields", [{"cluster_id": NEW_ID}, {"usable": False}], ids=str)
+def test_a_higher_revision_that_proves_nothing_is_not_called_newer(fields):
+    assert notes(backup("other", 900, hour=3, **fields)) == []
+
+
+def test_a_backup_from_before_an_accepted_fall_is_not_called_newer():
+    assert notes(backup("before", 900, hour=1)) == []
+
+
+def test_an_older_copy_is_named_if_it_has_more_than_twice_the_keys():
+    assert notes(backup("full", 40, hour=1, keys=20)) == []
+    (note,) = notes(backup("full", 40, hour=1, keys=21))
+    assert note.endswith("has 21 keys, and this backup only 10: to use that copy, run `restore --from full`")
