@@ -19,7 +19,7 @@ from ...engine.session.cache import work_folder
 from ...engine.session.session import Session
 from ...errors import Failed, Problem, Refused, Unreachable, message_without_host
 from ...etcd_files.bbolt import Malformed
-from ...observed.diagnosis.data_loss import with_remains
+from ...observed.data.copies import members_by_log
 from ...observed.state import ClusterState
 from ...plan.step import ignore_progress
 from ...plan.steps import snapshot
@@ -42,25 +42,23 @@ def save_from_remains(
     session: Session, state: ClusterState, path: Path, request: SalvageRequest, *, with_log: bool
 ) -> DownloadedSnapshot:
     """Save the best member's data. Salvage it if it is known to be damaged, or turns out to be."""
+    if request.node:
+        state = replace(
+            state, hosts={name: host for name, host in state.hosts.items() if name == request.node}
+        )
     with work_folder() as folder:
-        survey = CopySurvey(session, state, read_logs(session, state, tell=False), folder)
-        if not _needs_salvage(survey, request.node):
+        survey = CopySurvey(session, state, read_logs(session, state), folder)
+        members = members_by_log(survey.ranking.copies)
+        if not (members and members[0].damaged):
             with suppress(AllDamaged):
-                return save_from_best_member(session, state, path, request.node, with_log=with_log)
+                return _save_best_member(survey, path, request.node, with_log=with_log)
         try:
             return _salvage(survey, path, request)
         except NothingTrue:
             raise
         except Problem as problem:
             session.ui.warn(f"{problem.what}. So nothing is salvaged, and a database file is saved as it is")
-            return save_from_best_member(session, state, path, request.node, with_log=False)
-
-
-def _needs_salvage(survey: CopySurvey, node: str) -> bool:
-    """Whether the member with the newest data is damaged. Several histories are refused later."""
-    members = [copy for copy in survey.ranking.copies if copy.is_member and node in ("", copy.name)]
-    newest = max(members, key=lambda copy: (copy.position, not copy.damaged), default=None)
-    return newest is not None and newest.damaged
+            return _save_best_member(survey, path, request.node, with_log=False)
 
 
 def _salvage(survey: CopySurvey, path: Path, request: SalvageRequest) -> DownloadedSnapshot:
@@ -87,27 +85,20 @@ def _salvage(survey: CopySurvey, path: Path, request: SalvageRequest) -> Downloa
     )
 
 
-def save_from_best_member(
-    session: Session, state: ClusterState, path: Path, node: str, *, with_log: bool
-) -> DownloadedSnapshot:
+def _save_best_member(survey: CopySurvey, path: Path, node: str, *, with_log: bool) -> DownloadedSnapshot:
     """Save the data of `node`, or the newest that does not differ from the majority. If that fails, try the next.
 
     `with_log` needs our copy of etcd on the host.
     """
-    state = replace(
-        state, hosts={name: state.hosts[name] for name in with_remains(state) if node in ("", name)}
-    )
-    logs = read_logs(session, state)
+    session = survey.session
+    logs = survey.logs
+    members = members_by_log(survey.ranking.copies)
+    state = replace(survey.state, hosts={copy.name: survey.state.hosts[copy.name] for copy in members})
     failures = dict(state.unreachable)
     _refuse_several_clusters(logs)
     comparison = compare_files(session, state, state.hosts)
-
-    def rank(name: str) -> tuple[bool, tuple[int, int]]:
-        log_rank = logs[name].rank if name in logs else (0, 0)
-        return name not in comparison.differing, log_rank
-
     damaged = set()
-    for name in sorted(state.hosts, key=rank, reverse=True):
+    for name in sorted(state.hosts, key=lambda name: name in comparison.differing):
         try:
             return _save(
                 session, state, name, log=logs.get(name), path=path, comparison=comparison, with_log=with_log
