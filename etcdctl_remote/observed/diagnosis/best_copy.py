@@ -11,6 +11,8 @@ from ..state import ClusterState, quorum
 from . import data_loss
 from .split import describe_split
 
+_USUAL_SIZE = 3
+
 
 @dataclass(frozen=True)
 class DataDoubt:
@@ -23,25 +25,31 @@ class DataDoubt:
     advice: tuple[Coded, ...] = ()
 
 
-def is_in_doubt(cluster: ClusterSpec, state: ClusterState) -> bool:
-    """Whether a cluster without a quorum may need other data than its members would start with."""
-    if state.has_quorum or state.denied or not (state.formed or data_loss.with_remains(state)):
-        return False
+def is_down(state: ClusterState) -> bool:
+    """Whether a cluster that has had data is without a quorum."""
+    return not (state.has_quorum or state.denied) and bool(state.formed or data_loss.with_remains(state))
+
+
+def shows_loss(cluster: ClusterSpec, state: ClusterState) -> bool:
+    """Whether the hosts show that the cluster may need other data than its members would start with."""
     sound = data_loss.with_data(state)
     has_lost_data = any(name not in sound for name in state.installed)
-    return has_lost_data or bool(describe_split(state)) or not data_loss.quorum_has_data(cluster, state)
+    # Lost hosts are deleted from `nodes`. Only the data then says whether the rest is a majority.
+    may_be_minority = not (cluster.managed or state.last_members) and len(cluster.nodes) < _USUAL_SIZE
+    lacks_majority = may_be_minority or not data_loss.quorum_has_data(cluster, state)
+    return has_lost_data or lacks_majority or bool(describe_split(state))
 
 
 def start_is_enough(cluster: ClusterSpec, state: ClusterState, ranking: CopyRanking) -> bool:
-    """Whether a majority can start, and would then have all that the best copy has."""
+    """Whether a majority can start, and any leader that it may elect has all that the best copy has."""
     best = ranking.best
     if best is None:
         return False
     members = ranking.candidates[0].usable_members
     sound = [copy for copy in members if not copy.damaged and copy.name in data_loss.voters_with_data(state)]
-    return len(sound) >= quorum(cluster_size(cluster, state, ranking)) and not is_provably_newer(
-        best, sound[0]
-    )
+    needed = quorum(cluster_size(cluster, state, ranking))
+    # A member votes for any log that is not behind its own.
+    return len(sound) >= needed and not is_provably_newer(best, sound[-needed])
 
 
 def cluster_size(cluster: ClusterSpec, state: ClusterState, ranking: CopyRanking) -> int:

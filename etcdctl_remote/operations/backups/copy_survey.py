@@ -20,21 +20,22 @@ from ...backups.manifest import Manifest
 from ...backups.on_nodes import read_node_schedule
 from ...backups.open import open_backup_store
 from ...backups.provenance import read_provenance
+from ...desired.inventory.model import ClusterSpec
 from ...engine.session.cache import work_folder
 from ...engine.session.session import Session
 from ...errors import Problem, split_answers
 from ...observed.data.copies import ANEW, CopyKind, CopyRanking, DataCopy, rank
-from ...observed.diagnosis.best_copy import advise_rebuild, is_in_doubt, start_is_enough
-from ...observed.diagnosis.data_loss import describe_damage, with_remains
+from ...observed.diagnosis.best_copy import advise_rebuild, is_down, shows_loss, start_is_enough
+from ...observed.diagnosis.data_loss import describe_damage, voter_count, with_remains
 from ...observed.diagnosis.split import describe_split
 from ...observed.member.member_state import Endpoint
-from ...observed.state import ClusterState, Data
+from ...observed.state import ClusterState, Data, quorum
 from ...salvage.findings import Examination
 from ...salvage.method import Outcome
 from ..patroni import old_keys
 from .damaged_members import examine_files
 from .host_copies import read_moved_folders
-from .surviving_logs import Survivor, read_logs
+from .surviving_logs import Survivor, read_logs, same_cluster
 
 RECENT = 10
 """How many backups of each location are looked at, the newest first."""
@@ -132,13 +133,30 @@ class CopySurvey:
 
 def rank_if_in_doubt(session: Session, state: ClusterState) -> tuple[ClusterState, CopyRanking | None]:
     """Rank the copies of a cluster that has lost its quorum and some data. Return the state with the advice, and them."""
-    if not is_in_doubt(session.cluster, state):
+    if not is_down(state):
+        return state, None
+    logs = read_logs(session, state, tell=False)
+    if not (shows_loss(session.cluster, state) or _logs_show_loss(session.cluster, state, logs)):
         return state, None
     with work_folder() as folder:
-        ranking = CopySurvey(session, state, read_logs(session, state, tell=False), folder).ranking
+        ranking = CopySurvey(session, state, logs, folder).ranking
     if not start_is_enough(session.cluster, state, ranking):
         state = replace(state, rebuild_advice=advise_rebuild(ranking))
     return state, ranking if ranking.copies else None
+
+
+def _logs_show_loss(cluster: ClusterSpec, state: ClusterState, logs: Mapping[str, Survivor]) -> bool:
+    """Whether members that look sound have started empty, or a majority lacks what a stopped one knows as committed."""
+
+    def is_outvoted(log: Survivor) -> bool:
+        behind = [
+            other for other in same_cluster(logs, log).values() if other.tail.index < log.tail.state.commit
+        ]
+        return len(behind) >= quorum(voter_count(cluster, state))
+
+    stopped = [log for name, log in logs.items() if not state.hosts[name].unit.running]
+    has_started_empty = not (cluster.managed or all(log.had_leader for log in logs.values()))
+    return has_started_empty or any(map(is_outvoted, stopped))
 
 
 def _as_answered(copy: DataCopy, answer: Endpoint, *, serves: bool) -> DataCopy:
