@@ -1,0 +1,142 @@
+"""Whatever has become of three members, obeying `status` ends with the newest state that any copy can give."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from itertools import combinations_with_replacement, product
+
+import pytest
+
+from tests.simulation.disasters import STALE_WRITES, WRITES, Fate, new_rescuer
+from tests.simulation.rebuilds import WORLDS
+
+CURRENT, STALE, DAMAGED, STALE_DAMAGED, WITHOUT_LOG, EMPTIED, GONE, STARTED_EMPTY = Fate
+LOSSLESS = "No acknowledged write is lost"
+OLDER = STALE_WRITES - 1
+NEWER = STALE_WRITES + 1
+NEWEST = STALE_WRITES + 2
+BACKUPS = ((0, 0), (OLDER, 0), (NEWER, 0), (0, NEWER), (NEWER, NEWEST), (NEWEST, OLDER))
+"""The writes in the stored backup and in the timer's."""
+
+
+@dataclass(frozen=True)
+class Disaster:
+    installation: str
+    fates: tuple[Fate, ...]
+    stored: int = 0
+    """How many writes the stored backup has; 0 if there is none."""
+    timed: int = 0
+    """The same for the timer's backup."""
+    stopped: bool = False
+    """Whether the members that have started empty were stopped again."""
+
+    def __str__(self):
+        fates = (fate.name.lower() for fate in self.fates)
+        return "-".join(
+            (self.installation, *fates, str(self.stored), str(self.timed), *["stopped"] * self.stopped)
+        )
+
+    @property
+    def timer_host(self):
+        """A host that can have taken the timer's backup, and still has it."""
+        able = (n for n, fate in enumerate(self.fates, 1) if fate is not GONE and fate.writes >= self.timed)
+        return next((f"n{number}" for number in able), "")
+
+    @property
+    def newest(self):
+        return max(self.stored, self.timed, *(fate.gives for fate in self.fates))
+
+    @property
+    def acknowledged(self):
+        """A write that a majority never had was not acknowledged, unless a copy proves it."""
+        has_stale_majority = sum(fate.writes == STALE_WRITES for fate in self.fates) > 1
+        return self.newest if has_stale_majority else len(WRITES)
+
+    @property
+    def is_possible(self):
+        """Only our hosts have timers, and only attached members start empty. Some host is left."""
+        if self.installation == "ours":
+            fits = STARTED_EMPTY not in self.fates and bool(self.timer_host)
+        else:
+            fits = not self.timed and set(self.fates) != {GONE}
+        return fits and (STARTED_EMPTY in self.fates or not self.stopped)
+
+    @property
+    def marks(self):
+        if sorted(self.fates, key=str) == [STARTED_EMPTY, STARTED_EMPTY, WITHOUT_LOG] and not self.stopped:
+            return [
+                pytest.mark.xfail(strict=True, reason="only a log shows that a member is ahead of a quorum")
+            ]
+        return []
+
+
+def all_disasters():
+    """List each mix with each pair of backups. If a member is newer than all of them, one pair stands for all."""
+    for installation, mix, stopped in product(WORLDS, combinations_with_replacement(Fate, 3), (False, True)):
+        beats_all_backups = any(fate.gives > NEWEST for fate in mix)
+        # n1 and n2 elect a leader before n3 starts, so the worst members come first.
+        disasters = (Disaster(installation, mix[::-1], *pair, stopped=stopped) for pair in BACKUPS)
+        possible = [disaster for disaster in disasters if disaster.is_possible]
+        yield from possible[:1] + possible[-1:] if beats_all_backups else possible
+
+
+QUICK = {
+    Disaster("ours", (STALE, DAMAGED, DAMAGED), stored=NEWER): ["recover"],
+    Disaster("ours", (STALE, EMPTIED, EMPTIED), stored=NEWER, timed=NEWEST): ["restore"],
+    Disaster("attached", (STARTED_EMPTY, STARTED_EMPTY, CURRENT), stored=NEWER): ["recover"],
+    Disaster("attached", (STARTED_EMPTY, STALE, CURRENT)): ["recover"],
+    Disaster("attached", (STALE, GONE, GONE)): ["recover"],
+    Disaster("attached", (STARTED_EMPTY, STARTED_EMPTY, STALE_DAMAGED), stopped=True): ["recover"],
+    Disaster("ours", (STALE, CURRENT, DAMAGED)): ["start", "replace-node"],
+}
+ALL = list(all_disasters())
+EVERY_SO_MANY = 23
+
+
+def rescue(disaster, folder, monkeypatch):
+    """Obey `status` until it advises no more, check the result, and return the plan of each command."""
+    rescuer = new_rescuer(disaster.installation, folder, monkeypatch)
+    if disaster.stored:
+        rescuer.back_up(disaster.stored)
+    if disaster.timed:
+        rescuer.back_up(disaster.timed, disaster.timer_host)
+    rescuer.befall(*disaster.fates)
+    if disaster.stopped:
+        rescuer.world.stop_all()
+    plans = {}
+    while command := rescuer.advised():
+        assert command not in plans, "the advice leads in a circle"
+        if not disaster.newest and command == "restore --from latest":
+            return plans  # no copy is known, so only a backup from elsewhere can help
+        plans[command] = rescuer.obey(command)
+    if disaster.newest:
+        assert rescuer.world.has_quorum()
+        assert rescuer.world.acknowledged == list(WRITES[: disaster.newest])
+    if LOSSLESS in str([plan.notes for plan in plans.values()]):
+        assert len(rescuer.world.acknowledged) == disaster.acknowledged
+    return plans
+
+
+@pytest.mark.parametrize("disaster", QUICK, ids=str)
+def test_a_known_disaster_takes_no_more_tasks_than_it_needs(disaster, tmp_path, monkeypatch):
+    plans = rescue(disaster, tmp_path, monkeypatch)
+    assert [command.split()[0] for command in plans] == QUICK[disaster]
+
+
+def test_a_salvage_says_that_nothing_is_lost_if_a_majority_has_whole_logs(tmp_path, monkeypatch):
+    plans = rescue(Disaster("ours", (STALE, DAMAGED, GONE)), tmp_path, monkeypatch)
+    assert LOSSLESS in str(plans["recover"].notes)
+
+
+@pytest.mark.parametrize(
+    "disaster",
+    [
+        pytest.param(
+            each, marks=[pytest.mark.long if number % EVERY_SO_MANY else pytest.mark.slow, *each.marks]
+        )
+        for number, each in enumerate(ALL)
+    ],
+    ids=str,
+)
+def test_the_advice_ends_with_the_newest_state_of_any_copy(disaster, tmp_path, monkeypatch):
+    rescue(disaster, tmp_path, monkeypatch)
