@@ -24,7 +24,7 @@ class Part:
     def before_stage(self, stage: Stage) -> None:
         """Prepare for a stage of the task, or of an earlier part."""
 
-    def finish(self, change: Change, plan: Plan) -> Plan:
+    def finish(self, change: ChangeRun, plan: Plan) -> Plan:
         """Do this part's work after `plan` has run, and return what it adds to the result."""
         return change.forecast(self, plan)
 
@@ -33,7 +33,7 @@ class Part:
 
 
 @dataclass
-class Change:
+class ChangeRun:
     """One run of an operation with its parts."""
 
     session: Session

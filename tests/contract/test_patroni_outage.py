@@ -8,7 +8,7 @@ from dataclasses import dataclass, field, replace
 
 import pytest
 
-from etcdctl_remote.engine.change import Change
+from etcdctl_remote.engine.change import ChangeRun
 from etcdctl_remote.engine.session.contact import Contact
 from etcdctl_remote.engine.session.session import Session
 from etcdctl_remote.engine.session.user_interface import UserInterface
@@ -90,7 +90,7 @@ class Cluster:
 
         session = self.session
         consent = unattended_consent([], confirm="demo", dry_run=dry_run)
-        return Change(session, consent, [PatroniPart(session, revives=revives)]).run(operation)
+        return ChangeRun(session, consent, [PatroniPart(session, revives=revives)]).run(operation)
 
 
 @pytest.fixture

@@ -109,12 +109,15 @@ class OurInstallation(Installation):
 
     def write_note(self, note: RestoreNote, title: str) -> Stage:
         path = self.cluster.paths.restore_note
+        subject = "where the old data is kept"
+        if note.next_run_began:
+            subject = "that a later task has begun"
+        elif not note.switching:
+            subject = "that the task has finished" if note.done else "that the data is in place"
         file = FileSpec(path, note.encode())
         return Stage(
             title,
-            tuple(
-                WriteFiles(node, f"{title[0].lower()}{title[1:]}, in {path}", (file,)) for node in note.hosts
-            ),
+            tuple(WriteFiles(node, f"record in {path} {subject}", (file,)) for node in note.hosts),
         )
 
     def delete_note(self, note: RestoreNote, title: str) -> Stage:

@@ -17,6 +17,7 @@ from itertools import chain
 from urllib.parse import quote, unquote
 
 from ...desired.host.identity import Identity
+from ...desired.inventory.abilities import has_store
 from ...desired.inventory.model import ClusterSpec
 from ...desired.inventory.value_checks import NAME
 from ...errors import Refused, Unreachable
@@ -279,7 +280,7 @@ def refuse_unfinished(cluster: ClusterSpec, note: RestoreNote | None) -> None:
     if note is None or not note.switching:
         return
     message = f"{note} has not finished; nothing was changed"
-    if not cluster.managed:  # for attached clusters, scripts already rely on this code
+    if not has_store(cluster):  # for attached clusters, scripts already rely on this code
         raise Refused(Coded("restore-unfinished", message), advice(note))
     path = cluster.paths.restore_note
     raise Refused(

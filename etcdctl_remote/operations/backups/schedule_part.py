@@ -10,7 +10,7 @@ from collections.abc import Mapping
 
 from ...backups.on_nodes import OnNode
 from ...engine.carry_out import allow_announced
-from ...engine.change import Change, Part
+from ...engine.change import ChangeRun, Part
 from ...engine.session.session import Session
 from ...errors import Problem
 from ...plan.step import Fact, Plan
@@ -41,7 +41,7 @@ class SchedulePart(Part):
         except Problem as problem:
             return _not_updated(problem)
 
-    def finish(self, change: Change, plan: Plan) -> Plan:
+    def finish(self, change: ChangeRun, plan: Plan) -> Plan:
         shown = change.forecast(self, plan)
         if not (self._earlier_reports and (plan or shown)):
             return shown

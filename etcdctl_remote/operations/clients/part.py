@@ -7,7 +7,7 @@ from dataclasses import replace
 
 from ...engine import tokens
 from ...engine.carry_out import allow_announced
-from ...engine.change import Change, Part
+from ...engine.change import ChangeRun, Part
 from ...engine.session.consent import Consent
 from ...engine.session.duties import Job
 from ...engine.session.session import Session
@@ -50,7 +50,7 @@ class ClientsPart(Part):
             own = own.with_notes([AFTERWARDS])
         return own.with_notes(departed(session))
 
-    def finish(self, change: Change, plan: Plan) -> Plan:
+    def finish(self, change: ChangeRun, plan: Plan) -> Plan:
         shown = change.forecast(self, plan)
         # After a plan of the task, the clients may need steps that could not be foreseen.
         announced_steps = STEPS if change.asked else ()

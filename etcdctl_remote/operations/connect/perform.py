@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from ...engine.carry_out import Operation
-from ...engine.change import Change, Part
+from ...engine.change import ChangeRun, Part
 from ...engine.installation.choice import installation_of
 from ...engine.rollout.restore_state import refuse_task
 from ...engine.session.consent import Consent
@@ -58,7 +58,7 @@ def perform(session: Session, consent: Consent, duties: Duties, operation: Opera
         if duties.changes_members:
             yield MemberNotesPart()
 
-    change = Change(session, consent, list(parts()))
+    change = ChangeRun(session, consent, list(parts()))
     if managed and duties.needs_users and not session.access.behind:
         node_users.create_before_task(_without_record(session), consent)
     with inventory_check.correct_advice(session, reverts):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from ...desired.inventory import reader
 from ...desired.layout import Layout
-from ...engine.change import Change, Part
+from ...engine.change import ChangeRun, Part
 from ...engine.rollout import pending_change
 from ...engine.rollout.stability import SHORT_SETTLE, observe_stable
 from ...engine.session.session import Session
@@ -17,7 +17,7 @@ class MemberNotesPart(Part):
     A client or a schedule that was left out does not keep it open: that part has named the command which helps.
     """
 
-    def finish(self, change: Change, plan: Plan) -> Plan:
+    def finish(self, change: ChangeRun, plan: Plan) -> Plan:
         close_notes(change.session)
         return Plan("")
 

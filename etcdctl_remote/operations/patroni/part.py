@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from ...engine.change import Change, Part
+from ...engine.change import ChangeRun, Part
 from ...engine.session.session import Session
 from ...errors import Failed, Problem
 from ...plan.step import Plan, Stage
@@ -33,7 +33,7 @@ class PatroniPart(Part):
     def before_stage(self, stage: Stage) -> None:
         self._outage.before_stage(stage)
 
-    def finish(self, change: Change, plan: Plan) -> Plan:
+    def finish(self, change: ChangeRun, plan: Plan) -> Plan:
         pause = Plan("", notes=self._outage.notes)
         expected = self._outage.may_have_paused or any(isinstance(step, EditSnapshot) for step in plan.steps)
         if self._revives and not change.asked:  # no host had to change, so no plan was shown

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from ...engine.change import Change, Part
+from ...engine.change import ChangeRun, Part
 from ...engine.installation.choice import installation_of
 from ...engine.installation.interface import EndOfSwitch
 from ...engine.rollout.restore_state import RestoreNote
@@ -40,7 +40,7 @@ class VerificationPart(Part):
             return Plan("")
         return Plan("", notes=(Fact(f"the members are compared, and the rest of {note} is done"),))
 
-    def finish(self, change: Change, plan: Plan) -> Plan:
+    def finish(self, change: ChangeRun, plan: Plan) -> Plan:
         if not self.forecast(plan).notes:
             return Plan("")
         confirmed = change.confirm(self, plan)
@@ -55,7 +55,7 @@ class VerificationPart(Part):
 class ClusterIdPart(Part):
     """Write the new cluster's ID into an attached inventory."""
 
-    def finish(self, change: Change, plan: Plan) -> Plan:
+    def finish(self, change: ChangeRun, plan: Plan) -> Plan:
         from ...engine.installation.attached.session import follow_cluster_id  # noqa: PLC0415 (only when attached)
 
         follow_cluster_id(change.session)
@@ -86,7 +86,7 @@ class ClosingPart(Part):
             return Plan("", notes=(why,), left_out=("the clients",), incomplete=True)
         return Plan("", (installation_of(self.session).close(note),)).as_outline()
 
-    def finish(self, change: Change, plan: Plan) -> Plan:
+    def finish(self, change: ChangeRun, plan: Plan) -> Plan:
         if change.has_incomplete_part:
             return Plan("")
         if closing := change.forecast(self, plan):

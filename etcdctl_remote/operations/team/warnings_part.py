@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ...engine.change import Change, Part
+from ...engine.change import ChangeRun, Part
 from ...engine.session.duties import Duties
 from ...engine.session.session import Session
 from ...plan.step import Plan
@@ -26,7 +26,7 @@ class WarningsPart(Part):
     def forecast(self, plan: Plan) -> Plan:
         return self._warnings.with_notes(patroni.restart_notes(self._session, plan))
 
-    def finish(self, change: Change, plan: Plan) -> Plan:
+    def finish(self, change: ChangeRun, plan: Plan) -> Plan:
         if self._warnings.dangers and self._duties.sets_recipients:
             change.confirm(self, plan).guards.record_change()  # a change of the recipients has no step
         return change.forecast(self, plan)

@@ -15,7 +15,7 @@ pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 SWAPPED = "write /etc/etcd/identity"
 STARTED = "start etcd*"
-COMPARING = "record that the data is in place*"
+COMPARING = "record * that the data is in place"
 """The members are compared right after this step."""
 DECLARED = {
     "app": {"hosts": ["n1"], "prefix": "/app/"},

@@ -45,7 +45,7 @@ downgrade-unfinished, etcd-error, even-voters, existing-user, few-inodes, fewer-
 frozen, healthy-voter, host-busy, hosts-blank,
 inventory-outdated,
 just-booted, known-bugs, learner, locks-out, loses-writes, masked, member-change-unfinished, members-differ,
-mixed-versions, needs-repair, never-started, new-address, newer-patch, no-other-leader, no-peer-link,
+mixed-versions, needs-repair, newer-data, never-started, new-address, newer-patch, no-other-leader, no-peer-link,
 no-quorum, no-response, no-spare, no-tls, no-writes, not-a-member, not-adoptable, not-compared, not-in-inventory,
 not-in-plan,
 not-managed, other-manager, v2-keys, upgrade-unfinished, v2-clients,

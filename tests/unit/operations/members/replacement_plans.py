@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from etcdctl_remote.engine.change import Change
+from etcdctl_remote.engine.change import ChangeRun
 from etcdctl_remote.engine.rollout.desired_state import DesiredState
 from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.operations.members.ending import MemberNotesPart
@@ -15,7 +15,7 @@ from tests.unit.operations.members.removal_plans import leaving_member
 
 def with_ending(operation, session, consent, *arguments) -> Plan:
     """Run a member change, and then the part that deletes its note."""
-    return Change(session, consent, [MemberNotesPart()]).run(lambda *given: operation(*given, *arguments))
+    return ChangeRun(session, consent, [MemberNotesPart()]).run(lambda *given: operation(*given, *arguments))
 
 
 def plan_replacement(want: DesiredState, now: ClusterState, name: str, by: str) -> Plan:

@@ -5,8 +5,9 @@ from __future__ import annotations
 import pytest
 
 from etcdctl_remote.operations.deploy.start_stop import plan_stop
+from etcdctl_remote.operations.patroni import part
 from etcdctl_remote.operations.patroni.outage_pause import begins_outage, has_temporary_outage
-from etcdctl_remote.operations.recovery import resume
+from etcdctl_remote.plan.step import Plan
 from tests.simulation.rebuilds import WORLDS, new_operator
 
 
@@ -36,9 +37,11 @@ def test_the_rerun_of_a_restore_that_left_patroni_paused_keeps_newer_writes(
     installation, tmp_path, monkeypatch
 ):
     operator = new_operator(installation, tmp_path, monkeypatch)
-    operator.restore()
+    with monkeypatch.context() as without_primary:
+        without_primary.setattr(part, "resume", lambda session: Plan("", incomplete=True))
+        assert operator.restore().incomplete
     operator.world.write("newer")
-    monkeypatch.setattr(resume, "still_paused", lambda session: ["paused"])
+    operator.wait(days=30)
     operator.restore()
     operator.assert_serves("first", "newer")
     operator.restore("other")
