@@ -72,7 +72,7 @@ def advise_rebuild(ranking: CopyRanking) -> str:
     if best is not ranking.best:
         return f"run {command_for(best)}, which brings back {describe(best)}"
     if not best.is_member:
-        return f"run {command_for(best)}, because {describe(best)} is the newest copy"
+        return f"run {command_for(best)}, which is the newest copy"
     if best.damaged:
         return "run `recover`, which salvages what is sound. Delete no file"
     return "run `recover` to rebuild the cluster from the data that is left"

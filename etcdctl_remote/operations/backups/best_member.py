@@ -11,7 +11,7 @@ from ...observed.diagnosis.remedies import RESTORE
 from ...salvage.salvage import PARTIAL, nothing_true
 from ...values.codes import Coded
 from .copy_survey import CopySurvey
-from .damaged_members import Evidence, SalvageRequest
+from .damaged_members import OtherCopies, SalvageRequest
 from .surviving_logs import refuse_unread
 
 
@@ -51,8 +51,10 @@ def _only_the_operator_knows(bests: list[DataCopy], request: SalvageRequest) -> 
     )
 
 
-def evidence_for(survey: CopySurvey, member: DataCopy) -> Evidence:
-    return Evidence(survey.examined, max(copy.proven_revision for copy in survey.ranking.history_of(member)))
+def evidence_for(survey: CopySurvey, member: DataCopy) -> OtherCopies:
+    return OtherCopies(
+        survey.examined, max(copy.proven_revision for copy in survey.ranking.history_of(member))
+    )
 
 
 def newer_backup(ranking: CopyRanking, member: DataCopy, revision: int | None = None) -> DataCopy | None:

@@ -146,7 +146,13 @@ def rank_if_in_doubt(session: Session, state: ClusterState) -> tuple[ClusterStat
 
 
 def _logs_show_loss(cluster: ClusterSpec, state: ClusterState, logs: Mapping[str, Survivor]) -> bool:
-    """Whether members that look sound have started empty, or a majority lacks what a stopped one knows as committed."""
+    """Whether members that look sound have started empty, or could outvote one with newer data."""
+    has_started_empty = not (cluster.managed or all(log.had_leader for log in logs.values()))
+    return has_started_empty or bool(outvoted_members(cluster, state, logs))
+
+
+def outvoted_members(cluster: ClusterSpec, state: ClusterState, logs: Mapping[str, Survivor]) -> list[str]:
+    """Name the stopped members whose committed entries a majority of the logs lacks."""
 
     def is_outvoted(log: Survivor) -> bool:
         behind = [
@@ -154,9 +160,7 @@ def _logs_show_loss(cluster: ClusterSpec, state: ClusterState, logs: Mapping[str
         ]
         return len(behind) >= quorum(voter_count(cluster, state))
 
-    stopped = [log for name, log in logs.items() if not state.hosts[name].unit.running]
-    has_started_empty = not (cluster.managed or all(log.had_leader for log in logs.values()))
-    return has_started_empty or any(map(is_outvoted, stopped))
+    return [name for name, log in logs.items() if not state.hosts[name].unit.running and is_outvoted(log)]
 
 
 def _as_answered(copy: DataCopy, answer: Endpoint, *, serves: bool) -> DataCopy:

@@ -48,7 +48,7 @@ class SalvageRequest:
 
 
 @dataclass(frozen=True)
-class Evidence:
+class OtherCopies:
     """What a survey of all copies has found."""
 
     examined: Mapping[str, Examination]
@@ -67,7 +67,7 @@ class SalvagedMember:
 
 
 def salvage_member(
-    session: Session, state: ClusterState, folder: Path, request: SalvageRequest, evidence: Evidence
+    session: Session, state: ClusterState, folder: Path, request: SalvageRequest, evidence: OtherCopies
 ) -> SalvagedMember:
     """Make a snapshot of the files of `request.node`, and say what it lacks."""
     node = request.node

@@ -7,7 +7,7 @@ its log.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection
 from dataclasses import dataclass, replace
 from datetime import datetime
 
@@ -16,14 +16,16 @@ from ...engine.session.cache import work_folder
 from ...engine.session.session import Session
 from ...errors import Refused, unchanged
 from ...observed.data.copies import CopyRanking
-from ...observed.diagnosis.best_copy import advise_rebuild
-from ...observed.state import ClusterState, Data
+from ...observed.diagnosis.best_copy import advise_rebuild, is_down
+from ...observed.member.matching import member_of
+from ...observed.state import ClusterState, Data, HostState
 from ...plan.step import Plan
 from ...plan.steps.data import MoveAside
 from ...plan.steps.membership import RemoveMember
 from ...plan.unsafe_starts import starting
 from ...values.codes import Coded
-from .copy_survey import CopySurvey
+from ..patroni import old_keys
+from .copy_survey import CopySurvey, outvoted_members, rank_if_in_doubt
 from .surviving_logs import Survivor, read_logs
 
 CODE = "newer-data"
@@ -41,32 +43,49 @@ class NewerDataPart(Part):
         removed = {step.target for step in plan.steps if isinstance(step, RemoveMember)}
         # An ordinary start should not wait for a log to be read.
         started = starting(plan.steps) & _listed_as_never_started(state)
-        if logs := logs_ahead(self.session, state, replaced | removed | started):
-            ranking = rank_against_serving(self.session, state, logs)
-            raise unchanged(Refused(describe_ahead(logs), advise(ranking)))
+        if ahead := members_ahead(self.session, state, replaced | removed | started):
+            ranking = rank_against_serving(self.session, state, ahead)
+            raise unchanged(Refused(describe_ahead(ahead), advise(ranking)))
         return Plan("")
 
 
-def logs_ahead(session: Session, state: ClusterState, nodes: Collection[str]) -> Mapping[str, Survivor]:
-    """Return the logs of those `nodes` that are down, and have acknowledged writes which the serving members lack."""
+def members_ahead(session: Session, state: ClusterState, nodes: Collection[str]) -> list[str]:
+    """Name those `nodes` that are down, and have acknowledged writes which the serving members lack."""
     down = {
         name: host
         for name, host in state.hosts.items()
-        if name in nodes and host.data is Data.MEMBER and not (host.endpoint or host.denied)
+        if name in nodes and not (host.endpoint or host.denied)
     }
     if not (down and state.has_quorum):
-        return {}
+        return []
     logs = read_logs(session, replace(state, hosts=down), tell=False)
     logs = {name: log for name, log in logs.items() if _is_ahead(state, log)}
-    if not logs:
-        return {}
+    without_log = [name for name, host in down.items() if _has_forgotten_database(session, state, host)]
+    if not (logs or without_log):
+        return []
     state = session.observe()  # a member that only we cannot reach may have gone on since `state`
-    accepted = _last_acceptance(session)
-    return {
-        name: log
-        for name, log in logs.items()
-        if _is_ahead(state, log) and not (accepted and accepted > log.written)
-    }
+    ahead = [name for name, log in logs.items() if _is_ahead(state, log)]
+    if accepted := _last_acceptance(session):
+        return [name for name in ahead if logs[name].written > accepted]
+    return [*ahead, *without_log]
+
+
+def refuse_outvoting(session: Session, state: ClusterState) -> None:
+    """Refuse to start a cluster in which a majority with older data could elect a leader, and overwrite a newer log."""
+    if not is_down(state):
+        return
+    outvoted = outvoted_members(session.cluster, state, read_logs(session, state, tell=False))
+    if outvoted and (advice := rank_if_in_doubt(session, state)[0].rebuild_advice):
+        message = f"the data of {' and '.join(outvoted)} has writes that a majority lacks, and a start could overwrite them"
+        raise unchanged(Refused(Coded(CODE, message), advice))
+
+
+def _has_forgotten_database(session: Session, state: ClusterState, host: HostState) -> bool:
+    """Whether a member without a log has keys, although the cluster says that it has never started."""
+    member = member_of(session.cluster, state, session.cluster.node(host.node))
+    if not (host.data is Data.NO_LOG and host.installed and member) or member.started:
+        return False
+    return old_keys.on_host(session, host.node, host.installed.data).count > 0
 
 
 def _is_ahead(state: ClusterState, log: Survivor) -> bool:
@@ -97,16 +116,17 @@ def _last_acceptance(session: Session) -> datetime | None:
     return last
 
 
-def rank_against_serving(session: Session, state: ClusterState, ahead: Mapping[str, Survivor]) -> CopyRanking:
+def rank_against_serving(session: Session, state: ClusterState, ahead: Collection[str]) -> CopyRanking:
     """Rank the copies of a cluster that serves, but has lost its history. Only the members `ahead` still have it."""
+    logs = read_logs(session, replace(state, hosts={name: state.hosts[name] for name in ahead}), tell=False)
     with work_folder() as folder:
-        return CopySurvey(session, state, ahead, folder, anew=state.hosts.keys() - ahead.keys()).ranking
+        return CopySurvey(session, state, logs, folder, anew=state.hosts.keys() - set(ahead)).ranking
 
 
-def describe_ahead(logs: Mapping[str, Survivor]) -> Coded:
+def describe_ahead(ahead: Collection[str]) -> Coded:
     return Coded(
         CODE,
-        f"the data of {' and '.join(logs)} has writes that the serving members lack: they have started without their "
+        f"the data of {' and '.join(ahead)} has writes that the serving members lack: they have started without their "
         "data, or with older data",
     )
 

@@ -35,6 +35,7 @@ from ...plan.quorum_gate import Risk
 from ...plan.step import LossNote, Plan, Stage
 from ...values.codes import code_of
 from ..backups.copy_survey import rank_if_in_doubt
+from ..backups.newer_data import refuse_outvoting
 from .end_restore import refuse_half_swapped, with_restore_ended
 from .unlisted_members import refuse_unlisted, unlisted_members, with_unlisted
 
@@ -50,7 +51,9 @@ def start(session: Session, consent: Consent) -> Plan:
     installation = installation_of(session)
     state, generation = _observe(session, settle=True)
     refuse_half_swapped(installation, state)
-    if not data_loss.quorum_has_data(session.cluster, state):
+    if data_loss.quorum_has_data(session.cluster, state):
+        refuse_outvoting(session, state)
+    else:
         state, _ = rank_if_in_doubt(session, state)  # for the advice of the refusal
     plan = with_restore_ended(installation, state, plan_whole_start(installation, state, generation))
     if plan:

@@ -23,7 +23,7 @@ def better_copy_notes(session: Session, state: ClusterState, backup: FetchedBack
     if backup.manifest is None:
         return []
     session = replace(session, ui=replace(session.ui, password=None))  # the task has asked for what it needs
-    if ahead := newer_data.logs_ahead(session, state, state.hosts):
+    if ahead := newer_data.members_ahead(session, state, state.hosts):
         ranking = newer_data.rank_against_serving(session, state, ahead)
     elif state.has_quorum:  # the loss already speaks of what the members serve
         ranking = rank([*map(copy_of_backup, stored_backups(session)), *timer_copies(session, state)])

@@ -130,10 +130,10 @@ def recover(
 
 def _survey_copies(session: Session, state: ClusterState, folder: Path, node: str) -> CopySurvey:
     """Refuse a cluster with a quorum, unless the operator names a member with data that this quorum has lost."""
-    ahead = newer_data.logs_ahead(session, state, state.hosts)
+    ahead = newer_data.members_ahead(session, state, state.hosts)
     if not ahead:
         refuse_quorum(session.cluster, state, node)
-    anew = state.hosts.keys() - ahead.keys() if ahead else ()
+    anew = state.hosts.keys() - set(ahead) if ahead else ()
     survey = CopySurvey(session, state, read_logs(session, state), folder, anew)
     if ahead and node not in ahead:
         raise unchanged(Refused(newer_data.describe_ahead(ahead), newer_data.advise(survey.ranking)))

@@ -13,7 +13,7 @@ from ..backups.copy_survey import rank_if_in_doubt
 def judge_data(session: Session, state: ClusterState, *, revision_fell: bool) -> DataDoubt:
     if not state.has_quorum:
         return DataDoubt(*rank_if_in_doubt(session, state))
-    ahead = newer_data.logs_ahead(session, state, state.hosts)
+    ahead = newer_data.members_ahead(session, state, state.hosts)
     if not (ahead or revision_fell):
         return DataDoubt(state)
     copies = newer_data.rank_against_serving(session, state, ahead)

@@ -7,6 +7,7 @@ from itertools import combinations_with_replacement, product
 
 import pytest
 
+from etcdctl_remote.errors import Refused
 from tests.simulation.disasters import STALE_WRITES, WRITES, Fate, new_rescuer
 from tests.simulation.rebuilds import WORLDS
 
@@ -60,14 +61,6 @@ class Disaster:
         else:
             fits = not self.timed and set(self.fates) != {GONE}
         return fits and (STARTED_EMPTY in self.fates or not self.stopped)
-
-    @property
-    def marks(self):
-        if sorted(self.fates, key=str) == [STARTED_EMPTY, STARTED_EMPTY, WITHOUT_LOG] and not self.stopped:
-            return [
-                pytest.mark.xfail(strict=True, reason="only a log shows that a member is ahead of a quorum")
-            ]
-        return []
 
 
 def all_disasters():
@@ -123,6 +116,14 @@ def test_a_known_disaster_takes_no_more_tasks_than_it_needs(disaster, tmp_path, 
     assert [command.split()[0] for command in plans] == QUICK[disaster]
 
 
+def test_start_does_not_let_a_stale_majority_overwrite_the_newest_log(tmp_path, monkeypatch):
+    rescuer = new_rescuer("ours", tmp_path, monkeypatch)
+    rescuer.befall(STALE, STALE, CURRENT)
+    with pytest.raises(Refused, match=r"n3 has writes that a majority lacks.*\n.*`recover`"):
+        rescuer.obey("start")
+    assert not rescuer.world.members()
+
+
 def test_a_salvage_says_that_nothing_is_lost_if_a_majority_has_whole_logs(tmp_path, monkeypatch):
     plans = rescue(Disaster("ours", (STALE, DAMAGED, GONE)), tmp_path, monkeypatch)
     assert LOSSLESS in str(plans["recover"].notes)
@@ -131,9 +132,7 @@ def test_a_salvage_says_that_nothing_is_lost_if_a_majority_has_whole_logs(tmp_pa
 @pytest.mark.parametrize(
     "disaster",
     [
-        pytest.param(
-            each, marks=[pytest.mark.long if number % EVERY_SO_MANY else pytest.mark.slow, *each.marks]
-        )
+        pytest.param(each, marks=pytest.mark.long if number % EVERY_SO_MANY else pytest.mark.slow)
         for number, each in enumerate(ALL)
     ],
     ids=str,
