@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 
 from ..etcd_api import protobuf
@@ -17,6 +18,10 @@ _BRANCHES = (2, 3)
 _WRITES_IN_TRANSACTION = (2, 3)
 _NESTED = 4
 _DEEPEST = 8
+_V2_WRITE = re.compile(
+    rb"\x08[\x80-\xff]{0,9}[\0-\x7f]\x12(?:\x03PUT|\x04POST)\x1a[\x80-\xff]{0,4}[\0-\x7f]/1"
+)
+"""A request of the v2 API (etcdserver.proto): its ID, method and path. Only the clients' keys are below /1."""
 
 
 def changes_data(request: bytes) -> bool:
@@ -29,6 +34,10 @@ def may_raise_revision(request: bytes) -> bool:
     """Whether a request may write keys, or ends a lease and so deletes its keys."""
     ends_lease = any(number == _LEASE_REVOCATION for number, _ in _messages(request))
     return ends_lease or any(True for _ in written_keys(request))
+
+
+def writes_v2_key(request: bytes) -> bool:
+    return _V2_WRITE.match(request) is not None
 
 
 def written_keys(request: bytes) -> Iterator[bytes]:

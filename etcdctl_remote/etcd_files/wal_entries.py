@@ -12,7 +12,7 @@ from pathlib import Path
 
 from ..etcd_api import protobuf
 from ..etcd_api.protobuf import bytes_at, number_at
-from .requests import changes_data
+from .requests import changes_data, writes_v2_key
 from .wal import CRC, ENTRY, METADATA, SNAPSHOT, STATE
 from .wal_records import DAMAGE, LogRecord, has_unused_end, read_data, read_records
 
@@ -61,6 +61,8 @@ class MemberLog:
         """The last minor version that an entry gives the cluster."""
         self.member_changes: dict[int, tuple[int, int]] = {}
         """The kind and the member of each change of the member list, by the index of its entry."""
+        self.last_v2_write = 0
+        """The last entry in which a client writes a key of the v2 API; 0 if there is none."""
         self.first_damaged: Path | None = None
         self._indexes = array("Q")
         self._terms = array("Q")
@@ -178,6 +180,8 @@ class MemberLog:
         if number_at(entry, _ENTRY_TYPE):
             change = dict(protobuf.fields(request))
             self.member_changes[index] = number_at(change, _CHANGE_KIND), number_at(change, _CHANGE_MEMBER)
+        elif writes_v2_key(request):
+            self.last_v2_write = index
         elif (version := _VERSION.search(request, 0, 100)) and not changes_data(request):
             self.minor = int(version[1])
 

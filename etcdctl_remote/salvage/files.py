@@ -51,10 +51,13 @@ class MemberFiles:
         return [*earlier, last_original]
 
     @property
+    def snapshots(self) -> dict[int, Path]:
+        """The `.snap` files by their log index. Their names are TERM-INDEX in hex."""
+        return {int(path.name[17:33], 16): path for path in self._with_suffix(".snap", ".snap.broken")}
+
+    @property
     def snapshot_index(self) -> int:
-        """The highest log index in the names of the `.snap` files, which are TERM-INDEX in hex."""
-        snapshots = self._with_suffix(".snap", ".snap.broken")
-        return max((int(path.name[17:33], 16) for path in snapshots), default=0)
+        return max(self.snapshots, default=0)
 
     @property
     def size(self) -> int:

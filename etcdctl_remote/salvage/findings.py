@@ -13,6 +13,7 @@ from ..etcd_files.loose_pages import highest_revision
 from ..etcd_files.requests import may_raise_revision, written_keys
 from ..etcd_files.stored_cluster import stored_cluster
 from ..etcd_files.wal_entries import LogExtent, MemberLog
+from ..observed.data.v2_store import snapshot_has_keys
 from .files import MemberFiles
 from .method import EMPTY, Base, Outcome, SalvageMethod, choose_method
 
@@ -78,6 +79,15 @@ class Examination:
         if self.log.first_damaged or self.cut_off or not self.extent.stretches or self.has_unused_entries:
             parts.append("log")
         return parts
+
+    @property
+    def has_v2_keys(self) -> bool:
+        """Whether the newest readable `.snap` file has keys of the v2 API, or a later entry of the log writes one."""
+        for index, path in sorted(self.files.snapshots.items(), reverse=True):
+            has_keys = snapshot_has_keys(path.read_bytes())
+            if has_keys is not None:
+                return has_keys or self.log.last_v2_write > index
+        return self.log.last_v2_write > 0
 
     def later_keys(self) -> list[bytes]:
         """List the keys of the readable entries that do not come back, up to `LISTED_KEYS`."""

@@ -22,6 +22,7 @@ from ..backups.spool import refuse_full
 from ..errors import Refused, unchanged
 from ..etcd_files.loose_pages import collect_pages
 from ..local.background import start_in_background
+from ..observed.data.v2_store import HOLDS_NO_V2
 from ..values import untrusted
 from ..values.quantities import counted
 from . import replay
@@ -73,6 +74,8 @@ class Salvaged:
     """Whether no other member can have acknowledged a write without this one."""
     is_committed: bool = True
     """Whether the last entry is known to be committed. A leader that was cut off may log entries that never are."""
+    lacks_v2_keys: bool = False
+    """Whether the member had keys of the v2 API, or served that API. No snapshot holds them."""
 
     @property
     def amount(self) -> str:
@@ -80,13 +83,21 @@ class Salvaged:
 
     @property
     def is_lossless(self) -> bool:
-        return self.outcome is Outcome.EVERYTHING and self.had_all_writes
+        return self.outcome is Outcome.EVERYTHING and self.had_all_writes and not self.lacks_v2_keys
 
     @property
     def loss(self) -> str:
         """What is lost, in one or more sentences without the last full stop."""
         if self.is_lossless:
             return "No acknowledged write is lost"
+        if self.lacks_v2_keys:
+            return f"{self._v3_loss}. But the result {HOLDS_NO_V2}: those are lost"
+        return self._v3_loss
+
+    @property
+    def _v3_loss(self) -> str:
+        if self.outcome is Outcome.EVERYTHING and self.had_all_writes:
+            return "That is every acknowledged write of the v3 API"
         if self.outcome is Outcome.EVERYTHING:
             return (
                 "That is all that this member had received. Other members may have acknowledged later writes"
@@ -183,6 +194,7 @@ def salvage(
         later_keys=tuple(later_keys),
         had_all_writes=findings.is_only_member,
         is_committed=findings.is_only_member or method.last <= committed,
+        lacks_v2_keys=findings.has_v2_keys,
     )
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import closing
 from dataclasses import dataclass
 from typing import Any
@@ -21,6 +21,7 @@ from ..state import ClusterState, HostState
 
 SNAPSHOT_COUNT = 100
 """The `snapshot-count` that members run with temporarily while `upgrade` takes them off the v2 API."""
+HOLDS_NO_V2 = "holds none of the keys of the v2 API"
 _MALFORMED = (ValueError, LookupError, TypeError, AttributeError, RecursionError)
 _WRITES = ("sets", "create", "update", "delete", "compareAndSwap", "compareAndDelete")
 
@@ -50,6 +51,12 @@ class V2Files:
 def serves_v2(host: HostState) -> bool:
     """Whether the host's member runs with the v2 API."""
     return "--enable-v2=true" in (host.unit.flags or ())
+
+
+def is_v2_on(cluster: ClusterSpec, hosts: Iterable[HostState]) -> bool:
+    """Whether a member runs with the v2 API, or has it in its settings."""
+    in_settings = any(node.settings.get("enable-v2") == "true" for node in cluster.nodes)
+    return in_settings or any(map(serves_v2, hosts))
 
 
 def leaving_v2(cluster: ClusterSpec, state: ClusterState) -> list[str]:
@@ -84,6 +91,14 @@ def read_files(host: Host, paths: Layout, tries: int = 3) -> V2Files:
             "run `backup`, then `restore --from latest`",
         ) from None
     return V2Files(keys, "requests" in answer.get("log", []), accounts)
+
+
+def snapshot_has_keys(file: bytes) -> bool | None:
+    """Whether a `.snap` file has keys of the v2 API; None if it cannot be read."""
+    try:
+        return any(entry.value is not None for entry in _stored(_in_snapshot(file).get("1", {})))
+    except _MALFORMED:
+        return None
 
 
 def _in_snapshot(file: bytes) -> Any:

@@ -24,6 +24,7 @@ from ...engine.session.progress import LAPTOP, StageReporter
 from ...engine.session.session import Session
 from ...errors import Failed, Problem, Refused, unchanged
 from ...etcd_files.wal_entries import MemberLog
+from ...observed.data.v2_store import is_v2_on
 from ...observed.state import ClusterState, quorum
 from ...remote.exchange import ErrorTail
 from ...remote.host import Command
@@ -86,6 +87,8 @@ def salvage_member(
     result = replace(result, had_all_writes=has_every_write(findings, {**evidence.examined, node: findings}))
     if result.outcome is Outcome.EVERYTHING and evidence.revision > result.proof.content.revision:
         result = replace(result, outcome=Outcome.EARLIER_STATE)  # the files are sound, but old
+    if is_v2_on(session.cluster, state.hosts.values()):  # damaged files may no longer show such keys
+        result = replace(result, lacks_v2_keys=True)
     return SalvagedMember(node, findings.log.cluster_id, findings.log.member_id, version, result)
 
 

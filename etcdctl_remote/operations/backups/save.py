@@ -42,6 +42,7 @@ from ...errors import Damaged, Failed, Problem, Refused, UsageError
 from ...etcd_files.revisions import Revisions
 from ...local.background import start_in_background
 from ...local.disk import hold_lock
+from ...observed.data.v2_store import HOLDS_NO_V2, is_v2_on
 from ...observed.state import ClusterState
 from ...pki.archive import StoreArchive, pack, tree
 from ...pki.keyring import decrypt, encrypt, read_identities
@@ -102,7 +103,7 @@ def backup(
     return replace(
         saved,
         problems=(*_disagreement(manifest), *problems, *saved.problems),
-        warnings=tuple(_fewer_keys(saved.manifest, earlier_backups)),
+        warnings=(*_fewer_keys(saved.manifest, earlier_backups), *_v2_keys(cluster, state)),
     )
 
 
@@ -141,6 +142,15 @@ def _fewer_keys(manifest: Manifest, earlier_backups: Sequence[Manifest]) -> Iter
     """Warn if most keys have gone since the backup before."""
     if earlier_backups and (fewer := describe_fewer_keys(earlier_backups[-1], manifest)):
         yield Coded("fewer-keys", f"{fewer}. `backup.prune` keeps that one for {LOSS_DAYS} days")
+
+
+def _v2_keys(cluster: ClusterSpec, state: ClusterState) -> Iterator[Coded]:
+    if is_v2_on(cluster, state.hosts.values()):
+        yield Coded(
+            "v2-keys",
+            f"the v2 API is on, and this backup {HOLDS_NO_V2}. Move its clients to the v3 API, such as Patroni from "
+            "`etcd:` to `etcd3:`, then turn `enable-v2` off",
+        )
 
 
 def _mention_kubernetes(session: Session, state: ClusterState) -> None:

@@ -29,7 +29,7 @@ from .owners_only import refuse_shared_hosts, volume_warning
 from .record import RestoreRun, read_restores
 
 _NUMBERS = ("election-timeout", "heartbeat-interval", "quota-backend-bytes")
-_TEXTS = ("logger", "log-outputs")
+_TEXTS = ("logger", "log-outputs", "enable-v2")
 """The settings that tasks read from a node."""
 
 

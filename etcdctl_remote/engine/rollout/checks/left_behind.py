@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator
 
 from ....desired.inventory.model import ClusterSpec
 from ....errors import Refused, unchanged
-from ....observed.data.v2_store import serves_v2
+from ....observed.data.v2_store import is_v2_on
 from ....observed.host.disk import hidden_data
 from ....observed.state import ClusterState, HostState
 from ....plan.step import Plan
@@ -33,9 +33,8 @@ def refuse_unlinked_log(plan: Plan, state: ClusterState) -> None:
 
 def v2_dangers(cluster: ClusterSpec, hosts: Iterable[HostState], plan: Plan) -> Iterator[Coded]:
     """Warn that the keys of the v2 API will be lost: new data comes from a snapshot, which has only those of v3."""
-    v2_enabled = any(node.settings.get("enable-v2") == "true" for node in cluster.nodes)
     replaces_data = any(isinstance(step, PrepareData) for step in plan.steps)
-    if replaces_data and (v2_enabled or any(map(serves_v2, hosts))):
+    if replaces_data and is_v2_on(cluster, hosts):
         yield Coded(
             "v2-keys", "the v2 API is on, and all its keys will be lost: the new data has only those of v3"
         )

@@ -18,14 +18,17 @@ from etcdctl_remote.engine.installation.attached.record import (
     read_restores,
     write_step,
 )
+from etcdctl_remote.engine.installation.attached.session import connect_members
 from etcdctl_remote.engine.installation.attached.stop_checks import obstacles_to_new_data
 from etcdctl_remote.engine.installation.discovery.found import FoundEtcd
 from etcdctl_remote.engine.installation.discovery.locate import Located
 from etcdctl_remote.engine.installation.discovery.platforms import BY_UNIT
 from etcdctl_remote.errors import Refused
+from etcdctl_remote.observed.data.v2_store import is_v2_on
 from etcdctl_remote.observed.state import HostState
 from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.remote.runners import KUBEADM_ETCD, Container, Unit
+from tests.simulation.fake_hosts import fake_session
 
 INVENTORY = 'cluster: k8s\nmanaged: false\ncluster_id: a\nversion: "3.6.18"\nnodes: {n1: 192.0.2.1}\n'
 CLUSTER = reader.parse(INVENTORY, Path("inventory.yaml"))
@@ -109,3 +112,9 @@ def test_the_inventory_gets_an_id_that_looks_like_a_number(tmp_path, id):
 
 def test_data_that_an_interrupted_run_has_prepared_proves_the_directory():
     assert list(obstacles_to_new_data(member(remembered=True), HostState("n1"), {"prepared": "yes"})) == []
+
+
+@pytest.mark.parametrize(("flags", "is_on"), [({"enable-v2": "true"}, True), ({"enable-v2": "false"}, False)])
+def test_the_v2_api_is_known_from_the_owners_settings(flags, is_on):
+    session = connect_members(fake_session(), {"n2": member(flags=flags)})
+    assert is_v2_on(session.cluster, ()) is is_on

@@ -1,0 +1,25 @@
+"""No snapshot holds the keys of the v2 API, and each task that makes one says so."""
+
+import pytest
+
+from etcdctl_remote.lab.hosts import execute
+from tests.cluster import drive
+
+pytestmark = pytest.mark.cluster
+
+SET_LEADER = """cd /etc/etcd/pki/current; ETCDCTL_API=2 /usr/local/bin/etcdctl --endpoints=https://127.0.0.1:2379 \
+--ca-file=ca.crt --cert-file=etcdctl.crt --key-file=etcdctl.key set /service/pg/leader pg1"""
+
+
+def test_backup_and_salvage_say_that_they_hold_none(lab_factory):
+    lab = lab_factory(1, version="3.5.37")
+    (node,) = lab.nodes
+    drive.edit(lab, settings="{enable-v2: true}")
+    drive.deploy(lab)
+    execute(node, SET_LEADER)
+    backup = drive.must(lab, "backup")
+    execute(node, "systemctl stop etcd")
+    salvage = drive.must(lab, "recover", "--salvage", "--dry-run")
+    said = [done.out + done.err for done in (backup, salvage)]
+    assert ["none of the keys of the v2 API" in text for text in said] == [True, True], said
+    assert "No acknowledged write is lost" not in said[1]
